@@ -1,10 +1,15 @@
-//! The findings with which a node names the likely causes of an incident. `server/diagnosis` has the rules.
+//! The findings with which a node names the symptoms and causes of an incident. `server/diagnosis` has the rules.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A likely cause. Only `client` and `key` need more than the right to run INFO.
+/// The kinds of findings which say that clients suffer.
+pub const SYMPTOMS: [&str; 3] = ["failing_requests", "waiting_requests", "lost_connections"];
+/// The next step for a peer that is slow for an unknown reason.
+pub const SLOW_NODE_STEP: &str = "Check that node's processor (top), the delay and bandwidth of its link (mtr), and its disk (iostat -x 1).";
+
+/// A symptom or a likely cause. Only `client` and `key` need more than the right to run INFO.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Finding {
@@ -14,7 +19,7 @@ pub struct Finding {
     pub node: String,
     /// What was measured, in whole sentences.
     pub evidence: String,
-    /// What the operator should do.
+    /// What the operator should do. It is empty for a symptom whose cause has a finding of its own.
     pub next_step: String,
     /// The responsible client, in the form of CLIENT LIST.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -25,6 +30,12 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Returns whether the finding says that clients suffer.
+    #[doc(hidden)]
+    pub fn is_symptom(&self) -> bool {
+        SYMPTOMS.contains(&self.cause.as_str())
+    }
+
     /// Returns the cause and its node, as in `SLOW DISK on n2`.
     pub fn title(&self) -> String {
         format!("{} on {}", self.cause.replace('_', " ").to_uppercase(), self.node)
@@ -36,17 +47,43 @@ impl fmt::Display for Finding {
         writeln!(f, "{}: {}", self.title(), self.evidence)?;
         self.client.iter().try_for_each(|client| writeln!(f, "  Client: {client}"))?;
         self.key.iter().try_for_each(|key| writeln!(f, "  Key:    {key}"))?;
+        if self.next_step.is_empty() {
+            return Ok(());
+        }
         writeln!(f, "  Next:   {}", self.next_step)
     }
 }
 
 /// Joins the findings of several nodes, each with the name of the node that reports them. What a node says
-/// about itself replaces what others suspect.
+/// about itself replaces what others suspect. Symptoms come first.
 pub fn merge(reports: &[(&str, &[Finding])]) -> Vec<Finding> {
-    let all = || reports.iter().flat_map(|(name, all)| all.iter().map(|it| (it.node == *name, it)));
-    let is_replaced =
-        |other: &Finding| all().any(|(is_own, it)| is_own && it.title() == other.title());
-    all().filter(|(is_own, it)| *is_own || !is_replaced(it)).map(|(_, it)| it.clone()).collect()
+    let check = |suspicion: &Finding| {
+        let own = reports.iter().find(|it| it.0 == suspicion.node).map(|it| it.1);
+        let replaces = |it: &Finding| {
+            it.node == suspicion.node
+                && (it.cause == suspicion.cause || it.cause == "busy_processor")
+        };
+        if own.is_some_and(|all| all.iter().any(replaces)) {
+            return None;
+        }
+        // Only the node itself can time its disk, and rule out its processor.
+        let is_unproven =
+            suspicion.cause == "slow_disk" || suspicion.cause == "slow_link" && own.is_none();
+        let [cause, next_step] = ["slow_node", SLOW_NODE_STEP].map(str::to_owned);
+        Some(if is_unproven {
+            Finding { cause, next_step, ..suspicion.clone() }
+        } else {
+            suspicion.clone()
+        })
+    };
+    let mut merged = Vec::new();
+    for (name, all) in reports {
+        merged.extend(
+            all.iter().filter_map(|it| if it.node == *name { Some(it.clone()) } else { check(it) }),
+        );
+    }
+    merged.sort_by_key(|it: &Finding| !it.is_symptom());
+    merged
 }
 
 /// Returns a client's bytes as text that cannot control a terminal or end a line. It has the escapes that

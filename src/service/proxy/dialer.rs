@@ -15,6 +15,7 @@ use tokio::time::sleep;
 
 use super::control::Answer;
 use super::router::{Outcome, Question};
+use super::symptoms::Symptoms;
 use crate::net::{AnyStream, ClientTls, Stream};
 
 /// The idle time after which keepalive probes check a connection to a node.
@@ -116,10 +117,18 @@ impl Dialer {
 }
 
 impl Link {
-    /// Sends a probe. The link can be used again only after [`Outcome::Answered`].
-    pub async fn ask(&mut self, question: &Question) -> io::Result<Outcome> {
+    /// Sends a probe. The link can be used again only after [`Outcome::Answered`]. A full node answers only
+    /// a first probe without `symptoms`.
+    pub async fn ask(
+        &mut self,
+        question: &Question,
+        symptoms: Option<Symptoms>,
+    ) -> io::Result<Outcome> {
         let mut request = BytesMut::new();
-        question.encode(&mut request);
+        match symptoms.filter(|_| question.login.is_none()) {
+            Some(symptoms) => question.message().encode_with(&symptoms, &mut request),
+            None => question.encode(&mut request),
+        }
         self.stream.send(&request).await?;
         if question.login.is_some() {
             self.receive().await?;

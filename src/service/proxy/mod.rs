@@ -20,6 +20,7 @@ pub mod relay;
 pub mod resumption;
 pub mod router;
 mod spares;
+pub(crate) mod symptoms;
 
 use std::io;
 use std::sync::Arc;

@@ -18,6 +18,7 @@ use super::metrics::Counters;
 use super::relay::{Login, Route};
 use super::router::{Outcome, Question, Router, Step};
 use super::spares::Spares;
+use super::symptoms::Watch;
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
@@ -27,6 +28,7 @@ const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 pub struct Nodes {
     pub dialer: Dialer,
     router: Mutex<Router>,
+    symptoms: Mutex<Watch>,
     /// The unused connections of each thread.
     spares: Vec<Arc<Spares>>,
     connect_timeout: Duration,
@@ -62,6 +64,7 @@ impl Nodes {
         let nodes = Nodes {
             dialer: Dialer::new(options.own_node.clone(), options.node_tls.clone()),
             router: Mutex::new(Router::new(options.timeout, options.login.clone())),
+            symptoms: Mutex::new(Watch::new(options.clients_max)),
             spares: (0..threads).map(|_| Arc::default()).collect(),
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,
@@ -102,7 +105,7 @@ impl Nodes {
                 return Ok(Opened { stream: link.stream, controlled: Some(target.number) });
             }
             // The address may lead elsewhere by now. No password and no request may go there.
-            let problem = match link.ask(&Question::default()).await? {
+            let problem = match link.ask(&Question::default(), None).await? {
                 Outcome::Answered(answer) if target.has_sent(&answer) => {
                     let controlled = answer.details.map(|_| target.number);
                     return Ok(Opened { stream: link.stream, controlled });
@@ -214,14 +217,23 @@ impl Nodes {
         question: &Question,
     ) -> io::Result<Outcome> {
         if let Some(link) = link {
-            match link.ask(question).await {
+            let (route, began_us) = (self.route(), self.now_us());
+            let is_master =
+                route.master.is_some() && self.router.lock().target().address == address;
+            let symptoms = self.symptoms.lock().report(&self.counters, route, began_us);
+            let asked =
+                link.ask(question, symptoms.filter(|_| is_master || route.master.is_none())).await;
+            if is_master {
+                self.symptoms.lock().note_answer(self.now_us() - began_us);
+            }
+            match asked {
                 // A node closes a connection that does not log in, and that of every client when it steps down.
                 Err(error) if is_closed(&error) => (),
                 asked => return asked,
             }
         }
         let opened = self.dialer.dial(address, None).await?;
-        link.insert(opened).ask(&Question::default()).await
+        link.insert(opened).ask(&Question::default(), None).await
     }
 
     /// Passes an outcome to the router, and publishes what it decides.

@@ -126,9 +126,13 @@ impl Question {
     /// Appends the requests of the probe.
     pub fn encode(&self, out: &mut BytesMut) {
         out.extend_from_slice(self.login.as_deref().unwrap_or_default());
+        self.message().encode(out);
+    }
+
+    pub(super) fn message(&self) -> Message {
         match self.wait_ms {
-            0 => Message::Probe.encode(out),
-            longest_ms => Control::AwaitMaster { longest_ms }.encode(out),
+            0 => Message::Probe,
+            longest_ms => Message::Control(Control::AwaitMaster { longest_ms }),
         }
     }
 }

@@ -1,9 +1,10 @@
 //! What CLIENT LIST and INFO show about clients.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 
 use super::state::{ClientFlag, ClientState, Labels};
 use crate::command::audit::without_password;
+use crate::command::spec::Spec;
 use crate::command::table;
 use crate::status::diagnosis::printable;
 
@@ -12,6 +13,8 @@ use crate::status::diagnosis::printable;
 pub(super) struct Shown {
     watched_keys: AtomicUsize,
     is_paused: AtomicBool,
+    /// One more than the number of the wait that the client is in, or 0.
+    wait: AtomicU8,
     /// 0 without CLIENT TRACKING, and otherwise one more than the id in REDIRECT.
     redirect: AtomicU64,
     is_broadcast: AtomicBool,
@@ -76,6 +79,21 @@ impl ClientState {
         self.shown.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
+    /// Shows the diagnosis which kind of wait the client is in, by its number.
+    #[inline]
+    pub fn show_wait(&self, kind: Option<u8>) {
+        self.shown.wait.store(kind.map_or(0, |it| it + 1), Ordering::Relaxed);
+    }
+
+    pub fn shown_wait(&self) -> Option<usize> {
+        usize::from(self.shown.wait.load(Ordering::Relaxed)).checked_sub(1)
+    }
+
+    /// Returns the command that the client has sent last.
+    pub fn last_spec(&self) -> Option<&'static Spec> {
+        table::at(self.last_command.load(Ordering::Relaxed).checked_sub(1)?)
+    }
+
     /// Shows the client's tracking, if it is on: the id in REDIRECT or 0, and whether it has BCAST.
     pub fn show_tracking(&self, tracking: Option<(u64, bool)>) {
         let redirect = tracking.map_or(0, |(id, _)| id.saturating_add(1));
@@ -116,8 +134,7 @@ impl ClientState {
         let idle = connection.map_or(0, |connection| connection.idle().as_secs());
         let [channels, patterns, shard_channels] = self.mailbox().counts();
         let multi = self.queued.load(Ordering::Relaxed) as i64 - 1;
-        let last = self.last_command.load(Ordering::Relaxed).checked_sub(1).and_then(table::at);
-        let command = running.unwrap_or(last.map_or("NULL", |spec| spec.name));
+        let command = running.unwrap_or(self.last_spec().map_or("NULL", |spec| spec.name));
         let replies = connection.map_or(0, |connection| connection.output_bytes());
         let output = replies + self.mailbox().bytes();
         let user = String::from_utf8_lossy(&self.login().name()).into_owned();

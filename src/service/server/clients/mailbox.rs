@@ -16,6 +16,7 @@ use crate::command::acl::User;
 use crate::proxy::resumption::Position;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::{Client, Counts};
+use crate::server::clients::tally::Harm;
 
 /// The estimated overhead of one message, in bytes.
 const MESSAGE_BYTES: usize = 64;
@@ -263,6 +264,8 @@ impl Mailbox {
                     "disconnected slow subscriber {id} from {address}: {all} unsent bytes exceed \
                      client-output-buffer-limit"
                 );
+                connection
+                    .note_loss(("its messages exceed client-output-buffer-limit", Harm::Always));
                 connection.kill();
             }
             return Posted::Lost;

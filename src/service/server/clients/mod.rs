@@ -17,6 +17,7 @@ pub(super) mod pause;
 pub(super) mod promotion;
 pub mod registry;
 pub(super) mod state;
+pub(super) mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -72,12 +73,19 @@ impl Clients {
 
     pub(super) fn remove(&self, id: u64) {
         let mut by_id = self.by_id.lock();
-        if by_id.remove(&id).is_some_and(|client| client.is_dismissed()) {
+        let Some(client) = by_id.remove(&id) else { return };
+        if client.is_dismissed() {
             let mut dismissed = self.dismissed.lock();
             if dismissed.len() >= DISMISSED_MAX {
                 dismissed.clear();
             }
             dismissed.insert(id);
+        }
+        drop(by_id);
+        if let Some(registry) = self.registry()
+            && let Some(reason) = client.connection().and_then(|it| it.loss())
+        {
+            registry.losses().add(reason, || Some(client.description()));
         }
     }
 

@@ -20,6 +20,8 @@ pub(in crate::server) struct Pause {
     /// Which commands are paused, and when the pause ends. The time is in milliseconds on the clock
     /// that timestamps log entries.
     state: Mutex<Option<(Paused, u64)>>,
+    /// The description of the client that has sent the latest CLIENT PAUSE.
+    pub client: Mutex<String>,
 }
 
 impl Pause {

@@ -15,8 +15,12 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
+use super::tally::{Event, Harm, Tally};
 use crate::client_memory::{Account, Budget, Limit, Signal};
 use crate::server::clients::announced::AnnouncedBytes;
+
+pub(in crate::server) const REFUSED: Event = ("the node has too many", Harm::Always);
+pub(in crate::server) const EVICTED: Event = ("the memory for clients was used up", Harm::Always);
 
 const STAY: u8 = 0;
 const FINISH: u8 = 1;
@@ -52,6 +56,10 @@ pub struct Client {
     /// Whether the client was seen to close its sending side during a long read.
     has_closed: AtomicBool,
     is_from_node: AtomicBool,
+    /// Whether the client has sent [`crate::status::hello::TOOL_GREETING`].
+    is_tool: AtomicBool,
+    /// Why the node closes the connection against the client's will.
+    loss: OnceLock<Event>,
     has_stalled_on_output: AtomicBool,
     memory: Account,
     counts: Arc<Counts>,
@@ -91,7 +99,24 @@ impl Client {
             self.address
         );
         self.counts.evicted.fetch_add(1, Ordering::Relaxed);
+        self.note_loss(EVICTED);
         self.kill();
+    }
+
+    pub(in crate::server) fn note_loss(&self, reason: Event) {
+        self.loss.get_or_init(|| reason);
+    }
+
+    pub(super) fn loss(&self) -> Option<Event> {
+        self.loss.get().copied()
+    }
+
+    pub(in crate::server) fn is_tool(&self) -> bool {
+        self.is_tool.load(Ordering::Relaxed)
+    }
+
+    pub(in crate::server) fn set_tool(&self) {
+        self.is_tool.store(true, Ordering::Relaxed);
     }
 
     /// Returns the client id. Ids count up from 1 and are not reused within a process.
@@ -281,6 +306,7 @@ pub struct ClientRegistry {
     clients_max: AtomicUsize,
     /// The number of connections that were refused because of the limit.
     refused: AtomicU64,
+    losses: Tally,
     clients: Mutex<BTreeMap<u64, Arc<Client>>>,
     next_id: AtomicU64,
     removed: Notify,
@@ -297,6 +323,7 @@ impl ClientRegistry {
         ClientRegistry {
             clients_max: AtomicUsize::new(clients_max),
             refused: AtomicU64::new(0),
+            losses: Tally::default(),
             clients: Mutex::default(),
             next_id: AtomicU64::new(1),
             removed: Notify::new(),
@@ -309,6 +336,11 @@ impl ClientRegistry {
 
     pub(in crate::server) fn budget(&self) -> &Budget {
         &self.budget
+    }
+
+    /// Returns the connections that the node has refused or closed.
+    pub(in crate::server) fn losses(&self) -> &Tally {
+        &self.losses
     }
 
     pub(in crate::server) fn message_bytes(&self) -> usize {
@@ -344,8 +376,17 @@ impl ClientRegistry {
     /// Adds a connection until the [`Registration`] is dropped. Returns `None` if the limit is
     /// reached.
     pub fn register(self: &Arc<Self>, address: SocketAddr) -> Option<Registration> {
+        self.register_below(self.clients_max(), address)
+    }
+
+    pub(in crate::server) fn register_below(
+        self: &Arc<Self>,
+        clients_max: usize,
+        address: SocketAddr,
+    ) -> Option<Registration> {
         let mut clients = self.clients.lock();
-        if clients.len() >= self.clients_max() {
+        if clients.len() >= clients_max {
+            self.losses.add(REFUSED, || None);
             self.refused.fetch_add(1, Ordering::Relaxed);
             return None;
         }
@@ -359,6 +400,8 @@ impl ClientRegistry {
             is_tls: OnceLock::new(),
             has_closed: AtomicBool::new(false),
             is_from_node: AtomicBool::new(false),
+            is_tool: AtomicBool::new(false),
+            loss: OnceLock::new(),
             has_stalled_on_output: AtomicBool::new(false),
             last_used_ms: AtomicU64::new(coarse_ms()),
 

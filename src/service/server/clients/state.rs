@@ -17,6 +17,7 @@ use super::limits::SharedOutputLimits;
 use super::login::Login;
 use super::mailbox::Mailbox;
 use super::registry::Client;
+use super::tally::Harm;
 use crate::proxy::control::Origin;
 use crate::server::ClientRefusal;
 use crate::server::clients::listing::{Shown, Traffic};
@@ -325,7 +326,12 @@ impl ClientState {
         let was_killed = self.killed.swap(true, Ordering::SeqCst);
         match self.connection() {
             Some(connection) if self.id() == by => connection.finish(),
-            Some(connection) => connection.kill(),
+            Some(connection) => {
+                if !self.is_replaced() {
+                    connection.note_loss(("another client sent CLIENT KILL", Harm::IfLasting));
+                }
+                connection.kill();
+            }
             None => (),
         }
         !was_killed

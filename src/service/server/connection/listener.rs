@@ -17,6 +17,7 @@ use super::refusal::Refusals;
 use super::socket::{Listening, Socket};
 use crate::net::tasks;
 use crate::net::{Stream, enable_keepalive};
+use crate::server::clients::tally::Harm;
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry};
 use crate::server::threads::io_threads::IoThreads;
@@ -145,13 +146,14 @@ fn accept<H: ConnectionHandler>(
     port: Arc<Port<H>>,
     threads: &Arc<IoThreads>,
 ) -> io::Result<JoinHandle<()>> {
-    let runtime = &threads.clients()[threads.next_for_client()];
+    let own_thread = threads.next_for_client();
+    let runtime = &threads.clients()[own_thread];
     let _entered = runtime.enter();
     let (listener, threads) = (socket.register()?, threads.clone());
     Ok(tasks::spawn_on(runtime, async move {
         let mut failing = false;
         loop {
-            match accept_one(&listener, &port, &threads).await {
+            match accept_one(&listener, &port, &threads, own_thread).await {
                 Ok(()) => failing = false,
                 Err(error) => {
                     // Log only the first failure, because a lack of file descriptors can last a
@@ -160,6 +162,8 @@ fn accept<H: ConnectionHandler>(
                         tracing::warn!("cannot accept clients; retrying: {error}");
                     }
                     failing = true;
+                    let reason = "the node could not accept it, as when it has too many open files";
+                    port.admission.registry.losses().add((reason, Harm::IfLasting), || None);
                     sleep(Duration::from_millis(50)).await;
                 }
             }
@@ -171,11 +175,16 @@ async fn accept_one<H: ConnectionHandler>(
     listener: &Listening,
     port: &Arc<Port<H>>,
     threads: &IoThreads,
+    own_thread: usize,
 ) -> io::Result<()> {
     let (socket, address) = listener.accept().await?;
     let Admission { registry, tls, refusals, .. } = &port.admission;
     let Some(registration) = registry.register(address) else {
-        refusals.refuse_new(socket, tls.clone()).await;
+        let port = port.clone();
+        let serve_tool = move |stream| async move {
+            Box::pin(port.serve_tool(stream, address, own_thread)).await
+        };
+        refusals.refuse_new(socket, tls.clone(), serve_tool).await;
         return Ok(());
     };
 

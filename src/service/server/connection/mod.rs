@@ -57,6 +57,7 @@ use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
 use crate::client_memory::{Account, Buffer, Need};
 use crate::net::AnyStream;
+use crate::server::clients::tally::Harm;
 use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 
 /// How long input is read and discarded before closing. Closing with unread input would reset the
@@ -250,6 +251,10 @@ impl<H: ConnectionHandler> Connection<H> {
         }
         match (state.input.undecodable, state.sending) {
             (Some(Undecodable::Malformed(error)), _) => {
+                state
+                    .registration
+                    .client()
+                    .note_loss(("its request was malformed or too large", Harm::IfLasting));
                 match state.input.explain(error) {
                     Some(reply) => reply.encode(resp::Protocol::Resp2, &mut state.out),
                     None => state.handler.on_decode_error(error, &mut state.out),
@@ -260,6 +265,10 @@ impl<H: ConnectionHandler> Connection<H> {
             (Some(Undecodable::WrongProtocol(protocol)), _) => {
                 let address = state.registration.client().address();
                 let name = protocol.name();
+                state
+                    .registration
+                    .client()
+                    .note_loss(("it speaks TLS or HTTP instead of RESP", Harm::IfFrequent));
                 tracing::warn!(
                     "closed the connection from {address}: the client speaks {name} instead of RESP"
                 );
@@ -713,7 +722,7 @@ impl<H: ConnectionHandler> State<H> {
         Some(soft.map_or(stalled, |soft| soft.min(stalled)))
     }
 
-    fn close(&self, reason: &str) -> End {
+    fn close(&self, reason: &'static str) -> End {
         tracing::warn!(
             "closed the connection of client {} from {}: {reason}; {} bytes of replies and {} \
              bytes of requests were pending",
@@ -722,6 +731,7 @@ impl<H: ConnectionHandler> State<H> {
             self.backlog.bytes() + self.out.len(),
             self.input.undecoded_bytes(),
         );
+        self.registration.client().note_loss((reason, Harm::Always));
         // A proxy must not hide this from its client.
         self.registration.client().kill();
         End::Immediate

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{ConnectionHandler, LINGER};
 use crate::net::tls::{Counted, Endpoint};
 use crate::net::{LogLimit, Stream, is_closed};
+use crate::server::clients::tally::Harm;
 use crate::server::registry::Client;
 
 /// The most handshakes in progress. Further clients wait for a slot.
@@ -130,6 +131,9 @@ impl ClientPortTls {
 
     fn log(&self, client: &Client, error: &io::Error) {
         let address = client.address();
+        if !is_closed(error) {
+            client.note_loss(("TLS could not be established", Harm::IfLasting));
+        }
         if !is_closed(error) && self.log_limit.permits() {
             tracing::warn!("closed the connection from {address}: {error}");
         } else {

@@ -13,6 +13,7 @@ use super::refusal::Refusals;
 use super::{Connection, ConnectionHandler};
 use crate::net::{AnyStream, Stream};
 use crate::proxy::control::RELEASED;
+use crate::server::clients::tally::Harm;
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry, Registration};
 
@@ -55,6 +56,7 @@ impl<H: ConnectionHandler> Port<H> {
             (stream, _counted) = opened;
         }
         if let Some(error) = handler.denial() {
+            registration.client().note_loss(("the node is in protected mode", Harm::IfLasting));
             handler.on_close();
             return Box::pin(send_and_close(stream, error.as_bytes())).await;
         }
@@ -72,6 +74,26 @@ impl<H: ConnectionHandler> Port<H> {
         if let Some(connection) = Box::pin(self.admit(stream, address, true, thread)).await {
             self.serve(connection, thread).await;
         }
+    }
+
+    /// Serves a tool beyond the limit on clients. Its greeting has been read.
+    pub async fn serve_tool(&self, mut stream: Stream, address: SocketAddr, thread: usize) {
+        let Admission { registry, limits, tls, .. } = &self.admission;
+        let Some(registration) = registry.register_below(usize::MAX, address) else { return };
+        let client = registration.client();
+        let mut handler = (self.make_handler)(client.clone(), thread);
+        client.set_tool();
+        if let Some(tls) = tls {
+            tls.introduce(&stream, client, &mut handler);
+        }
+        if let Some(idle) = handler.keepalive() {
+            // The connection works without keepalive probes too.
+            let _ = stream.enable_keepalive(idle);
+        }
+        if handler.denial().is_some() || stream.send(b"+OK\r\n").await.is_err() {
+            return handler.on_close();
+        }
+        Connection::new(AnyStream::Socket(stream), handler, registration, *limits).run().await;
     }
 
     async fn serve(&self, mut connection: Connection<H>, thread: usize) {

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use bytes::Bytes;
 
 use super::Cause;
+use super::figures::mib;
 use crate::keyspace::{Feed, ReadError, View};
 use crate::node::Role;
 use crate::server::Backend;
@@ -74,10 +75,6 @@ pub fn examine(backend: &NodeBackend, feeds: &mut Feeds, now_us: u64) -> Vec<Fou
         found.push((LOG_HELD_BACK.on(node, evidence), None));
     }
     found
-}
-
-fn mib(bytes: u64) -> String {
-    format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }
 
 fn unbounded_streams(rows: &dyn Rows) -> Result<Vec<Stream>, ReadError> {

@@ -1,10 +1,12 @@
-//! The rules for what clients do: long calls, a hot key, and a flood.
+//! Which resource the load uses up while requests wait, and which command, client or job takes most of it.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 use super::Cause;
-use crate::server::Shared;
+use super::figures::{Figures, Heaviest, mib};
+use super::symptoms::Waits;
+use crate::command::table;
+use crate::server::statistics::costs::Costs;
 use crate::server::statistics::findings::Found;
 use crate::server::statistics::long_calls::LongCall;
 use crate::status::diagnosis::{Finding, duration_text};
@@ -28,124 +30,231 @@ pub const FLOODING_CLIENT: Cause = Cause(
     "Slow that program down, or end its connection with CLIENT KILL ADDR. \
      `arakoon top --sort calls` lists all such connections.",
 );
+pub const HEAVY_TRAFFIC: Cause = Cause(
+    "heavy_traffic",
+    "Use smaller values, or slow that program down. `arakoon top --sort bytes` lists clients and keys.",
+);
+pub const BACKGROUND_JOB: Cause = Cause(
+    "background_job",
+    "It ends by itself; `backlogs` in INFO shows what is left. If it returns, spread that work over more time.",
+);
+pub const OVERLOAD: Cause = Cause(
+    "overload",
+    "Lower the load, read on replicas, or use a faster machine. `arakoon top` shows what the load consists of.",
+);
 
-/// The long calls of one command or script are a cause if they took this long within a minute. One write is
-/// enough if it took [`STALL_US`].
-const LONG_CALLS_US: u64 = 1_000_000;
-const STALL_US: u64 = 100_000;
-const LONG_CALLS_NAMED_MAX: usize = 3;
-
-/// A key is hot if it is in half of the calls of this many seconds, at this rate, in this many samples.
-const HOT_KEY_SECONDS: usize = 10;
-const HOT_KEY_RATE: u64 = 2000;
+/// A command is costly from this mean time on.
+const COSTLY_NS: u64 = 300_000;
+/// A key is hot if it is in half of the calls, and in this many samples.
 const HOT_KEY_SAMPLES: u64 = 20;
+/// The least commands and bytes per second that can use up a thread.
+const FLOOD_RATE: u64 = 1000;
+const BYTES_RATE: u64 = 16 << 20;
+/// A background job matters from this many microseconds per second on.
+const JOB_US: u64 = 200_000;
+/// The beginnings of the names of background threads, and their work.
+const JOB_THREADS: [(&str, &str); 7] = [
+    ("snapshot", "Writing a snapshot"),
+    ("flush", "Flushing the store"),
+    ("fjall", "Compacting the store"),
+    ("tombstones", "Compacting the store"),
+    ("export", "An export"),
+    ("dump", "Writing the RDB file"),
+    ("read", "Sending data to a node that catches up"),
+];
 
-/// A connection floods if it sends this many commands a second, and this many times as much as any normal one.
-/// A pool also uses its connections unevenly, but without such a gap.
-const CONNECTION_RATE: f64 = 1000.0;
-const FLOOD_FACTOR: f64 = 10.0;
-/// The least commands per second of such connections, and of all others. Without others, no one suffers.
-const FLOOD_RATE: f64 = 5000.0;
-const OTHERS_RATE: f64 = 20.0;
-/// The weight of the last second in a connection's rate.
-const LAST_SECOND_WEIGHT: f64 = 0.3;
-
-pub fn long_calls(shared: &Shared, node: &str, now_us: u64) -> Vec<Found> {
-    let calls = shared.stats.long_calls.recent(now_us);
-    let mut groups = BTreeMap::<_, Vec<&LongCall>>::new();
-    for call in &calls {
-        let name = call.script.as_deref().ok_or(call.command);
-        groups.entry((name, call.is_logged)).or_default().push(call);
+pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Found> {
+    let mut found = Vec::from_iter(waits.writes.and_then(|it| write_path(figures, it.stalled_us)));
+    if found.is_empty() && figures.script_runs && (waits.any() || has_busy_errors(figures)) {
+        let evidence = "A script has been holding the apply thread for over a second. The master names it when it ends.";
+        found.push((LONG_SCRIPT.on(&figures.node, evidence.to_owned()), None));
     }
-    let mut groups: Vec<_> = groups.into_values().collect();
-    groups.sort_by_key(|group| Reverse((group[0].is_logged, total_us(group))));
-    let described = groups.iter().filter_map(|group| describe(group, node, now_us));
-    let mut found: Vec<_> = described.take(LONG_CALLS_NAMED_MAX).collect();
-    if shared.scripts.running.in_log.busy(LONG_CALLS_US / 1000, || now_us).is_some()
-        && found.iter().all(|(it, _)| it.cause != LONG_SCRIPT.0)
-    {
-        let evidence =
-            "A script has been running for over a second. The master names it when it ends.";
-        found.push((LONG_SCRIPT.on(node, evidence.to_owned()), None));
+    if found.is_empty() && (waits.is_crowded || waits.io_thread.is_some()) {
+        found.extend(figures.used_up("io ").map(|percent| user_of_thread(figures, false, percent)));
+    }
+    found.extend(waits.long_reads.and_then(|_| longest_calls(figures, false, 0)));
+    if found.is_empty() && waits.writes.or(waits.io_thread).is_some() {
+        found.extend(background_thread(figures).map(|it| (it, None)));
     }
     found
 }
 
-fn total_us(calls: &[&LongCall]) -> u64 {
-    calls.iter().map(|call| call.us).sum()
+fn has_busy_errors(figures: &Figures) -> bool {
+    figures.seconds.iter().any(|it| it.errors.keys().any(|event| event.0 == "BUSY"))
 }
 
-/// Judges the calls of one command or script, which are in the order of time.
-fn describe(calls: &[&LongCall], node: &str, now_us: u64) -> Option<Found> {
-    let longest = calls.iter().max_by_key(|call| call.us)?;
-    if total_us(calls) < LONG_CALLS_US && !(longest.is_logged && longest.us >= STALL_US) {
+/// Explains `stalled_us` of waiting by the apply thread, the log's bandwidth, or the debt to a job.
+fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
+    let node = &figures.node;
+    // A resource explains nothing while the writes wait far longer for a disk or for the fastest peer.
+    let answering = figures.peers.values().filter(|it| it.entry.count > 0);
+    let peer = answering.map(|it| it.entry).min_by_key(|it| it.median_us);
+    let peer_us = peer.filter(|it| it.median_us >= 15_000).map_or(0, |it| it.count * it.median_us);
+    let elsewhere_us = figures.sum(|it| it.sync.long_us).max(peer_us);
+    let needed_us = stalled_us.max(elsewhere_us) / 3;
+    if let Some(found) = longest_calls(figures, true, needed_us) {
+        return Some(found);
+    }
+    if figures.script_runs {
         return None;
     }
-    let (cause, subject) = match &longest.script {
-        Some(script) => (LONG_SCRIPT, format!("The script {script}")),
-        None if longest.is_logged => (COSTLY_WRITE, longest.command.to_uppercase()),
-        None => (COSTLY_READ, longest.command.to_uppercase()),
-    };
-    let verb = if longest.is_logged { "held up all writes" } else { "ran" };
-    let (time, age_s) =
-        (duration_text(longest.us), now_us.saturating_sub(calls.last()?.ended_us) / 1_000_000);
-    let evidence = match calls.len() {
-        1 => format!("{subject} {verb} for {time}, {age_s} s ago."),
-        count => format!(
-            "{subject} {verb} {count} times within a minute, for up to {time}, last {age_s} s ago."
-        ),
-    };
-    let client = Some(longest.client.clone());
-    Some((Finding { client, ..cause.on(node, evidence) }, longest.first_key.clone()))
+    if let Some(rate) = figures.heavy_log() {
+        let resource = format!("The disks and links carry {} of writes a second.", mib(rate));
+        return Some((traffic(node, &resource, figures.by_input.as_ref(), "send"), None));
+    }
+    let running_us = figures.threads().find(|it| it.0 == "apply").map_or(0, |it| it.1.running_us);
+    let of_jobs_us = running_us.saturating_sub(figures.rate(|it| it.apply.us));
+    let (queue_us, apply_us) =
+        (figures.sum(|it| it.queue.long_us), figures.sum(|it| it.apply.long_us));
+    let is_throttled =
+        queue_us >= needed_us.max(2 * (elsewhere_us + apply_us + figures.ready_us("driver")));
+    if !figures.store.jobs.is_empty() && (of_jobs_us >= JOB_US || is_throttled) {
+        let jobs = figures.store.jobs.join(", ").replace('_', " ");
+        let evidence =
+            format!("Writes share the apply thread with work that has a backlog: {jobs}.");
+        return Some((BACKGROUND_JOB.on(node, evidence), None));
+    }
+    // The stages of a write take turns, so this thread limits them long before it is always busy.
+    let percent = (figures.rate(|it| it.apply.us) / 10_000).min(100);
+    (running_us >= JOB_US && percent >= 35 && apply_us >= needed_us)
+        .then(|| user_of_thread(figures, true, percent))
 }
 
-pub fn hot_key(shared: &Shared, node: &str) -> Option<Found> {
-    let period = shared.stats.profile.recent(HOT_KEY_SECONDS);
-    let (key, cost) = *period.keys.ranked(|it| it.calls).first()?;
-    let rate = cost.calls.saturating_mul(1_000_000) / period.us.max(1);
-    let percent = (cost.calls * 100 / period.total.calls.max(1)).min(100);
-    (percent >= 50 && rate >= HOT_KEY_RATE && cost.samples >= HOT_KEY_SAMPLES).then(|| {
-        let evidence = format!("One key is in {percent}% of all commands, about {rate} a second.");
-        (HOT_KEY.on(node, evidence), Some(key.clone()))
+/// Names the command or script whose long calls took the most time, if all of them took `needed_us`. Such
+/// calls did much work, so they did not merely wait for a processor.
+fn longest_calls(figures: &Figures, is_logged: bool, needed_us: u64) -> Option<Found> {
+    let mut groups = BTreeMap::<_, Vec<&LongCall>>::new();
+    for call in figures.long_calls.iter().filter(|it| it.is_logged == is_logged) {
+        groups.entry(call.script.as_deref().ok_or(call.command)).or_default().push(call);
+    }
+    let total_us = |calls: &&Vec<&LongCall>| calls.iter().map(|it| it.us).sum::<u64>();
+    let explains = groups.values().map(|it| total_us(&it)).sum::<u64>() >= needed_us;
+    let calls = groups.values().max_by_key(total_us).filter(|_| explains)?;
+    let longest = calls.iter().max_by_key(|call| call.us)?;
+    let (cause, subject) = costly(longest.command, longest.script.as_ref(), is_logged);
+    let verb =
+        if is_logged { "held up all writes on the apply thread" } else { "ran on a processor" };
+    let evidence = match (calls.len(), duration_text(longest.us)) {
+        (1, time) => format!("{subject} {verb} for {time}."),
+        (count, time) => format!("{subject} {verb} {count} times, for up to {time}."),
+    };
+    let client = Some(longest.client.clone());
+    Some((Finding { client, ..cause.on(&figures.node, evidence) }, longest.first_key.clone()))
+}
+
+fn costly(command: &str, script: Option<&String>, is_logged: bool) -> (Cause, String) {
+    match script {
+        Some(script) => (LONG_SCRIPT, format!("The script {script}")),
+        None if is_logged => (COSTLY_WRITE, command.to_uppercase()),
+        None => (COSTLY_READ, command.to_uppercase()),
+    }
+}
+
+/// Names what takes most of the apply thread or of an I/O thread: by time, by calls, by bytes, or by key.
+fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
+    let (node, profile) = (&figures.node, &figures.profile);
+    let thread = if is_apply { "The apply thread" } else { "An I/O thread" };
+    let resource = format!("{thread} is busy {percent}% of the time.");
+    let runs_here = |command: &str| {
+        let spec = table::find_with_index(command.as_bytes()).map(|it| it.1);
+        spec.is_none_or(|it| it.runs_lua() || it.name == "exec" || it.is_write() == is_apply)
+    };
+    let commands = profile.commands.ranked(|it| it.ns);
+    let first = commands.into_iter().find(|it| runs_here(it.0));
+    // The command takes half of the time of all, and a tenth of the window.
+    if let Some((command, cost)) =
+        first.filter(|it| it.1.ns >= (profile.total.ns / 2).max(profile.us * 100))
+        && cost.ns / cost.calls.max(1) >= COSTLY_NS
+    {
+        let (cause, subject) =
+            costly(command, above(&profile.scripts, cost.ns / 2).as_ref(), is_apply);
+        let each = duration_text(cost.ns / cost.calls.max(1) / 1000);
+        let evidence =
+            format!("{resource} {subject} takes most of that, with {each} for each call.");
+        let clients = profile.clients.ranked(|it| it.ns);
+        let client = clients.iter().find(|it| it.1.ns / it.1.calls.max(1) >= COSTLY_NS / 2);
+        let finding = Finding { client: client.map(|it| it.0.clone()), ..cause.on(node, evidence) };
+        return (finding, above(&profile.keys, cost.ns / 2));
+    }
+    let floods = |it: &&Heaviest| it.rate >= FLOOD_RATE && (!is_apply || runs_here(it.command));
+    if let Some(it) = figures.by_calls.as_ref().filter(floods) {
+        let evidence =
+            format!("{resource} {}", share(it, "send", |count| format!("{count} commands")));
+        return (
+            Finding { client: Some(it.client.clone()), ..FLOODING_CLIENT.on(node, evidence) },
+            None,
+        );
+    }
+    for (heaviest, verb) in [(&figures.by_input, "send"), (&figures.by_output, "receive")] {
+        if !is_apply && heaviest.as_ref().is_some_and(|it| it.rate >= BYTES_RATE) {
+            return (traffic(node, &resource, heaviest.as_ref(), verb), None);
+        }
+    }
+    hot_key(figures).unwrap_or_else(|| {
+        let rate = figures.rate(|it| it.commands);
+        let most = first.map(|it| format!(" {} takes the most time.", it.0.to_uppercase()));
+        let evidence = format!(
+            "{resource} No client stands out in {rate} commands a second.{}",
+            most.unwrap_or_default()
+        );
+        (OVERLOAD.on(node, evidence), None)
     })
 }
 
-/// The total and the smoothed rate of each connection's commands, by id.
-#[derive(Default)]
-pub struct ClientRates(HashMap<u64, (u64, f64)>);
+/// Returns the costliest name, if it took `ns`.
+fn above<N: Clone + Ord + std::hash::Hash>(costs: &Costs<N>, ns: u64) -> Option<N> {
+    costs.ranked(|it| it.ns).first().filter(|it| it.1.ns >= ns).map(|it| it.0.clone())
+}
 
-impl ClientRates {
-    /// Updates the rates, and looks for a flood.
-    pub fn examine(&mut self, shared: &Shared, node: &str, elapsed_us: u64) -> Option<Finding> {
-        let before = std::mem::take(&mut self.0);
-        let mut active: Vec<(f64, _)> = Vec::new();
-        for client in shared.clients.all() {
-            let (seen, rate) = before.get(&client.id()).copied().unwrap_or_default();
-            let total = client.traffic.commands.get();
-            let last = total.saturating_sub(seen) as f64 * 1e6 / elapsed_us as f64;
-            let rate = rate + (last - rate) * LAST_SECOND_WEIGHT;
-            self.0.insert(client.id(), (total, rate));
-            active.extend((rate >= 1.0).then_some((rate, client)));
-        }
-        active.sort_by(|one, other| other.0.total_cmp(&one.0));
-        let is_gap =
-            |at: &usize| active[at - 1].0 >= CONNECTION_RATE.max(active[*at].0 * FLOOD_FACTOR);
-        let (heavy, rest) = active.split_at((1..=active.len() / 2).find(is_gap)?);
-        let [flood, others] = [heavy, rest].map(|part| part.iter().map(|it| it.0).sum::<f64>());
-        if flood < FLOOD_RATE.max(2.0 * others) || others < OTHERS_RATE {
-            return None;
-        }
-        let subject = match heavy.len() {
-            1 => "One connection sends".to_owned(),
-            count => format!("{count} connections send"),
-        };
+fn share(it: &Heaviest, verb: &str, amount: fn(u64) -> String) -> String {
+    let subject = match it.connections {
+        1 => format!("One connection {verb}s"),
+        count => format!("{count} connections {verb}"),
+    };
+    let ([rate, other_rate], command) =
+        ([it.rate, it.other_rate].map(amount), it.command.to_uppercase());
+    format!(
+        "{subject} {rate} a second ({command}), and the other {} together {other_rate}.",
+        it.other_connections
+    )
+}
+
+fn traffic(node: &str, resource: &str, heaviest: Option<&Heaviest>, verb: &str) -> Finding {
+    // The rates miss connections that last less than a second, and those may be the heavy ones.
+    let heaviest = heaviest.filter(|it| it.rate >= 512 << 10);
+    let user = heaviest.map_or("No client stands out.".to_owned(), |it| share(it, verb, mib));
+    let client = heaviest.map(|it| it.client.clone());
+    Finding { client, ..HEAVY_TRAFFIC.on(node, format!("{resource} {user}")) }
+}
+
+/// Names a key that is in most commands while an I/O thread is used up. It blames no client, so it also
+/// warns before requests wait.
+pub fn hot_key(figures: &Figures) -> Option<Found> {
+    let (busy, period) = (figures.used_up("io ")?, &figures.profile);
+    let (key, cost) = *period.keys.ranked(|it| it.calls).first()?;
+    let rate = cost.calls.saturating_mul(1_000_000) / period.us.max(1);
+    let percent = (cost.calls * 100 / period.total.calls.max(1)).min(100);
+    (percent >= 50 && cost.samples >= HOT_KEY_SAMPLES).then(|| {
         let evidence = format!(
-            "{subject} {flood:.0} commands a second, and the other {} together {others:.0}.",
-            rest.len()
+            "An I/O thread is busy {busy}% of the time. One key is in {percent}% of all commands, about {rate} a second."
         );
-        Some(Finding {
-            client: Some(heavy.first()?.1.description()),
-            ..FLOODING_CLIENT.on(node, evidence)
-        })
-    }
+        (HOT_KEY.on(&figures.node, evidence), Some(key.clone()))
+    })
+}
+
+/// Names a thread that takes much of the disk or the processor, if requests wait for that resource.
+fn background_thread(figures: &Figures) -> Option<Finding> {
+    let awaits_disk = figures.rate(|it| it.sync.long_us) >= JOB_US;
+    let awaits_processor = figures.threads().map(|it| it.1.ready_us).sum::<u64>() >= JOB_US;
+    figures.threads().find_map(|(name, used)| {
+        let (_, job) = JOB_THREADS.iter().find(|it| name.starts_with(it.0))?;
+        let evidence = if awaits_disk && used.written_bytes >= BYTES_RATE {
+            format!("{job} writes {} a second to the disk.", mib(used.written_bytes))
+        } else if !awaits_disk && awaits_processor && used.running_us >= 2 * JOB_US {
+            format!("{job} takes {}% of a processor core.", used.running_us / 10_000)
+        } else {
+            return None;
+        };
+        Some(BACKGROUND_JOB.on(&figures.node, evidence))
+    })
 }

@@ -1,73 +1,119 @@
-//! The rules for slow disks and slow links.
-
-use std::collections::BTreeMap;
+//! The processors, disks and links that are slower than the load explains.
+//!
+//! A thread without a processor makes every disk and link seem slow, so the processor comes first. A master
+//! can only suspect its peers, and [`crate::status::diagnosis::merge`] checks that against their own findings.
 
 use super::Cause;
-use crate::node::timings::Timing;
-use crate::paxos::NodeId;
-use crate::server::node_backend::NodeBackend;
-use crate::status::diagnosis::{Finding, duration_text};
+use super::figures::{Figures, Peer};
+use super::symptoms::{LASTING_SECONDS, Waits};
+use crate::server::statistics::experience::{Wait, Waited};
+use crate::status::diagnosis::{Finding, SLOW_NODE_STEP, duration_text};
 
+pub const BUSY_PROCESSOR: Cause = Cause(
+    "busy_processor",
+    "Check what else runs on that machine (top), its swapping, and the CPU limit of its container.",
+);
 pub const SLOW_DISK: Cause = Cause(
     "slow_disk",
     "Check the disk of that node's directory (iostat -x 1). If it is the master and its replicas have fast disks, run `arakoon failover`.",
 );
 pub const SLOW_LINK: Cause = Cause(
     "slow_link",
-    "Check that network path (ping, mtr). If all links of the master are slow, run `arakoon failover`.",
+    "Check that network path (ping, mtr), and then that node's processor. If all links of the master are slow, run `arakoon failover`.",
 );
+pub const SLOW_NODE: Cause = Cause("slow_node", SLOW_NODE_STEP);
 
 const SAMPLES_MIN: u64 = 8;
-/// A sync or a round trip is slow from this time on.
+/// A sync, a round trip or the wait for a processor is slow from this time on.
 const SLOW_US: u64 = 15_000;
-/// Zones may be far apart. Below this time, a link between two is slow only if it has been twice as fast.
+/// Below this time, a link between two zones is slow only if it has been twice as fast.
 const FAR_US: u64 = 150_000;
 
-/// A peer's disk is blamed after this many seconds. A link that has just become slow shows by then.
-const SUSPECTED_SECONDS: u32 = 3;
-
-/// For each peer, its best round trip over ten seconds, and for how many seconds its disk has seemed slow.
-#[derive(Default)]
-pub struct Links(BTreeMap<NodeId, (u64, u32)>);
-
-impl Links {
-    /// Examines this node's disk and, on the master, the link and the disk of each peer.
-    pub fn examine(&mut self, backend: &NodeBackend) -> Vec<Finding> {
-        let recent = |timing: &Timing| Some(timing.recent()).filter(|it| it.count >= SAMPLES_MIN);
-        let (members, mut found) = (backend.membership(), Vec::new());
-        let own = members.own();
-        if let Some(syncs) = recent(&backend.timings().sync).filter(|it| it.median_us >= SLOW_US) {
-            let (time, count) = (duration_text(syncs.median_us), syncs.count);
-            found.push(SLOW_DISK.on(
-                &own.name,
-                format!("A sync of its log takes {time}, the median of the last {count}."),
-            ));
-        }
-        for (id, member) in members.iter() {
-            let Some(peer) = backend.timings().peer(id) else { continue };
-            let Some(link) = recent(&peer.heartbeat) else { continue };
-            let (best_us, suspected_s) = self.0.entry(id).or_insert((link.low_us, 0));
-            let explained_us = link.high_us.max(2 * link.median_us) + SLOW_US;
-            let slow_entries = recent(&peer.entry).filter(|it| it.low_us >= explained_us);
-            *suspected_s = if slow_entries.is_some() { *suspected_s + 1 } else { 0 };
-            *best_us = link.low_us.min(*best_us);
-            let is_distance = member.zone != own.zone && link.low_us < FAR_US.min(2 * *best_us);
-            let (master, round_trip) = (&own.name, duration_text(link.median_us));
-            if link.low_us >= SLOW_US && !is_distance {
-                let evidence = format!(
-                    "A heartbeat from {master}, which needs no disk, takes {round_trip} there and back."
-                );
-                found.push(SLOW_LINK.on(&member.name, evidence));
-            } else if let Some(entries) = slow_entries.filter(|_| *suspected_s >= SUSPECTED_SECONDS)
-            {
-                let time = duration_text(entries.median_us);
-                let evidence = format!(
-                    "It takes {time} to store an entry from {master}, but {round_trip} to answer a heartbeat. \
-                     If its own syncs are fast, the link lacks bandwidth."
-                );
-                found.push(SLOW_DISK.on(&member.name, evidence));
-            }
-        }
-        found
+/// `is_explained` says that the load accounts for the waits of clients.
+pub fn examine(figures: &Figures, waits: &Waits, is_explained: bool) -> Vec<Finding> {
+    if figures.heavy_log().is_some() {
+        return Vec::new();
     }
+    if let Some(evidence) = starvation(figures) {
+        return Vec::from_iter((!is_explained).then(|| processor(figures, &evidence)));
+    }
+    let mut found = Vec::new();
+    let syncs = figures.syncs;
+    let ready_us = figures.ready_us("log") / syncs.count.max(1);
+    if syncs.count >= SAMPLES_MIN && syncs.median_us >= SLOW_US + ready_us && !is_explained {
+        let (time, count) = (duration_text(syncs.median_us), syncs.count);
+        let evidence = format!("A sync of its log takes {time}, the median of the last {count}.");
+        found.push(SLOW_DISK.on(&figures.node, evidence));
+    }
+    found.extend(
+        figures.peers.iter().filter_map(|(name, it)| peer(&figures.node, name, it, is_explained)),
+    );
+    if found.is_empty() && !is_explained {
+        found.extend(stalls(figures, waits));
+    }
+    found
+}
+
+/// Says how late the consensus thread runs, if it is late in most seconds.
+fn starvation(figures: &Figures) -> Option<String> {
+    let timers = figures.seconds.iter().map(|it| it.waits[Wait::Processor as usize]);
+    let late: Vec<Waited> = timers.filter(|it| it.mean_us() >= SLOW_US).collect();
+    let mean_us = late.iter().copied().reduce(Waited::plus)?.mean_us();
+    let needed = if mean_us >= 4 * SLOW_US { LASTING_SECONDS } else { 2 * LASTING_SECONDS };
+    (late.len() >= needed)
+        .then(|| format!("Its threads wait {} for a processor.", duration_text(mean_us)))
+}
+
+fn processor(figures: &Figures, evidence: &str) -> Finding {
+    let percent = figures.threads().map(|it| it.1.running_us).sum::<u64>() / 10_000;
+    BUSY_PROCESSOR
+        .on(&figures.node, format!("{evidence} The node itself uses {percent}% of a core."))
+}
+
+/// Explains waits that are too rare to show in a median, by the larger of two sums.
+fn stalls(figures: &Figures, waits: &Waits) -> Option<Finding> {
+    let needed_us = waits.writes.or(waits.io_thread)?.stalled_us / 2;
+    let threads = figures.threads().map(|it| it.0);
+    let serving =
+        threads.filter(|it| ["driver", "log", "apply"].contains(it) || it.starts_with("io "));
+    let ready_us = serving.map(|it| figures.ready_us(it)).max().unwrap_or(0);
+    let late = figures.seconds.iter().map(|it| it.waits[Wait::Processor as usize].longest_us);
+    let late_us: u64 = late.filter(|us| *us >= SLOW_US).sum();
+    // Many short waits for a processor are normal, unless they take a good part of the time.
+    let processor_us =
+        late_us.max(if 4 * ready_us >= figures.sum(|it| it.us) { ready_us } else { 0 });
+    let disk_us =
+        figures.sum(|it| it.sync.long_us).saturating_sub(figures.ready_us("log") + late_us);
+    let time = duration_text(disk_us.max(processor_us));
+    if waits.writes.is_some() && disk_us >= needed_us.max(processor_us) {
+        let evidence = format!("Slow syncs of its log took {time} of the last ten seconds.");
+        return Some(SLOW_DISK.on(&figures.node, evidence));
+    }
+    let evidence = format!("Its threads had no processor for {time} of the last ten seconds.");
+    (processor_us >= needed_us).then(|| processor(figures, &evidence))
+}
+
+fn peer(master: &str, name: &str, peer: &Peer, is_explained: bool) -> Option<Finding> {
+    let Peer { heartbeat, entry, distance_us } = peer;
+    if heartbeat.count < SAMPLES_MIN {
+        return None;
+    }
+    let round_trip = duration_text(heartbeat.median_us);
+    if heartbeat.low_us >= (2 * distance_us).clamp(SLOW_US, FAR_US) {
+        // A long path delays all heartbeats alike. A full link and a busy processor do not.
+        let cause = if heartbeat.high_us <= 3 * heartbeat.low_us { SLOW_LINK } else { SLOW_NODE };
+        let evidence = format!(
+            "A heartbeat from {master}, which needs no disk, takes {round_trip} there and back."
+        );
+        return Some(cause.on(name, evidence));
+    }
+    let explained_us = heartbeat.high_us.max(2 * heartbeat.median_us) + SLOW_US;
+    (entry.count >= SAMPLES_MIN && entry.low_us >= explained_us && !is_explained).then(|| {
+        let time = duration_text(entry.median_us);
+        let evidence = format!(
+            "It takes {time} to store an entry from {master}, but {round_trip} to answer a heartbeat. \
+             If its own syncs are fast, the link lacks bandwidth."
+        );
+        SLOW_DISK.on(name, evidence)
+    })
 }

@@ -1,12 +1,25 @@
-//! Names the likely causes of an incident, once a second.
+//! Says once a second whether clients suffer, and why.
 //!
-//! `arakoon status`, `arakoon top`, LATENCY DOCTOR, the metrics and the page all show these findings. A rule
-//! must stay silent on a healthy cluster, even on an overloaded machine. So it rests on counted work, or on
-//! most of many measurements, and never on one long time. `docs/operate/diagnose.md` states the thresholds.
+//! `meter` collects the [`Figures`] of the last ten seconds, and [`Diagnosis::judge`] takes three steps:
+//!
+//! 1. `symptoms`: Do requests fail or wait, or are connections lost? That is reported even without a cause.
+//! 2. Which resource is used up: one of the `limits`, or a thread or the log's bandwidth (`load`)?
+//! 3. Which command, client or job takes most of it? `machines` are blamed only if the load explains nothing.
+//!
+//! Only a symptom lets a finding name a client. `limits`, `machines` and `growth` also warn without one.
+//! All tools show these findings, and `docs/reference/status-fields.md` states the thresholds.
 
+mod connections;
+mod figures;
 mod growth;
+mod limits;
 mod load;
 mod machines;
+mod meter;
+mod symptoms;
+#[cfg(test)]
+mod tests;
+mod threads;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -14,6 +27,9 @@ use std::time::Duration;
 
 use tokio::task::spawn_blocking;
 
+use self::figures::{Figures, WINDOW_SECONDS};
+pub use self::meter::time_threads;
+use self::meter::{Meter, measure_store};
 use crate::server::Shared;
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::findings::Found;
@@ -21,20 +37,32 @@ use crate::status::diagnosis::Finding;
 
 /// A finding that lasts or returns is logged again after this time.
 const LOG_EVERY_US: u64 = 600_000_000;
+const NO_CAUSE: &str = "This node sees no cause. Look at the other nodes and at a write's time in \
+    `arakoon status`, and at `arakoon top`.";
 
-/// A kind of cause: its name, and the next step.
+/// A kind of finding: its name, and the next step.
 #[derive(Clone, Copy)]
 pub struct Cause(pub &'static str, &'static str);
 
-/// All kinds of causes.
-pub const CAUSES: [Cause; 9] = [
+/// All kinds of findings.
+pub const CAUSES: [Cause; 19] = [
+    symptoms::FAILING_REQUESTS,
+    symptoms::WAITING_REQUESTS,
+    symptoms::LOST_CONNECTIONS,
+    limits::NEAR_LIMIT,
+    limits::LIMIT_REACHED,
     load::COSTLY_WRITE,
     load::COSTLY_READ,
     load::LONG_SCRIPT,
     load::HOT_KEY,
     load::FLOODING_CLIENT,
+    load::HEAVY_TRAFFIC,
+    load::BACKGROUND_JOB,
+    load::OVERLOAD,
+    machines::BUSY_PROCESSOR,
     machines::SLOW_DISK,
     machines::SLOW_LINK,
+    machines::SLOW_NODE,
     growth::GROWING_FEED,
     growth::LOG_HELD_BACK,
 ];
@@ -46,36 +74,60 @@ impl Cause {
     }
 }
 
+/// The latest load that has explained waits, and its age in seconds. The waits stay in the figures after that
+/// load has ended, and must not be blamed on something else then.
+#[derive(Default)]
+struct Diagnosis(Vec<Found>, usize);
+
+impl Diagnosis {
+    /// Returns the symptoms, followed by the causes. It must be called once for each second.
+    fn judge(&mut self, figures: &Figures) -> Vec<Found> {
+        let waits = symptoms::Waits::of(figures);
+        let mut symptoms = symptoms::describe(figures, &waits);
+        let limits = limits::examine(figures, &waits);
+        self.1 += 1;
+        if !waits.any() || self.1 >= WINDOW_SECONDS {
+            self.0.clear();
+        }
+        if self.0.is_empty() || waits.are_current {
+            let load = load::examine(figures, &waits);
+            if !load.is_empty() {
+                *self = Diagnosis(load, 0);
+            }
+        }
+        let mut causes = self.0.clone();
+        let machines = machines::examine(figures, &waits, !causes.is_empty());
+        if causes.is_empty() && machines.is_empty() {
+            causes.extend(load::hot_key(figures));
+        }
+        causes.extend(limits.into_iter().chain(machines).map(|it| (it, None)));
+        causes.extend(figures.store.growth.iter().cloned());
+        for symptom in symptoms.iter_mut().filter(|it| it.next_step.is_empty() && causes.is_empty())
+        {
+            NO_CAUSE.clone_into(&mut symptom.next_step);
+        }
+        symptoms.into_iter().map(|it| (it, None)).chain(causes).collect()
+    }
+}
+
 /// Advances the node's statistics and renews its findings. It never returns while the node runs.
 pub async fn run(backend: Arc<NodeBackend>, shared: Arc<Shared>) {
-    let (mut clients, mut links) = (load::ClientRates::default(), machines::Links::default());
-    // These rules may wait for the store or the disk, and the others must go on meanwhile.
-    let examine_growth = |mut feeds: growth::Feeds, now_us| {
-        let backend = backend.clone();
-        spawn_blocking(move || {
-            backend.measure_store();
-            (growth::examine(&backend, &mut feeds, now_us), feeds)
-        })
+    // This may wait for the store or the disk, and the diagnosis must go on meanwhile.
+    let measure = |mut feeds: growth::Feeds| {
+        let (backend, now_us) = (backend.clone(), shared.clock.now_us());
+        spawn_blocking(move || (measure_store(&backend, &mut feeds, now_us), feeds))
     };
-    let mut last_us = shared.clock.now_us();
-    let (mut growth, mut of_growth) = (examine_growth(Default::default(), last_us), Vec::new());
+    let (mut meter, mut measuring) = (Meter::new(&backend, &shared), measure(Default::default()));
+    let (mut figures, mut diagnosis) = (Figures::default(), Diagnosis::default());
     let mut logged = HashMap::<String, u64>::new();
     loop {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        let now_us = shared.clock.now_us();
-        let elapsed_us = now_us.saturating_sub(std::mem::replace(&mut last_us, now_us)).max(1);
-        shared.stats.profile.tick(elapsed_us, now_us);
-        backend.timings().tick();
-        if growth.is_finished() {
-            let Ok((found, feeds)) = growth.await else { return };
-            (growth, of_growth) = (examine_growth(feeds, now_us), found);
+        if measuring.is_finished() {
+            let Ok((store, feeds)) = measuring.await else { return };
+            (measuring, figures.store) = (measure(feeds), store);
         }
-        let node = &backend.membership().own().name.clone();
-        let mut found: Vec<Found> = load::long_calls(&shared, node, now_us);
-        found.extend(links.examine(&backend).into_iter().map(|it| (it, None)));
-        found.extend(clients.examine(&shared, node, elapsed_us).map(|it| (it, None)));
-        found.extend(load::hot_key(&shared, node));
-        found.extend(of_growth.iter().cloned());
+        meter.advance(&backend, &shared, &mut figures);
+        let (found, now_us) = (diagnosis.judge(&figures), shared.clock.now_us());
         logged.retain(|_, at_us| now_us < *at_us + LOG_EVERY_US);
         for (finding, _) in &found {
             logged.entry(finding.title()).or_insert_with_key(|title| {

@@ -18,6 +18,7 @@ use crate::server::http::reports::Reporter;
 use crate::server::statistics::histogram::{Histogram, coarse_bound_us};
 use crate::server::{Backend, Shared};
 use crate::status::NodeInfo;
+use crate::status::diagnosis::SYMPTOMS;
 use crate::status::probes::{self, Observation};
 
 /// The error codes that have a label value of their own. Scripts can invent further codes, even from
@@ -397,8 +398,18 @@ impl Metrics {
         let found = |cause| findings.iter().filter(|it| it.cause == cause).count() as u64;
         self.add_by(
             ("findings", "cause"),
-            "The likely causes of an incident that this node names now.",
+            "The symptoms and likely causes of an incident that this node names now.",
             CAUSES.map(|cause| (cause.0, gauge(found(cause.0)))),
+        );
+        self.add_by(
+            ("clients_suffering", "symptom"),
+            "Whether the clients of this node or of a proxy have this symptom now.",
+            SYMPTOMS.map(|symptom| (symptom, flag(found(symptom) > 0))),
+        );
+        self.add(
+            "limits_near",
+            "The limits that are nearly or fully reached, such as maxmemory.",
+            gauge(found("near_limit") + found("limit_reached")),
         );
     }
 

@@ -60,6 +60,10 @@ impl NodeBackend {
         self.started.elapsed().as_millis() as u64
     }
 
+    pub(in crate::server) fn disk_free_bytes(&self) -> Option<u64> {
+        RealDisk.bytes_free(&self.directory).ok()
+    }
+
     pub(in crate::server) fn disk_reserve_bytes(&self) -> u64 {
         self.config.cluster.disk_reserve_bytes
     }
@@ -99,7 +103,7 @@ impl NodeBackend {
             disk_used_bytes: disk_parts.iter().map(|(_, bytes)| bytes).sum(),
             disk_parts,
             write_stages_us: self.write_stages_us(),
-            disk_free_bytes: RealDisk.bytes_free(&self.directory).unwrap_or(0),
+            disk_free_bytes: self.disk_free_bytes().unwrap_or(0),
             memory_limit_bytes: store.options().memory_bytes,
             cache_limit_bytes: store.options().cache_bytes,
             engine_cache_bytes: store.engine_cache_bytes(),

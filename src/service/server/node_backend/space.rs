@@ -74,6 +74,10 @@ impl NodeBackend {
         pin.into_iter().chain(others).max_by_key(|(_, bytes)| *bytes)
     }
 
+    pub(in crate::server) fn log_bytes_after(&self, index: Index) -> u64 {
+        self.handle.log_bytes_since(Index(index.0 + 1))
+    }
+
     /// Renews the figures for which INFO must not wait, because they can take as long as the disk does.
     pub(in crate::server) fn measure_store(&self) {
         self.space.synced.store(self.handle.store().synced(), Ordering::Relaxed);

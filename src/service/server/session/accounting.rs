@@ -22,6 +22,7 @@ use crate::command::spec::Flag;
 use crate::command::table;
 use crate::server::clients::state::ClientState;
 use crate::server::statistics::counters::Counters;
+use crate::server::statistics::experience::Wait;
 use crate::server::{ClientSubmission, Shared};
 
 /// A command with Redis' `fast` flag is still timed individually if it has more arguments than
@@ -30,6 +31,11 @@ const ARGUMENTS_MAX: usize = 16;
 /// If the SLOWLOG threshold is below this many microseconds, every command is timed individually
 /// instead of in groups.
 const EXACT_BELOW_US: i64 = 1000;
+/// A submission may take this long for each further item, and for each KiB, before it counts as delayed.
+const ITEM_US: u64 = 500;
+const KIB_US: u64 = 100;
+/// A client that follows redirects gets fewer on one connection.
+const REDIRECTS_MAX: u8 = 8;
 
 /// How the current request is counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -77,6 +83,8 @@ pub struct Accounting {
     submission_us: u64,
     /// The number of requests in this turn that came from a proxy and did not run as commands.
     skipped: usize,
+    /// The number of redirects on this connection, up to [`REDIRECTS_MAX`].
+    redirects: u8,
     sampler: Sampler,
 }
 
@@ -94,6 +102,10 @@ impl Accounting {
     /// Returns the sampler, unless the current request has been counted before.
     pub fn sampler(&mut self) -> Option<&mut Sampler> {
         (!self.was_counted).then_some(&mut self.sampler)
+    }
+
+    pub fn begin_long_step(&mut self) {
+        self.sampler.begin_long_step();
     }
 
     pub fn begin_turn(&mut self) {
@@ -174,11 +186,26 @@ impl Accounting {
         self.sampler.note_reply(reply);
         let Reply::Error(text) = reply else { return };
         if !self.was_counted {
-            counters.error(text);
+            self.count_error(
+                counters,
+                (self.status != Status::Unknown).then_some(self.index),
+                text,
+            );
         }
         if self.status == Status::Ran {
             self.status = if is_refusal(text) { Status::Rejected } else { Status::Failed };
         }
+    }
+
+    #[cold]
+    fn count_error(&mut self, counters: &Counters, index: Option<usize>, text: &str) {
+        if self.redirects < REDIRECTS_MAX
+            && ["MOVED ", "REDIRECT "].iter().any(|it| text.starts_with(it))
+        {
+            self.redirects += 1;
+            return counters.error(text);
+        }
+        counters.error_of(index, text);
     }
 
     /// Counts a finished request. `is_last` means that no other request is queued.
@@ -236,7 +263,8 @@ impl Accounting {
         outcome: Result<&[ItemOutcome], &str>,
         submission: &ClientSubmission,
     ) {
-        let us = shared.clock.now_us().saturating_sub(std::mem::take(&mut self.submission_us));
+        let began_us = std::mem::take(&mut self.submission_us);
+        let us = shared.clock.now_us().saturating_sub(began_us);
         let (counters, timed) = (shared.stats.counters(), shared.parameters.latency_tracking());
         let (mut run_index, mut run_count, protocol) = (0, 0, client.protocol());
         let (mut run_ns, mut longest_ns) = (0, 0);
@@ -251,7 +279,7 @@ impl Accounting {
                 reply => Ok(reply),
             });
             if let Err(text) = reply {
-                counters.error(text);
+                self.count_error(counters, Some(index), text);
                 if is_refusal(text) {
                     counters.rejected(index);
                     continue;
@@ -273,6 +301,12 @@ impl Accounting {
         if run_count > 0 {
             counters.applied(run_index, run_count, run_ns, us * run_count, timed);
             record_latency_event(shared, us, run_index);
+            if began_us > 0 && outcome.is_ok() {
+                let own_us = longest_ns / 1000
+                    + ITEM_US * u64::from(submission.count.saturating_sub(1))
+                    + KIB_US * (submission.items.len() as u64 >> 10);
+                shared.stats.waits.add(Wait::Write, us.saturating_sub(own_us));
+            }
             if self.sampler.is_drawn() || longest_ns / 1000 >= SLOW_US.min(slowlog_us(shared)) {
                 self.sampler.end_submission(
                     shared,

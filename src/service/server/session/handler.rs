@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
 use crate::client_memory::{Buffer, Need};
+use crate::command::spec::Flag;
 use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
 use crate::server::backend::refusal::ClientRefusal;
@@ -21,6 +22,7 @@ use crate::server::connection::{self, ConnectionHandler};
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::{Session, Step};
 use crate::server::shared::Shared;
+use crate::server::statistics::experience::Wait;
 
 const LOCAL: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 const PROTECTED: &str = "-DENIED this server is running in protected mode and has no password, so it \
@@ -36,6 +38,8 @@ pub struct SessionHandler {
     thread: usize,
     /// How many pieces of the mailbox are still to be delivered before requests are handled again.
     due_pieces: usize,
+    /// Since when the current request is held back, and the number of commands before it.
+    held: Option<(u64, u64)>,
 }
 
 impl SessionHandler {
@@ -51,7 +55,7 @@ impl SessionHandler {
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
                 .connected(client.clone());
         session.open(None, &*backend);
-        SessionHandler { session, client, backend, shared, thread, due_pieces: 0 }
+        SessionHandler { session, client, backend, shared, thread, due_pieces: 0, held: None }
     }
 
     /// Makes the session present the node as a Sentinel and nothing else.
@@ -60,7 +64,31 @@ impl SessionHandler {
         self
     }
 
-    fn wait(&self, step: Step) -> connection::Step<Ticket> {
+    /// Tells the diagnosis about a wait that the client has not asked for. Administrative commands, such as
+    /// those of a backup, are expected to take long.
+    #[inline]
+    fn note_wait(&mut self, step: &Step) {
+        let (client, parking) = (&self.session.client, &self.session.state.parking);
+        let is_ordinary = || client.last_spec().is_some_and(|it| !it.has(Flag::Admin));
+        let kind = match step {
+            Step::Submit(_) => Some(Wait::Write),
+            Step::Long if is_ordinary() => Some(Wait::LongRead),
+            Step::Park(_) if !parking.is_parked() && is_ordinary() => Some(Wait::Held),
+            _ => None,
+        };
+        client.show_wait(kind.map(|it| it as u8));
+        let is_held = kind == Some(Wait::Held);
+        if is_held || self.held.is_some() {
+            let (now_us, commands) = (self.shared.clock.now_us(), client.traffic.commands.get());
+            if let Some((since_us, _)) = self.held.take_if(|it| !is_held || it.1 != commands) {
+                self.shared.stats.waits.add(Wait::Held, now_us.saturating_sub(since_us));
+            }
+            self.held = self.held.or(is_held.then_some((now_us, commands)));
+        }
+    }
+
+    fn wait(&mut self, step: Step) -> connection::Step<Ticket> {
+        self.note_wait(&step);
         match step {
             Step::Idle => connection::Step::Idle,
             Step::Close => connection::Step::Close,
@@ -153,6 +181,7 @@ impl ConnectionHandler for SessionHandler {
         requests: &mut VecDeque<Request>,
         out: &mut BytesMut,
     ) -> connection::Step<Ticket> {
+        self.session.state.accounting.begin_long_step();
         let step = self.session.handle_blocking(requests, out, &*self.backend);
         self.wait(step)
     }

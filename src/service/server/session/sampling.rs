@@ -6,6 +6,7 @@
 
 use bytes::Bytes;
 use resp::Reply;
+use rustix::time::ClockId;
 
 use super::context::Context;
 use crate::command::apply::ItemOutcome;
@@ -15,8 +16,9 @@ use crate::command::table;
 use crate::server::clients::state::ClientState;
 use crate::server::secrets::redact;
 use crate::server::statistics::costs::Cost;
+use crate::server::statistics::experience::Wait;
 use crate::server::statistics::long_calls::LONG_US;
-use crate::server::statistics::profile::Call;
+use crate::server::statistics::profile::{Call, processor_ns};
 use crate::server::{ClientSubmission, Shared};
 
 /// A call is slow from this time on.
@@ -46,9 +48,17 @@ pub struct Sampler {
     dominant: Option<Sampled>,
     /// The other commands of that EXEC, if it is sampled.
     parts: Vec<Sampled>,
+    /// The processor time of the thread of a long step, at its start or at the last report.
+    processor_ns: Option<u64>,
 }
 
 impl Sampler {
+    /// Must be called on the thread of the step. Long reads take turns, so their durations say little about
+    /// their costs.
+    pub fn begin_long_step(&mut self) {
+        self.processor_ns = Some(processor_ns(ClockId::ThreadCPUTime));
+    }
+
     /// Decides whether the current request is sampled.
     #[inline]
     pub fn draw(&mut self, shared: &Shared, client: &ClientState) {
@@ -139,12 +149,16 @@ impl Sampler {
         if self.dominant.is_some() || !self.parts.is_empty() {
             self.end_transaction(cx.shared, client, ns, slow.is_some());
         }
+        let running_ns =
+            self.processor_ns.as_mut().filter(|_| cx.is_long_step).map_or(ns, |last| {
+                let before = std::mem::replace(last, processor_ns(ClockId::ThreadCPUTime));
+                last.saturating_sub(before).min(ns)
+            });
         let report = |db, args: &[Bytes], weight, reply_bytes| {
             let Some(spec) = table::find_call(args) else { return };
             let call = Call { spec, db, args, client };
-            stats
-                .profile
-                .record(call, cost(weight, slow.is_some(), ns, request_bytes(args) + reply_bytes));
+            let cost = cost(weight, slow.is_some(), running_ns, request_bytes(args) + reply_bytes);
+            stats.profile.record(call, Cost { longest_ns: ns, ..cost });
             // The meter makes a read long, so this one has not merely waited.
             if cx.is_long_step
                 && slow.is_some()
@@ -152,6 +166,7 @@ impl Sampler {
                 && !matches!(spec.kind, Kind::Connection(_))
             {
                 stats.long_calls.record(call, ns / 1000, false, cx.now_us());
+                stats.waits.add(Wait::LongRead, ns / 1000);
             }
         };
         if let Some(args) = slow.filter(|_| !self.has_calls()) {

@@ -253,6 +253,7 @@ impl Server {
         tracing::info!(address = options.node().client, "ready for clients");
         tasks::spawn(health_log::disagreements(backend.clone()));
         tasks::spawn(health_log::trouble(backend.clone()));
+        diagnosis::time_threads(&threads, &shared);
         tasks::spawn(diagnosis::run(backend.clone(), shared.clone()));
 
         let (_http, _threads, _lock) = (loaded.http, threads, loaded.lock);

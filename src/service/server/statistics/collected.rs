@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::acl_log::AclLog;
 use super::counters::Counters;
+use super::experience::{ProxyReports, Waits};
 use super::findings::Findings;
 use super::histogram::Histogram;
 use super::latency::LatencyMonitor;
@@ -32,6 +33,8 @@ pub struct Statistics {
     pub(in crate::server) profile: Profile,
     pub(in crate::server) long_calls: LongCalls,
     pub(in crate::server) findings: Findings,
+    pub(in crate::server) waits: Waits,
+    pub(in crate::server) proxies: ProxyReports,
 }
 
 impl Statistics {

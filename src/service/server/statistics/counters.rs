@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use crate::command::table;
+use crate::server::clients::tally::Tally;
+use crate::server::statistics::experience::failure;
 use crate::server::statistics::histogram::Histogram;
 
 /// The most distinct error prefixes that are counted. Further ones count only in the total.
@@ -50,6 +52,7 @@ pub struct Counters {
     by_command: Box<[CommandCounters]>,
     errors: Mutex<BTreeMap<String, u64>>,
     errors_total: AtomicU64,
+    pub(in crate::server) failures: Tally,
     hits: AtomicU64,
     misses: AtomicU64,
     bytes_read: AtomicU64,
@@ -63,6 +66,7 @@ impl Default for Counters {
         Counters {
             by_command: (0..table::index_count()).map(|_| CommandCounters::default()).collect(),
             errors: Mutex::default(),
+            failures: Tally::default(),
             errors_total: AtomicU64::new(0),
             hits: AtomicU64::new(0),
             misses: AtomicU64::new(0),
@@ -142,6 +146,15 @@ impl Counters {
             *count += 1;
         } else if errors.len() < ERROR_WORDS_MAX {
             errors.insert(word.to_owned(), 1);
+        }
+    }
+
+    /// Like [`Counters::error`], but also tells the diagnosis. `index` is that of the command, if it is known.
+    #[cold]
+    pub(in crate::server) fn error_of(&self, index: Option<usize>, text: &str) {
+        self.error(text);
+        if let Some(event) = failure(text) {
+            self.failures.add(event, || Some(table::at(index?)?.name.to_uppercase()));
         }
     }
 

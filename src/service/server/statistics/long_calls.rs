@@ -1,4 +1,4 @@
-//! The calls of the last minute that ran long because they did much work.
+//! The recent calls that ran long because they did much work.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,6 @@ use crate::net::LogLimit;
 pub const LONG_US: u64 = 10_000;
 /// A write of this length is logged.
 const LOGGED_US: u64 = 100_000;
-const KEPT_US: u64 = 60_000_000;
 const CALLS_MAX: usize = 1024;
 
 /// One long call.
@@ -61,9 +60,10 @@ impl LongCalls {
         calls.push_back(LongCall { ended_us, us, command, script, is_logged, client, first_key });
     }
 
-    pub fn recent(&self, now_us: u64) -> Vec<LongCall> {
+    /// Returns the calls that have ended since `since_us`, and forgets the others.
+    pub fn since(&self, since_us: u64) -> Vec<LongCall> {
         let mut calls = self.calls.lock();
-        calls.retain(|call| call.ended_us + KEPT_US >= now_us);
+        calls.retain(|call| call.ended_us >= since_us);
         calls.iter().cloned().collect()
     }
 }

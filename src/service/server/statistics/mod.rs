@@ -4,6 +4,7 @@ pub(super) mod acl_log;
 mod collected;
 pub(super) mod costs;
 pub mod counters;
+pub(super) mod experience;
 pub(super) mod findings;
 pub(super) mod hot_keys;
 pub mod latency;

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use rustix::time::{ClockId, clock_gettime};
 
 use super::costs::{Cost, Costs, KeyName, NAME_BYTES_MAX};
 use super::hot_keys::Tracking;
@@ -26,6 +27,12 @@ const WATCHED_SECONDS: u32 = 5;
 const NAMES_KEPT: usize = 24;
 /// The most keys of one call that are recorded.
 const KEYS_MAX: usize = 64;
+
+/// Reads the processor time of this process or thread.
+pub fn processor_ns(clock: ClockId) -> u64 {
+    let time = clock_gettime(clock);
+    time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
 
 /// A command that has run.
 #[derive(Clone, Copy)]
@@ -60,6 +67,8 @@ impl Call<'_> {
 #[derive(Default)]
 pub struct Period {
     pub us: u64,
+    /// The processor time of the whole process.
+    pub processor_ns: u64,
     pub total: Cost,
     pub commands: Costs<&'static str>,
     pub scripts: Costs<String>,
@@ -127,8 +136,9 @@ impl Profile {
     }
 
     /// Ends a second, which has really lasted `us`.
-    pub fn tick(&self, us: u64, now_us: u64) {
-        let mut ended = Period { us, ..std::mem::take(&mut self.state.lock().current) };
+    pub fn tick(&self, us: u64, processor_ns: u64, now_us: u64) {
+        let mut ended =
+            Period { us, processor_ns, ..std::mem::take(&mut self.state.lock().current) };
         ended.trim();
         self.change(now_us, |state| {
             state.past.push_front(Arc::new(ended));
@@ -148,6 +158,7 @@ impl Profile {
         let mut sum = Period::default();
         for second in past {
             sum.us += second.us;
+            sum.processor_ns += second.processor_ns;
             sum.total += second.total;
             sum.commands.merge(&second.commands);
             sum.scripts.merge(&second.scripts);

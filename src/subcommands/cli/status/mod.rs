@@ -48,6 +48,9 @@ pub struct StatusArgs {
     /// Print the status as one JSON object, with all fields.
     #[arg(long)]
     json: bool,
+    /// Also exit with 1 while requests fail or wait, or connections are lost.
+    #[arg(long)]
+    strict: bool,
     /// The cluster to query.
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -61,18 +64,24 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let explained = status.reachable().filter(|(_, node)| args.disk || node.is_master());
     let mut causes: String = explained.map(|(_, node)| usage::disk(node)).collect();
     causes.extend(status.master().and_then(|(_, master)| usage::write_stages(master)));
+    let clients_suffer = findings.iter().any(|it| it.is_symptom());
+    if clients_suffer {
+        causes += "\nNot healthy: clients are affected.\n";
+    }
     causes.extend(findings.iter().map(|finding| format!("\n{finding}")));
     let text = match (args.json, args.protocol) {
         (true, _) => {
             let mut all = to_json(&status);
             all["findings"] = json!(findings);
+            all["clients_suffer"] = json!(clients_suffer);
             format!("{all:#}\n")
         }
         (false, true) => to_table(&status, &[]) + &summary(&status) + &causes + LEGEND,
         (false, false) => to_text(&status) + &causes,
     };
     print(&text)?;
-    Ok(if status.is_healthy() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let succeeds = status.is_healthy() && !(args.strict && clients_suffer);
+    Ok(if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn to_text(cluster: &ClusterStatus) -> String {
@@ -97,6 +106,7 @@ fn summary(cluster: &ClusterStatus) -> String {
             "\nThe master is unknown, because nodes refused the query; see their notes.\n"
                 .to_owned()
         }
+        None if let Some(why) = cluster.unknown_master() => format!("\n{why}.\n"),
         None if cluster.is_empty() => {
             "\nNo master: the nodes that answer have no data yet. A new cluster serves once all of its \
              nodes have started.\nAfter `arakoon restore` or `recover`, one of them must start from the directory \
@@ -217,6 +227,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
     warnings.extend(backup_warning(cluster));
     json!({
         "master": cluster.master().map(|(member, _)| member.name.as_str()),
+        "master_unknown": cluster.unknown_master(),
         "quorum": cluster.has_quorum(),
         "import": cluster.open_import(),
         "suspended_zones": members::suspended_zones(&cluster.named()),

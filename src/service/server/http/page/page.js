@@ -60,6 +60,12 @@ const PERCENTILES = [
 const SERIES_COLOURS = 7;
 /** @type {Record<string, string>} */
 const STATE_TONES = { master: "accent", replica: "neutral", witness: "neutral", learner: "neutral" };
+/** @type {Record<string, string>} The verdict for each finding that says that clients suffer, the worst first. */
+const SYMPTOMS = {
+  failing_requests: "Requests fail",
+  lost_connections: "Connections are lost",
+  waiting_requests: "Requests wait",
+};
 const NONE = "–";
 /** @type {Record<string, string>} */
 const STAGE_NAMES = { queue: "Queue", sync: "Master's sync", apply_queue: "Apply queue", apply: "Applying" };
@@ -168,7 +174,7 @@ function show(overview) {
  * @param {Overview} overview
  * @returns {[string, string]}
  */
-function verdict({ master, nodes, suspended_zones }) {
+function verdict({ master, nodes, suspended_zones, findings }) {
   if (!master) {
     return ["No master", "bad"];
   }
@@ -178,7 +184,12 @@ function verdict({ master, nodes, suspended_zones }) {
   if (suspended_zones.length > 0) {
     return [`Zone lost: ${suspended_zones.join(", ")}`, "bad"];
   }
-  return nodes.every((node) => health(node)[1] === "good") ? ["Healthy", "good"] : ["Degraded", "warning"];
+  const symptom = Object.keys(SYMPTOMS).find((name) => findings.some(({ cause }) => cause === name));
+  if (symptom) {
+    return [SYMPTOMS[symptom], "bad"];
+  }
+  const isHealthy = findings.length === 0 && nodes.every((node) => health(node)[1] === "good");
+  return isHealthy ? ["Healthy", "good"] : ["Degraded", "warning"];
 }
 
 /**
@@ -253,7 +264,8 @@ function usageCells(usage) {
 function showCauses({ findings, master, nodes }) {
   byId("diagnosis").hidden = findings.length === 0;
   const causes = findings.map(({ cause, node, evidence, next_step }) => {
-    const title = element("span", "badge warning", `${cause.replaceAll("_", " ")} on ${node}`);
+    const tone = cause in SYMPTOMS ? "bad" : "warning";
+    const title = element("span", `badge ${tone}`, `${cause.replaceAll("_", " ")} on ${node}`);
     return element("li", "", title, evidence, element("p", "", next_step.replaceAll("`", "")));
   });
   update(byId("findings"), causes);

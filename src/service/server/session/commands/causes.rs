@@ -28,12 +28,15 @@ pub fn top(cx: Context, seconds: &[u8]) -> Result<Reply, Reply> {
         stats.profile.watch(cx.now_us());
     }
     let period = stats.profile.recent(seconds as usize);
+    // The times of calls include their waits for a processor, but together they cannot have run for longer
+    // than the process has.
+    let scale = (period.processor_ns as f64 / period.total.ns.max(1) as f64).min(1.0);
     let top = Top {
         window_ms: period.us / 1000,
-        commands: consumers(&period.commands, |name| Some(name.to_string())),
-        scripts: consumers(&period.scripts, |name| Some(name.clone())),
-        clients: consumers(&period.clients, |name| Some(name.clone())),
-        keys: consumers(&period.keys, |key| key.text_for(user)),
+        commands: consumers(&period.commands, scale, |name| Some(name.to_string())),
+        scripts: consumers(&period.scripts, scale, |name| Some(name.clone())),
+        clients: consumers(&period.clients, scale, |name| Some(name.clone())),
+        keys: consumers(&period.keys, scale, |key| key.text_for(user)),
         findings: stats.findings.for_user(user),
     };
     Ok(Reply::bulk(serde_json::to_vec(&top).expect("the reply is valid JSON")))
@@ -41,10 +44,12 @@ pub fn top(cx: Context, seconds: &[u8]) -> Result<Reply, Reply> {
 
 fn consumers<N: Clone + Ord + Hash>(
     costs: &Costs<N>,
+    scale: f64,
     text: impl Fn(&N) -> Option<String>,
 ) -> Vec<Consumer> {
     let named = costs.ranked(|it| it.ns).into_iter().filter_map(|(name, cost)| {
-        let (time_us, longest_us) = (cost.ns / 1000, cost.longest_ns / 1000);
+        let (time_us, longest_us) =
+            ((cost.ns as f64 * scale) as u64 / 1000, cost.longest_ns / 1000);
         Some(Consumer {
             name: text(name)?,
             calls: cost.calls,
@@ -86,8 +91,12 @@ pub fn hot_keys(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
 }
 
 pub fn doctor(cx: Context) -> Result<Reply, Reply> {
-    let stats = &cx.shared.stats;
-    let findings = stats.findings.for_user(cx.rights.user().as_deref().ok_or_else(no_user)?);
+    let (stats, user) = (&cx.shared.stats, cx.rights.user());
+    let user = user.as_deref().ok_or_else(no_user)?;
+    let mut findings = stats.findings.for_user(user);
+    if user.dry_run(&["client", "list"].map(Bytes::from)) != Reply::OK {
+        findings.iter_mut().for_each(|it| it.client = None);
+    }
     let mut text: String = findings.iter().map(|it| it.to_string() + "\n").collect();
     if findings.is_empty() {
         text += "No cause stands out on this node. `arakoon status` asks all nodes.\n";

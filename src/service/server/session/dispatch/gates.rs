@@ -32,7 +32,7 @@ pub fn users_are_known(cx: Context, state: &mut SessionState, call: Admitted) ->
 }
 
 /// Makes a command wait while CLIENT PAUSE applies to it. A command that has already started is not
-/// paused.
+/// paused, and neither are the questions with which `arakoon status` finds the pause.
 #[inline]
 pub fn wait_while_paused(cx: Context, state: &SessionState, call: Resolved) -> Result<(), Wait> {
     if state.parking.is_parked() || state.reader.is_retrying() {
@@ -47,6 +47,14 @@ pub fn wait_while_paused(cx: Context, state: &SessionState, call: Resolved) -> R
     let Some(left_ms) = cx.shared.pause.left_ms(writes, || cx.backend.stamp_ms()) else {
         return Ok(());
     };
+    let is_about_node =
+        matches!(call.spec().kind, Kind::Connection(it) if !matches!(it, Connection::Exec));
+    if is_about_node
+        && !call.spec().publishes()
+        && cx.client.connection().is_some_and(|it| it.is_tool())
+    {
+        return Ok(());
+    }
     state.pipeline.require_empty()?;
     Err(Wait::Park(Some(Awaited::Unpaused), Some(Duration::from_millis(left_ms))))
 }

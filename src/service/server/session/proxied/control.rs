@@ -8,6 +8,7 @@ use resp::Reply;
 use super::Next;
 use crate::command::users::DeniedIn;
 use crate::proxy::control::{Control, Origin};
+use crate::proxy::protocol::Message;
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::forwarded::may_vouch;
@@ -17,6 +18,7 @@ use crate::server::discovery;
 use crate::server::session::context::{Context, Response, Wait, log_failure};
 use crate::server::session::respond::Responder;
 use crate::server::statistics::acl_log::Denied;
+use crate::status::hello::host_and_port;
 
 /// The longest time for which a probe is held back. A client has little more to log in.
 const WAIT_MS_MAX: u32 = 5_000;
@@ -54,6 +56,17 @@ pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Resul
 pub fn probe(cx: Context) -> Reply {
     PROBE_NAME.clone_into(&mut cx.client.labels().name);
     discovery::probe::reply(cx.backend, cx.rights.user().is_some())
+}
+
+/// Passes the report that a proxy may have appended to its probe on to the diagnosis.
+pub fn note_symptoms(cx: Context, args: &[Bytes]) {
+    if let Some(Message::Probe | Message::Control(Control::AwaitMaster { .. })) =
+        Message::decode(args)
+        && let Some(symptoms) = Message::trailer(args)
+    {
+        let (host, _) = host_and_port(cx.client.address());
+        cx.shared.stats.proxies.add(host, symptoms, cx.now_us());
+    }
 }
 
 /// Ends the session, but not its connection.

@@ -16,6 +16,7 @@ use crate::server::session::context::{Context, Response, Wait};
 use crate::server::session::data::scripts::SHORT_TEXT_BYTES_MAX;
 use crate::server::session::dispatch;
 use crate::server::session::respond::Responder;
+use crate::status::hello::TOOL_GREETING;
 
 /// How often a new connection checks whether the one that it replaces has ended.
 const REPLACE_POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -23,7 +24,12 @@ const REPLACE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<Next, Wait> {
     let state = &mut *responder.state;
     let Some(attachment) = &mut state.attachment else {
+        control::note_symptoms(cx, args);
         let (reply, next) = match Message::decode(args) {
+            None if args.len() == 2 && args[1] == TOOL_GREETING[1] => {
+                cx.client.connection().iter().for_each(|it| it.set_tool());
+                (Reply::OK, Next::Continue)
+            }
             Some(Message::Probe) => (control::probe(cx), Next::Continue),
             Some(Message::Control(message)) => return control::handle(cx, responder, message),
             Some(Message::Attach { token }) if cx.check_master().is_ok() => {

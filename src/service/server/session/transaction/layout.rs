@@ -401,7 +401,7 @@ pub(super) fn within(meter: &Meter, reply: Reply) -> Reply {
 pub(super) fn count_call(counters: &Counters, index: usize, reply: &Reply) {
     counters.ran(index, 1, 0, false);
     if let Reply::Error(text) = reply {
-        counters.error(text);
+        counters.error_of(Some(index), text);
         counters.failed(index);
     }
 }
