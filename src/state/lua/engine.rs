@@ -1,15 +1,16 @@
 //! A Lua state that compiles, caches and runs scripts one at a time.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use bytes::Bytes;
 use mlua::chunk::ChunkMode;
-use mlua::{Function, Lua, Table};
+use mlua::{Lua, Table};
 use resp::Reply;
 
 use super::globals::{self, Settings};
 use super::interpreter::{Interpreter, RunContext, Usage, message_of, to_lua_result};
-use super::libraries::{Loader, Registered};
+use super::libraries::{Chunk, Loaded, Loader, Registered};
 use super::{Dialect, Host, Limits, Program, Stop, convert, name_of, redis};
 use crate::planted::{Bug, Tally, noise};
 
@@ -60,10 +61,10 @@ pub struct Engine {
     interpreter: Rc<Interpreter>,
     globals: Table,
     settings: Settings,
-    loader: Loader,
+    pub(super) loader: Loader,
     /// The compiled chunks, with one map per kind of [`Source`]. They are keyed by source text
-    /// because SHA-1 digests can collide.
-    compiled: [foldhash::HashMap<Box<[u8]>, Function>; 2],
+    /// because SHA-1 digests can collide. Unlike hashing, a search reads a long text only once.
+    compiled: [BTreeMap<Box<[u8]>, Rc<Chunk>>; 2],
     text_bytes: usize,
     instructions_used: u64,
 }
@@ -120,7 +121,7 @@ impl Engine {
         source: Source,
         text: &[u8],
         limits: Limits,
-    ) -> Result<Result<Function, Reply>, Stop> {
+    ) -> Result<Result<Rc<Chunk>, Reply>, Stop> {
         if let Some(compiled) = self.compiled[source as usize].get(text) {
             return Ok(Ok(compiled.clone()));
         }
@@ -137,6 +138,7 @@ impl Engine {
             (Some(_), _) => format!("it takes more than {instructions} instructions to compile"),
             (None, Err(error)) => message_of(&error),
             (None, Ok(compiled)) => {
+                let compiled = Rc::new(Chunk::new(compiled));
                 self.compiled[source as usize].insert(text.into(), compiled.clone());
                 self.text_bytes += text.len();
                 return Ok(Ok(compiled));
@@ -176,7 +178,7 @@ impl Engine {
             Ok(compiled) => compiled,
             Err(reply) => return Ok(Err(reply)),
         };
-        let load = || Ok(self.loader.load(&self.lua, &compiled)?.functions);
+        let load = || Ok(self.loader.load(&self.lua, &compiled.code)?.functions);
         let (functions, usage) =
             self.interpreter.metered(&self.lua, limits, RunContext::default(), load);
         self.reset_if_too_large();
@@ -227,7 +229,7 @@ impl Engine {
     fn run_compiled(
         &self,
         program: Program,
-        compiled: &Function,
+        compiled: &Chunk,
         (keys, arguments): (&[Bytes], &[Bytes]),
         limits: Limits,
         host: &mut dyn Host,
@@ -236,17 +238,19 @@ impl Engine {
         let given = (self.list(keys)?, self.list(arguments)?);
         let globals = matches!(program, Program::Script { .. }).then(|| given.clone());
         let killed = host.kill_check();
-        let run = || {
-            let value = match program {
-                Program::Script { .. } => interpreter.call(compiled, Some(&self.globals), ())?,
-                Program::Function { name, .. } => {
-                    let loaded = self.loader.load(lua, compiled)?;
+        let finish = |value| convert::from_lua(interpreter, value, resp3.get());
+        let run = || match program {
+            Program::Script { .. } => {
+                finish(interpreter.call(&compiled.code, Some(&self.globals), ())?)
+            }
+            Program::Function { name, .. } => {
+                let call = |loaded: &Loaded| {
                     let position = loaded.positions.get(&name.to_ascii_lowercase());
                     let position = position.ok_or_else(|| redis::refuse("Function not found"))?;
-                    interpreter.call(&loaded.callbacks[*position], None, given)?
-                }
-            };
-            convert::from_lua(interpreter, value, resp3.get())
+                    interpreter.call(&loaded.callbacks[*position], None, given)
+                };
+                self.loader.with_functions(lua, (compiled, limits), call, finish)
+            }
         };
         lua.scope(|scope| {
             let command = |lua: &Lua, values| {

@@ -1,19 +1,22 @@
-//! Loads the Lua libraries of FUNCTION LOAD. A library's top-level code registers its functions,
-//! and is run again before every function call.
+//! Loads the Lua libraries of FUNCTION LOAD. A library's top-level code registers its functions.
+//!
+//! Every call has the result and the charges that it would have right after that code, because a
+//! node that has restarted must compute the same. The loaded functions are therefore kept only until
+//! a call changes one of the library's variables or tables.
 //!
 //! The top-level code can access little more than `redis.register_function`. The registered
 //! functions have the same globals as scripts.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::rc::Rc;
 
 use mlua::{Function, Lua, MultiValue, Result, Table, Value};
 
-use super::Dialect;
 use super::globals::strict;
-use super::interpreter::{Interpreter, VALUE_COST, function, pay};
+use super::interpreter::{Interpreter, LoadCost, VALUE_COST, function, pay};
 use super::redis::{self, refuse};
+use super::{Dialect, Limits};
 
 /// The names of the function flags, in bit order.
 pub const FLAGS: [&str; 6] =
@@ -40,6 +43,20 @@ pub struct Loaded {
     pub positions: HashMap<String, usize>,
 }
 
+/// A compiled script or library.
+pub struct Chunk {
+    pub code: Function,
+    has_run: Cell<bool>,
+    /// The functions of a library, as its top-level code has left them.
+    kept: Cell<Option<(Loaded, LoadCost)>>,
+}
+
+impl Chunk {
+    pub fn new(code: Function) -> Chunk {
+        Chunk { code, has_run: Cell::new(false), kept: Cell::new(None) }
+    }
+}
+
 /// Runs library code and collects the functions that it registers.
 pub struct Loader {
     /// The Lua environment of all function libraries. It is an empty table whose `__index` is
@@ -49,6 +66,8 @@ pub struct Loader {
     while_loading: Table,
     /// The functions registered so far, or `None` if no library is being loaded.
     loading: Rc<RefCell<Option<Loaded>>>,
+    #[cfg(test)]
+    pub loads: Cell<usize>,
 }
 
 impl Loader {
@@ -68,7 +87,14 @@ impl Loader {
         let metatable = lua.create_table_from([("__index", &while_loading)])?;
         let environment = lua.create_table()?;
         environment.set_metatable(Some(metatable.clone()))?;
-        Ok(Loader { environment, metatable, while_loading, loading })
+        Ok(Loader {
+            environment,
+            metatable,
+            while_loading,
+            loading,
+            #[cfg(test)]
+            loads: Cell::new(0),
+        })
     }
 
     /// Hides the global `server` from the top-level code of libraries.
@@ -78,7 +104,35 @@ impl Loader {
         Ok(())
     }
 
+    /// Passes the functions of a library to `call`, and its result to `finish`. This must be all the work
+    /// of a run.
+    pub fn with_functions<R>(
+        &self,
+        lua: &Lua,
+        (library, limits): (&Chunk, Limits),
+        call: impl FnOnce(&Loaded) -> Result<Value>,
+        finish: impl FnOnce(Value) -> Result<R>,
+    ) -> Result<R> {
+        let (interpreter, load) = (Interpreter::of(lua), || self.load(lua, &library.code));
+        // The memory limit is exact in the first run of a new state, and measuring would allocate.
+        if !library.has_run.replace(true) {
+            let value = call(&load()?)?;
+            return finish(value);
+        }
+        let (loaded, cost) = match library.kept.take().filter(|(_, cost)| cost.fits(lua, limits)) {
+            Some((loaded, cost)) => interpreter.skip_load(cost).map(|()| (loaded, Some(cost)))?,
+            None => interpreter.measure_load(lua, load)?,
+        };
+        let result = call(&loaded).and_then(finish);
+        if !interpreter.has_changed_library()? {
+            library.kept.set(cost.map(|cost| (loaded, cost)));
+        }
+        result
+    }
+
     pub fn load(&self, lua: &Lua, code: &Function) -> Result<Loaded> {
+        #[cfg(test)]
+        self.loads.update(|loads| loads + 1);
         let interpreter = Interpreter::of(lua);
         interpreter.force(&self.metatable, "__index", &self.while_loading)?;
         self.loading.replace(Some(Loaded::default()));

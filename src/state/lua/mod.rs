@@ -103,8 +103,7 @@ pub enum Program<'a> {
         /// The source code, which is the script without its shebang line.
         text: &'a [u8],
     },
-    /// A library function. The library is reloaded for each call, because state left by earlier
-    /// calls would differ between nodes.
+    /// A library function. It sees no state of earlier calls, which would differ between nodes.
     Function {
         /// The name under which the function was registered.
         name: &'a str,

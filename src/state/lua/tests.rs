@@ -1,5 +1,6 @@
 use super::*;
 
+mod functions;
 mod isolation;
 mod libraries;
 mod limits;

@@ -29,6 +29,11 @@ struct Meter {
     int credits_freed;
     int pattern_depth;
     unsigned last_ordinal;
+    /* The bytes that have been allocated, whether or not they were freed again. */
+    int64_t allocated;
+    /* LIBRARY_MARK while the top-level code of a library runs, and otherwise 0. */
+    int birth_mark;
+    int has_changed_library;
 };
 
 extern _Thread_local struct Meter meter __attribute__((tls_model("initial-exec")));
@@ -100,8 +105,12 @@ const char *find_bytes(lua_State *L, const char *text, size_t text_length, const
 
 /* calls.c */
 
+/* An unused bit of `marked`, which is set in the objects that the top-level code of a library has created. */
+#define LIBRARY_MARK 0x80
+#define note_change(object) ((void)(meter.has_changed_library |= (object)->marked & LIBRARY_MARK))
+
 #define check_writable(L, table) \
-    ((table)->is_readonly ? luaG_runerror(L, "Attempt to modify a readonly table") : (void)0)
+    ((table)->is_readonly ? luaG_runerror(L, "Attempt to modify a readonly table") : note_change(table))
 
 const struct lua_TValue *power_function(lua_State *L);
 int has_room(lua_State *L, int values);

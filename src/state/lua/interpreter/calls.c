@@ -241,6 +241,34 @@ static int used_seconds(lua_State *L) {
     return 1;
 }
 
+static int begin_load(lua_State *L) {
+    meter.birth_mark = LIBRARY_MARK;
+    return 0;
+}
+
+/* Returns the instructions, bytes and ordinals that the run has used, and whether it may continue. */
+static int end_load(lua_State *L) {
+    meter.birth_mark = meter.has_changed_library = 0;
+    lua_pushinteger(L, meter.granted - meter.slice - meter.reserve);
+    lua_pushinteger(L, meter.allocated);
+    lua_pushinteger(L, meter.last_ordinal);
+    lua_pushboolean(L, meter.stop == STOP_NONE && !is_spent());
+    return 4;
+}
+
+/* (instructions, bytes, ordinals): puts the meter of a new run where a load would have left it. */
+static int skip_load(lua_State *L) {
+    pay(lua_tointeger(L, 1));
+    if (!meter.credits_freed) meter_allocate(0, (size_t)lua_tointeger(L, 2));
+    meter.last_ordinal = (unsigned)lua_tointeger(L, 3);
+    return 0;
+}
+
+static int has_changed_library(lua_State *L) {
+    lua_pushboolean(L, meter.has_changed_library);
+    return 1;
+}
+
 /* (instructions, stop): counts the cost and returns whether the script may continue. */
 static int spend(lua_State *L) {
     /* Without an argument, it creates `os.clock`. A name for that function in every state would move the
@@ -248,6 +276,14 @@ static int spend(lua_State *L) {
     if (lua_gettop(L) == 0) {
         lua_pushcfunction(L, used_seconds);
         return 1;
+    }
+    /* With a boolean, it creates the functions of loads.rs, which have no names for the same reason. */
+    if (lua_isboolean(L, 1)) {
+        lua_pushcfunction(L, begin_load);
+        lua_pushcfunction(L, end_load);
+        lua_pushcfunction(L, skip_load);
+        lua_pushcfunction(L, has_changed_library);
+        return 4;
     }
     pay(lua_tointeger(L, 1));
     if (is_spent()) meter_stop(STOP_INSTRUCTIONS);

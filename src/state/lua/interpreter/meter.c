@@ -62,6 +62,7 @@ void meter_reserve(lua_State *L, size_t bytes) {
 
 /* The allocation that exceeds the limit still succeeds. Except for concatenation, it at most doubles the memory. */
 void meter_allocate(size_t old_bytes, size_t new_bytes) {
+    if (new_bytes > old_bytes) meter.allocated += (int64_t)(new_bytes - old_bytes);
     if (new_bytes < old_bytes && !meter.credits_freed) return;
     meter.bytes_left -= (int64_t)new_bytes - (int64_t)old_bytes;
     if (meter.bytes_left < 0 && !is_stopped()) meter_stop(STOP_MEMORY);

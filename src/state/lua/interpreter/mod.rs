@@ -5,7 +5,9 @@
 //! functions (`calls.c`). Every cost in the Rust and C code affects where a replicated script is
 //! aborted, so it must be the same on all nodes.
 
-use std::cell::{Cell, RefCell};
+mod loads;
+
+use std::cell::{Cell, OnceCell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 
@@ -14,6 +16,8 @@ use mlua::{
     Result, StdLib, Table, Value,
 };
 
+use self::loads::LoadCalls;
+pub use self::loads::LoadCost;
 use super::KillCheck;
 use super::limits::{Limits, Stop};
 
@@ -40,6 +44,7 @@ pub struct Interpreter {
     seal: Function,
     spend: Function,
     wrap: Function,
+    load_calls: OnceCell<LoadCalls>,
     unpaid: Cell<usize>,
     memory_bytes: Cell<usize>,
     killed: RefCell<Option<KillCheck>>,
@@ -83,6 +88,7 @@ impl Interpreter {
             seal: functions.get("seal")?,
             spend: functions.get("spend")?,
             wrap: functions.get("wrap")?,
+            load_calls: OnceCell::new(),
             unpaid: Cell::new(0),
             memory_bytes: Cell::new(0),
             killed: RefCell::new(None),

@@ -13,7 +13,10 @@
 #define COMPARED_BYTES_AT_ONCE 128
 
 unsigned ordinal_of(GCObject *object) {
-    if (object->gch.ordinal == 0) object->gch.ordinal = ++meter.last_ordinal;
+    if (object->gch.ordinal == 0) {
+        object->gch.ordinal = ++meter.last_ordinal;
+        note_change(&object->gch);
+    }
     return object->gch.ordinal;
 }
 

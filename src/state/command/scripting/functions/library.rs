@@ -10,8 +10,8 @@ use crate::command::scripting::run::{fresh_engine, with_engine};
 use crate::keyspace::Function;
 use crate::lua::{Engine, Limits, Registered, Stop};
 
-/// The limits for running a library's top-level code, which registers its functions and runs again
-/// before each function call. All nodes must use the same values.
+/// The limits for running a library's top-level code, which registers its functions and is charged
+/// to each function call. All nodes must use the same values.
 const INSTRUCTIONS: u64 = 10_000_000;
 const MEMORY_BYTES: usize = 64 << 20;
 /// The limit on the total number of Lua instructions for loading all libraries of one FUNCTION
