@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use arakoon_state::planted::Tally;
 use resp::Reply;
 
 use crate::support::client::{Client, is_error};
@@ -186,4 +187,73 @@ fn a_dump_keeps_the_messages_of_producers_from_cluster_version_5_on() {
     // Once the message is forgotten, Redis 7.0 can read the dump.
     client.node.0.lock().stamp_ms += 100_000;
     assert!(matches!(client.run("DUMP a"), Reply::Bulk(dump) if dump[0] == 19));
+}
+
+/// Cluster version 5 finds the idle entries by a pass over all of them.
+#[test]
+fn claim_returns_the_same_with_a_schedule_whatever_changes_the_group() {
+    let (mut clients, mut random) = ([Client::new(), Client::new()], fastrand::Rng::with_seed(2));
+    for client in &mut clients {
+        client.node.set_version(5);
+        backlog(client, "a", 1000, 1);
+        client.run("XREADGROUP GROUP g one COUNT 600 STREAMS a >");
+    }
+    for round in 0..1500 {
+        if round == 100 {
+            clients[1].node.set_version(6);
+        }
+        let (id, count, idle_ms) =
+            (random.u64(1..=1000), random.u64(1..30), [0, 50, 400][random.usize(..3)]);
+        let line = match random.u8(..40) {
+            0 if count < 8 => format!("XGROUP SETID a g {id}"),
+            1 if count < 8 => "XAUTOCLAIM a g two 0 0 COUNT 500 JUSTID".to_owned(),
+            2 => format!("XTRIM a MINID {}", round / 10),
+            3 => "XGROUP DELCONSUMER a g one".to_owned(),
+            4..7 => format!("XNACK a g FAIL IDS 1 {id} FORCE"),
+            7..10 => format!("XCLAIM a g two 0 {id} FORCE IDLE {idle_ms}"),
+            10..13 => format!("XREADGROUP GROUP g one COUNT {count} STREAMS a >"),
+            13..15 => format!("XREADGROUP GROUP g c COUNT {count} STREAMS a {id}"),
+            15..20 => format!("XACK a g {id} {} {}", id + 1, id + 2),
+            20 => format!("XDEL a {id}"),
+            // A delivery time in the past makes version 5 forget its queue.
+            _ => {
+                clients[0].run("XCLAIM a g c 0 9999 IDLE 1");
+                format!("XREADGROUP GROUP g c COUNT {count} CLAIM {idle_ms} STREAMS a >")
+            }
+        };
+        let [old, new] = clients.each_mut().map(|client| {
+            client.node.0.lock().stamp_ms += 3;
+            client.run(&line)
+        });
+        assert_eq!(new, old, "round {round}: {line}");
+    }
+    clients[1].verify();
+}
+
+#[test]
+fn claim_costs_what_it_returns_however_many_entries_are_pending() {
+    let steps = |version: u16, pending: usize| {
+        let mut client = Client::new();
+        client.node.set_version(5);
+        backlog(&mut client, "a", pending, 1);
+        for count in [1; 20].into_iter().chain([pending]) {
+            client.run(&format!("XREADGROUP GROUP g c COUNT {count} CLAIM 1000 STREAMS a >"));
+            client.node.0.lock().stamp_ms += 10;
+        }
+        client.node.0.lock().stamp_ms += 780;
+        client.node.set_version(version);
+        let calls = (0..20).map(|_| {
+            client.node.0.lock().stamp_ms += 10;
+            Tally::take_totals();
+            assert_eq!(
+                lengths(&client.run("XREADGROUP GROUP g c COUNT 100 CLAIM 1000 STREAMS a >")),
+                [1]
+            );
+            Tally::take_totals()[Tally::Steps as usize]
+        });
+        // The first call builds the schedule.
+        calls.skip(1).max().expect("there are calls")
+    };
+    let (few, many, old) = (steps(6, 4000), steps(6, 24_000), steps(5, 24_000));
+    assert!(many <= few * 3 / 2 && many * 4 < old, "{few}, {many} and {old} steps");
 }

@@ -176,6 +176,8 @@ rules! {
     subtracts_cut_records: V2,
     /// A group can have entries that XNACK has released, and a record of its oldest delivery.
     releases_entries: V5,
+    /// XREADGROUP CLAIM keeps all pending entries of its group in the order of their delivery.
+    schedules_claims: V6,
 
     // Users and rights.
     /// The users record whether `default` left the cluster open, and a later seed may close it.

@@ -173,10 +173,10 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
         (_, Some(time_ms)) => time_ms.min(now_ms),
         _ => now_ms,
     };
-    if delivered_ms < now_ms {
+    if delivered_ms < now_ms && !stream.rules().schedules_claims {
         stream.set_oldest_delivery(group, None)?;
     }
-    let mut replies = Vec::new();
+    let (mut replies, mut rescheduled) = (Vec::new(), Vec::new());
     for id in call.ids {
         if delivery.is_full() && !replies.is_empty() {
             break;
@@ -201,9 +201,12 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
             u64::from(!call.just_id),
         ));
         let pending = Pending { id, consumer: consumer.clone(), delivered_ms, deliveries };
+        rescheduled
+            .extend((delivered_ms < now_ms || before.is_none()).then_some((delivered_ms, id)));
         stream.put_pending(group, &pending, before.as_ref())?;
         replies.push(claimed_reply(&stream, entry, call.just_id, &mut delivery)?);
     }
+    stream.reschedule(group, rescheduled)?;
     mark_seen(&mut stream, group, consumer, (now_ms, !replies.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(replies))

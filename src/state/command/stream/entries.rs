@@ -320,6 +320,12 @@ fn set_id(keyspace: &mut Keyspace, call: SetId) -> Outcome {
     let deleted = call.deleted.filter(|id| *id != StreamId::MIN).unwrap_or(state.deleted);
     let added = call.added.unwrap_or(state.added);
     stream.put_state(StreamState { last: call.last, deleted, added, ..state })?;
+    if call.last < state.last && stream.rules().schedules_claims {
+        // A trimmed entry that is still pending can now be added again.
+        for (_, group) in stream.groups()? {
+            stream.set_oldest_delivery(group, None)?;
+        }
+    }
     stream.finish_as("xsetid")?;
     Ok(Reply::OK)
 }

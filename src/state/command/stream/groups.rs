@@ -275,6 +275,9 @@ fn set_id(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     let state = stream.state()?;
     let (last, read) = (call.last.unwrap_or(state.last), call.entries_read(&stream, &state));
     stream.put_group(call.group, StreamGroup { last, read, ..group })?;
+    if last < group.last && stream.rules().schedules_claims {
+        stream.set_oldest_delivery(group, None)?;
+    }
     stream.wake_all_readers();
     stream.finish_as("xgroup-setid")?;
     Ok(Reply::OK)

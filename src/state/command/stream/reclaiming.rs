@@ -1,12 +1,11 @@
 //! Finds the pending entries that `XREADGROUP CLAIM` takes over.
 //!
-//! Pending entries are ordered by id, so finding the idle ones takes a pass over them. The pass leaves
-//! a record of the oldest delivery, and the next one is made only when that is old enough. Released
-//! entries need no pass, because they belong to one consumer.
+//! Released entries belong to one consumer, and the idle ones come from the group's schedule
+//! (`keyspace/streams/schedule.rs`). Until that is built, finding them takes a pass over all pending entries.
 //!
-//! A pass that finds more idle entries than are wanted stores the next oldest ones in a queue, from
-//! which later calls take them. No entry outside the queue is older than one in it. Other commands do
-//! not maintain the queue, so an entry counts only if it still has its delivery time.
+//! Cluster version 5 has no schedule. A pass that finds more idle entries than are wanted stores the next
+//! oldest ones in a queue, from which later calls take them. No entry outside the queue is older than one
+//! in it. Other commands do not maintain the queue, so an entry counts only if it still has its delivery time.
 
 use std::collections::BinaryHeap;
 
@@ -71,7 +70,33 @@ pub(super) fn find(
     wanted: usize,
 ) -> Result<Vec<Pending>, StoreError> {
     let mut idle = released(stream, group, wanted)?;
-    if idle.len() == wanted || !is_pass_due(stream, group, (idle_ms, now_ms))? {
+    let rest = wanted - idle.len();
+    if rest == 0 {
+        return Ok(idle);
+    }
+    if !stream.rules().schedules_claims {
+        return find_in_v5(stream, group, (idle_ms, now_ms), wanted, idle);
+    }
+    if let Some(found) = stream.take_idle(group, (idle_ms, now_ms), rest)? {
+        idle.extend(found);
+        return Ok(idle);
+    }
+    let is_idle = |delivered_ms: u64| now_ms.saturating_sub(delivered_ms) >= idle_ms;
+    for (_, id) in longest_idle(stream, group, is_idle, rest)?.0 {
+        idle.extend(stream.pending(group, id)?);
+    }
+    Ok(idle)
+}
+
+/// Adds the idle entries to the released ones in `idle`.
+fn find_in_v5(
+    stream: &mut Collection,
+    group: StreamGroup,
+    (idle_ms, now_ms): (u64, u64),
+    wanted: usize,
+    mut idle: Vec<Pending>,
+) -> Result<Vec<Pending>, StoreError> {
+    if !is_pass_due(stream, group, (idle_ms, now_ms))? {
         return Ok(idle);
     }
     let is_idle = |delivered_ms: u64| now_ms.saturating_sub(delivered_ms) >= idle_ms;

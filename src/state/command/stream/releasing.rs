@@ -81,7 +81,7 @@ impl<'a> Release<'a> {
 
 fn release(keyspace: &mut Keyspace, call: Release) -> Outcome {
     let (mut stream, group) = stream_and_group(keyspace, call.key, call.group)?;
-    let mut released = 0;
+    let (mut released, mut forced) = (0, Vec::new());
     for id in call.ids {
         let before = stream.pending(group, id)?;
         if before.is_some() || call.force && stream.entry(id)?.is_some() {
@@ -89,8 +89,10 @@ fn release(keyspace: &mut Keyspace, call: Release) -> Outcome {
             let deliveries = call.deliveries.unwrap_or((call.mode)(old));
             stream.disown(group, (id, deliveries), before.as_ref())?;
             released += 1;
+            forced.extend(before.is_none().then_some((0, id)));
         }
     }
+    stream.reschedule(group, forced)?;
     stream.finish()?;
     Ok(Reply::Integer(released))
 }

@@ -141,7 +141,7 @@ impl Collection<'_, '_> {
     }
 
     /// Records a time before which no pending entry of a group was last delivered, or forgets it.
-    /// Released entries do not count. It must be forgotten when an entry gets a delivery time in the past.
+    /// Released entries do not count. Forgetting it drops the group's schedule.
     pub(crate) fn set_oldest_delivery(
         &mut self,
         group: StreamGroup,
@@ -296,16 +296,20 @@ impl Collection<'_, '_> {
             bytes += 2 * (pending.consumer.len() + 32);
             if bytes >= MERGED_BYTES || all.peek().is_none() {
                 batch.sort_unstable();
-                let rows = &self.keyspace.rows;
-                let changed = self.trees[GROUPS].merge(&batch, rows, &mut self.cache)?;
-                self.bytes = self.bytes.saturating_add_signed(changed.bytes);
-                self.touch();
-                self.reserve(0)?;
+                self.merge_records(&batch)?;
                 batch.clear();
                 bytes = 0;
             }
         }
         Ok(())
+    }
+
+    /// Sets records of consumer groups, which must be sorted and at least one.
+    pub(super) fn merge_records(&mut self, records: &[Element]) -> Result<(), StoreError> {
+        let changed = self.trees[GROUPS].merge(records, &self.keyspace.rows, &mut self.cache)?;
+        self.bytes = self.bytes.saturating_add_signed(changed.bytes);
+        self.touch();
+        self.reserve(0)
     }
 
     /// Deletes a pending entry.

@@ -7,8 +7,9 @@
 //!               'c', group u32, consumer name -> `Consumer`
 //!               'p', group u32, id -> delivery time u64, delivery count u64, consumer name
 //!               'q', group u32, consumer name as a string, id -> empty
-//!               'o', group u32 -> a time before which no pending entry was last delivered, u64
-//!               'o', group u32, delivery time u64, id -> empty   the queue of `XREADGROUP CLAIM`
+//!               'o', group u32 -> a time before which no pending entry was last delivered, u64;
+//!                                 then the two ids of a `Schedule`, if the group has one
+//!               'o', group u32, delivery time u64, id -> empty   see `schedule.rs`
 //!               'I', 'i', 'j' and 'k': see `producers.rs`
 //! id:           ms u64, sequence u64
 //! ```
@@ -27,6 +28,7 @@ mod reading;
 mod records;
 mod redis_nodes;
 mod references;
+mod schedule;
 
 pub use lag::Counters;
 pub(crate) use producers::{Deduplication, Producers};

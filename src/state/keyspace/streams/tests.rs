@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::{Pending, ReadStream, StreamGroup, StreamId, StreamState};
 use crate::keyspace::tests::{Map, change};
-use crate::keyspace::{Collection, Keyspace, Type, V1, V2};
+use crate::keyspace::{Collection, Keyspace, Type, V1, V2, V6};
 
 const KEY: &[u8] = b"stream";
 
@@ -194,4 +194,20 @@ proptest! {
             }
         });
     }
+}
+
+#[test]
+fn a_large_schedule_is_built_over_several_calls() {
+    let mut rows = Map::default();
+    let there = fill(&mut rows, 400, 7, &[Reads { last: 350, from: 1, step: 1, consumers: 2 }]);
+    let calls: Vec<_> = (2..6)
+        .map(|index| {
+            in_version(V6, &mut rows, index, |stream| {
+                let group = stream.group(&[0]).unwrap().unwrap();
+                let found = stream.take_idle(group, (5, 10), usize::MAX).unwrap()?;
+                Some(found.iter().map(|it| it.id.ms).collect::<Vec<_>>())
+            })
+        })
+        .collect();
+    assert_eq!(calls, [None, None, None, Some(there.range(..=350).copied().collect())]);
 }
