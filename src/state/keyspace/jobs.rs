@@ -106,7 +106,8 @@ const JOBS: [Job; 7] = [
             Ok(())
         },
     },
-    // The tree nodes and pages of values that were deleted, replaced or trimmed.
+    // The tree nodes and pages of values that were deleted, replaced or trimmed, and the words of
+    // deleted texts.
     Job {
         name: "deleted_values",
         bound: Bound::Debt(Account::Nodes),
@@ -239,7 +240,13 @@ impl Keyspace<'_> {
         let mut report = JobReport::default();
         let is_included = |job: &&Job| !order.only_deletes || job.bound != Bound::AddsData;
         for job in all_jobs(self.rules().evicts_before_filling).filter(is_included) {
+            let has_debts = matches!(job.bound, Bound::Debt(_));
+            self.indexes.begin_step(has_debts && self.rules().weighs_deleted_documents);
             (job.step)(self, order, &mut report)?;
+            let weight = self.indexes.end_step();
+            if let Bound::Debt(account) = job.bound {
+                self.rows.debts.repay(account, weight as usize);
+            }
         }
         Ok(report)
     }

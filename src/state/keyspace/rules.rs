@@ -158,6 +158,10 @@ rules! {
     exempts_first_deleted_document: V4,
     /// Indexes store their words by field and document number, and count the size of their rows.
     numbers_documents: V5,
+    /// An entry that deletes many texts leaves their words to the garbage queue.
+    defers_deleted_words: V6,
+    /// A step of expiry or of a range deletion ends after a few milliseconds of work on indexes.
+    weighs_deleted_documents: V6,
 
     // Streams.
     /// XREAD accepts the id `+`.

@@ -28,6 +28,7 @@ pub(super) struct Savepoint {
     events: EventClasses,
     feeds: FeedsSavepoint,
     indexes: Directory,
+    deleted_text_bytes: u64,
 }
 
 /// Defines [`SavedMeta`]. Its pattern names every field of [`Meta`], so a new one cannot be forgotten.
@@ -135,6 +136,7 @@ impl Keyspace<'_> {
             events: self.effects.event_classes,
             feeds: self.feeds.savepoint(),
             indexes: self.indexes.directory.clone(),
+            deleted_text_bytes: self.indexes.deleted_text_bytes,
         });
     }
 
@@ -175,6 +177,7 @@ impl Keyspace<'_> {
         self.effects.event_classes = before.events;
         self.feeds.roll_back(before.feeds);
         self.indexes.roll_back(before.indexes);
+        self.indexes.deleted_text_bytes = before.deleted_text_bytes;
     }
 
     /// Returns whether no range deletion was in progress when the current command or transaction

@@ -89,6 +89,16 @@ impl Keyspace<'_> {
             let number = self.meta.garbage.tasks.first;
             let (location, mut nodes) = match self.meta.garbage.task(&self.rows, number)? {
                 Task::Delete(location, nodes) => (location, nodes),
+                Task::Words(space) => {
+                    self.meta.garbage.tasks.pop(&mut self.rows);
+                    let weight = self.indexer().remove_deleted_words(space, left as u64)?;
+                    self.rows.debts.repay(Account::Nodes, weight as usize);
+                    if weight > 0 {
+                        break;
+                    }
+                    left -= 1;
+                    continue;
+                }
                 Task::Purge { space, key } => {
                     self.meta.garbage.tasks.pop(&mut self.rows);
                     let cost = match self.database_of(space) {

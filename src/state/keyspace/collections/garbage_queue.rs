@@ -7,6 +7,7 @@
 //! row:    space 0, tag `G`, number u64    one task, first <= number < next
 //! value:  space u32, id: index u64, number u32, then nodes: level u8, node u48
 //!         or space u32, 12 zero bytes, key: a sorted set to purge (`stale_members.rs`)
+//!         or space u32: an index with deleted documents (`indexes/deleted.rs`)
 //! ```
 
 use std::collections::BTreeSet;
@@ -38,6 +39,8 @@ pub(super) enum Task {
     /// Purges the entries of removed members from the member-to-score index of the sorted set at
     /// this key.
     Purge { space: u32, key: Bytes },
+    /// Removes the words of deleted documents from the index with this space.
+    Words(u32),
 }
 
 impl Task {
@@ -50,6 +53,7 @@ impl Task {
                 value.put_u32(location.id.number);
                 nodes.encode(&mut value);
             }
+            Task::Words(space) => value.put_u32(*space),
             Task::Purge { space, key } => {
                 value.put_u32(*space);
                 value.put_bytes(0, LOCATION_BYTES - 4);
@@ -123,9 +127,28 @@ impl GarbageQueue {
         Ok(matches!(task, Task::Purge { space: found, key: name } if found == space && name == key))
     }
 
+    /// Queues the removal of the words of deleted documents from the index with this space.
+    pub(in crate::keyspace) fn queue_index(&mut self, rows: &mut dyn RowsMut, space: u32) {
+        self.tasks.push(rows, Task::Words(space).encode());
+    }
+
+    /// Returns whether the queue has that task.
+    pub(in crate::keyspace) fn cleans_index(
+        &self,
+        rows: &dyn Rows,
+        space: u32,
+    ) -> Result<bool, StoreError> {
+        self.tasks.numbers().try_fold(false, |found, number| {
+            Ok(found || matches!(self.task(rows, number)?, Task::Words(it) if it == space))
+        })
+    }
+
     /// Reads the task with this number.
     pub(super) fn task(&self, rows: &dyn Rows, number: u64) -> Result<Task, StoreError> {
         let mut value = self.tasks.get(rows, number)?;
+        if value.len() == 4 {
+            return Ok(Task::Words(value.get_u32()));
+        }
         if value.len() < LOCATION_BYTES {
             return Err(damaged());
         }

@@ -35,6 +35,8 @@ const DECODED_BYTES_PER_STEP: usize = 256;
 /// The bytes of changed index rows at which background work stops. It has no budget, and one key can
 /// have many rows in indexes. All nodes must use the same value.
 const BACKGROUND_BYTES_MAX: u64 = 16 << 20;
+/// The weight of the documents that a short step removes. All nodes must use the same value.
+const STEP_WEIGHT_MAX: u64 = 2000;
 
 /// Whether a cluster has indexes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -242,6 +244,12 @@ pub(in crate::keyspace) struct Indexes {
     /// The layout of the version to which this entry has raised the cluster, if it has.
     pub(super) raised_layout: Layout,
     pub(super) former: FormerTexts,
+    /// The size of the texts that commands have deleted. A rollback restores it, because nodes differ in
+    /// how often they attempt a script.
+    pub deleted_text_bytes: u64,
+    /// The weight of the documents that the running job has removed, and the weight at which it pauses.
+    pub(super) removed_weight: u64,
+    removed_weight_max: Option<u64>,
 }
 
 impl Indexes {
@@ -261,6 +269,18 @@ impl Indexes {
     /// to a later log entry.
     pub fn are_busy(&self) -> bool {
         self.background_bytes >= BACKGROUND_BYTES_MAX
+            || self.removed_weight_max.is_some_and(|max| self.removed_weight >= max)
+    }
+
+    /// Begins the step of a job, which may have to be short.
+    pub fn begin_step(&mut self, is_short: bool) {
+        (self.removed_weight, self.removed_weight_max) = (0, is_short.then_some(STEP_WEIGHT_MAX));
+    }
+
+    /// Ends the step of a job, and returns the weight of the documents that it has removed.
+    pub fn end_step(&mut self) -> u64 {
+        self.removed_weight_max = None;
+        self.removed_weight
     }
 }
 

@@ -16,6 +16,7 @@
 //! | `T` | term, key | the document has the term (`search::Terms`); its number as a varint, if it has one |
 //! | `V` | field u16, bucket u8, key | the document's vectors |
 //! | `W` | term | the head of a posting list (`search::Postings`) |
+//! | `X` | position u64 | a deleted document whose words are still in the tree (`deleted.rs`) |
 //! | `Z` | BLAKE3 of a long key | the record of an oversized document |
 
 use bytes::{Buf, Bytes};
@@ -114,6 +115,10 @@ impl IndexSpace {
 
     pub fn words_row(self, id: u64) -> [u8; 13] {
         self.numbered_row(b'N', id)
+    }
+
+    pub fn deleted_row(self, position: u64) -> [u8; 13] {
+        self.numbered_row(b'X', position)
     }
 
     pub fn oversized_row(self, key: &[u8]) -> Vec<u8> {
@@ -222,6 +227,8 @@ pub(super) struct Counts {
     /// The highest number that a document has had, and the highest id of a row `N`.
     pub last_number: u64,
     pub last_node: u64,
+    /// The number of rows `X`, which is stored unless it is 0. `words` and `terms` include their words.
+    pub deleted: u64,
 }
 
 impl Counts {
@@ -229,7 +236,7 @@ impl Counts {
     const COMMON: usize = 6;
 
     /// Returns the counts in the order of their encoding.
-    fn numbers(&mut self) -> [&mut u64; 10] {
+    fn numbers(&mut self) -> [&mut u64; 11] {
         let Counts { documents, failures, oversized, long_keys, words, terms, .. } = self;
         let (document_bytes, term_bytes) = (&mut self.document_bytes, &mut self.term_bytes);
         let (number, node) = (&mut self.last_number, &mut self.last_node);
@@ -244,6 +251,7 @@ impl Counts {
             term_bytes,
             number,
             node,
+            &mut self.deleted,
         ]
     }
 
@@ -256,9 +264,15 @@ impl Counts {
         Ok(counts)
     }
 
+    /// Returns the number of documents that the statistics of words describe.
+    pub fn with_deleted(self) -> u64 {
+        self.documents + self.deleted
+    }
+
     pub fn encode(mut self, layout: Layout) -> Bytes {
         let all = self.numbers().map(|count| count.to_be_bytes());
-        let stored = if layout == Layout::Numbers { &all } else { &all[..Counts::COMMON] };
+        let used = all.len() - usize::from(self.deleted == 0);
+        let stored = if layout == Layout::Numbers { &all[..used] } else { &all[..Counts::COMMON] };
         Bytes::copy_from_slice(stored.as_flattened())
     }
 

@@ -16,6 +16,7 @@ use super::texts::FormerTexts;
 use super::vector_cache::{self, Change, Shelf};
 use super::words::replace_words;
 use super::{Index, Indexer, damaged};
+use crate::keyspace::debts::Account;
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::{Header, Stored, Type};
 use crate::planted::{Bug, plants};
@@ -43,7 +44,7 @@ impl Indexer<'_, '_> {
     ) -> Result<(), StoreError> {
         match self.indexes.directory.0 {
             None => Ok(()),
-            Some(_) => self.update_covering(database, key, old.map(|old| old.kind), new),
+            Some(_) => self.update_covering(database, key, old, new),
         }
     }
 
@@ -51,10 +52,12 @@ impl Indexer<'_, '_> {
         &mut self,
         database: usize,
         key: &[u8],
-        old_kind: Option<Type>,
+        old: Option<&Header>,
         new: Option<&Bytes>,
     ) -> Result<(), StoreError> {
-        let new_kind = new.map(|row| Header::decode(row)).transpose()?.map(|header| header.kind);
+        let header = new.map(|row| Header::decode(row)).transpose()?;
+        let headers = [old, header.as_ref()];
+        let [old_kind, new_kind] = headers.map(|it| it.map(|header| header.kind));
         let is_document = |kind: Option<Type>| matches!(kind, Some(Type::Hash | Type::Json));
         if !is_document(old_kind) && !is_document(new_kind) {
             return Ok(());
@@ -80,13 +83,27 @@ impl Indexer<'_, '_> {
             }
             let index = listed.open(&*self.rows.unmetered)?;
             let new = new.filter(|_| new_kind == kind).cloned().map(Stored::decode).transpose()?;
-            self.update_index(&index, space, key, old_kind == kind, new.as_ref())?;
+            let weights = self.update_index(&index, space, key, old_kind == kind, new.as_ref())?;
+            self.note_weights(&index, headers, weights);
         }
         self.indexes.former = FormerTexts::default();
         if let Some(left) = left {
             self.rows.meter.end_exemption(left);
         }
         Ok(())
+    }
+
+    /// Records the work that a change of a document leaves to the background jobs, or does for them.
+    fn note_weights(&mut self, index: &Index, headers: [Option<&Header>; 2], [old, new]: [u64; 2]) {
+        let expires = |it: &Header| it.deadline_ms != 0 || it.fields.first_ms != 0;
+        let [expired, will_expire] = headers.map(|it| u64::from(it.is_some_and(expires)));
+        let debts = &mut self.rows.debts;
+        debts.incur(Account::Expiring, (new * will_expire).saturating_sub(old * expired));
+        debts.incur(Account::Keys, new.saturating_sub(old));
+        if index.has_numbers() {
+            debts.incur(Account::Nodes, new.saturating_sub(old));
+        }
+        self.indexes.removed_weight += old.saturating_sub(new);
     }
 
     /// Returns whether these keys of the database with this space have so few rows in indexes that a
@@ -115,7 +132,7 @@ impl Indexer<'_, '_> {
     }
 
     /// Makes an index describe `new`, the document at `key` in the database with this space. Unless
-    /// `may_be_indexed` is set, the index must not have the key.
+    /// `may_be_indexed` is set, the index must not have the key. Returns its weight before and after.
     pub(super) fn update_index(
         &mut self,
         index: &Index,
@@ -123,7 +140,7 @@ impl Indexer<'_, '_> {
         key: &[u8],
         may_be_indexed: bool,
         new: Option<&Stored>,
-    ) -> Result<(), StoreError> {
+    ) -> Result<[u64; 2], StoreError> {
         self.rows.meter.check()?;
         let (steps_before, row) = (self.rows.meter.steps(), index.space.record_row(key));
         let old_row = if may_be_indexed { self.rows.get(&row)? } else { None };
@@ -134,7 +151,7 @@ impl Indexer<'_, '_> {
         let stored = Summary { is_large, ..Summary::of(old_row.as_deref().unwrap_or_default()) };
         let old =
             old_row.clone().map(|row| self.former_record(index, space, key, Record::decode(row)?));
-        let old = old.transpose()?;
+        let (old, mut weights) = (old.transpose()?, [stored.weight(); 2]);
         let has_same_text = |field: &usize| {
             old.as_ref().map(|it| it.values(*field)) == new.as_ref().map(|it| it.values(*field))
         };
@@ -143,7 +160,19 @@ impl Indexer<'_, '_> {
         {
             self.update_vectors(index, key, new.as_ref(), new.as_ref())?;
         } else {
-            let [mut old, mut new] = Footprint::of_change(index, key, (old, stored), new);
+            let [mut old, mut new] = match old {
+                Some(Record::Indexed(document))
+                    if new.is_none() && self.defer_words(index, &document, stored)? =>
+                {
+                    let counts = Counts { deleted: 1, ..Counts::default() };
+                    [
+                        Footprint::without_words(index, key, document),
+                        Footprint { counts, ..Footprint::default() },
+                    ]
+                }
+                old => Footprint::of_change(index, key, (old, stored), new),
+            };
+            weights[1] = new.summary.weight();
             (old.summary.number, new.summary.is_large) = (stored.number, is_large);
             self.rows.meter.spend(old.steps + new.steps);
             self.replace_rows(
@@ -159,7 +188,7 @@ impl Indexer<'_, '_> {
             let row_bytes = (ROW_OVERHEAD_BYTES + key.len() + block_bytes) as u64;
             self.indexes.background_bytes += (self.rows.meter.steps() - steps_before) * row_bytes;
         }
-        Ok(())
+        Ok(weights)
     }
 
     /// Changes all rows of a document, whose record is at `row` and was `old_record`.

@@ -122,7 +122,8 @@ impl<'e> Evaluation<'e> {
 
     pub(super) fn planner(&self) -> Planner<'_> {
         let (documents, size, tree) = (&self.documents, self.counts.documents, &self.tree);
-        let (rows, mean_length) = (documents.index.serving(), self.counts.words / size.max(1));
+        let (rows, mean_length) =
+            (documents.index.serving(), self.counts.words / self.counts.with_deleted().max(1));
         Planner { documents, rows, size, mean_length, tree, formula: self.formula() }
     }
 
@@ -300,7 +301,11 @@ impl<'e> Evaluation<'e> {
             _ => return Ok(None),
         };
         if self.walks_numbers() {
-            return stored_count(&self.documents, leaves);
+            return if self.counts.deleted == 0 {
+                stored_count(&self.documents, leaves)
+            } else {
+                Ok(None)
+            };
         }
         let mut found = None;
         for leaf in leaves {

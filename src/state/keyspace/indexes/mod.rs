@@ -5,7 +5,7 @@
 //!
 //! - `definitions.rs` creates, changes and drops indexes and aliases.
 //! - `maintenance.rs` updates the rows of a document, which `record.rs` derives from its key's row.
-//!   `texts.rs` reads the texts that a record leaves out.
+//!   `texts.rs` reads the texts that a record leaves out, and `deleted.rs` removes their words later.
 //! - `lists/` stores the keys of each tag.
 //! - `words/` stores the words by document number, and evaluates the queries that have words.
 //! - `filling.rs` adds the documents that existed before the index, and converts older indexes.
@@ -20,6 +20,7 @@
 
 mod candidate;
 mod definitions;
+mod deleted;
 mod directory;
 mod documents;
 mod filling;

@@ -273,6 +273,12 @@ impl Summary {
         }
     }
 
+    /// Returns the document's *weight*: about how many plain keys can be deleted in the time that
+    /// removing it from the index takes. All nodes must use the same formula.
+    pub fn weight(self) -> u64 {
+        (self.rows_bytes.div_ceil(32).min(8) + self.rows_bytes / 192) as u64
+    }
+
     /// Returns what the postings of the document's tags and the rows of its terms hold.
     pub fn encoded_number(self) -> Vec<u8> {
         let mut bytes = Vec::new();
@@ -301,7 +307,7 @@ impl Footprint {
         let mut found = Footprint::default();
         match &record {
             Record::Indexed(document) => {
-                found = Footprint::of_fields(index, key, document, |_| true)
+                found = Footprint::of_fields(index, key, document, |_| true, true)
             }
             Record::Invalid(_) => found.counts.failures = 1,
             Record::Oversized if key.len() > KEY_BYTES_MAX => {
@@ -338,7 +344,7 @@ impl Footprint {
                 index.layout.has_lists() && (0..fields.len()).any(|at| is_text(at) && differs(at));
             let is_wanted = |field| texts_differ && is_text(field) || differs(field);
             let [lost, gained] =
-                [before, after].map(|it| Footprint::of_fields(index, key, it, is_wanted));
+                [before, after].map(|it| Footprint::of_fields(index, key, it, is_wanted, true));
             let rows_bytes = (stored.rows_bytes + gained.summary.rows_bytes)
                 .saturating_sub(lost.summary.rows_bytes);
             if rows_bytes <= ROWS_BYTES_MAX {
@@ -356,16 +362,25 @@ impl Footprint {
         [old, new].map(|record| record.map(|it| Footprint::of(index, key, it)).unwrap_or_default())
     }
 
+    /// Returns the footprint of a numbered document without its words.
+    pub fn without_words(index: &Index, key: &[u8], document: Document) -> Footprint {
+        let found = Footprint::of_fields(index, key, &document, |_| true, false);
+        Footprint { record: Some(Record::Indexed(document)), ..found }
+    }
+
     /// Returns the share of some fields in the footprint of a document, without the record.
     fn of_fields(
         index: &Index,
         key: &[u8],
         document: &Document,
         is_wanted: impl Fn(usize) -> bool,
+        with_words: bool,
     ) -> Footprint {
         let (schema, mut postings) = (&index.schema, Postings::default());
         let (terms, words) = if index.layout.has_lists() {
-            postings = Postings::of(schema, document, &is_wanted);
+            let has_postings =
+                |field| is_wanted(field) && (with_words || !index.has_words_in(field));
+            postings = Postings::of(schema, document, has_postings);
             (Terms::of(schema, document, &is_wanted), postings.norms.length.into())
         } else {
             Terms::of_version_3(schema, document, &is_wanted)

@@ -42,7 +42,7 @@ impl Statistics {
         let mut holders = HashMap::new();
         let (size, length) = match is_complete {
             true => count_all(documents, tree, &mut holders)?,
-            false => (counts.documents, counts.words),
+            false => (counts.with_deleted(), counts.words),
         };
         let formula = Formula::new(scorer, size, length, documents.index.schema.score);
         Ok(Statistics { formula, has_words: length > 0, holders: holders.into(), is_complete })

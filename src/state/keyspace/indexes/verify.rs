@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
+use super::deleted::Deleted;
 use super::directory::{Directory, Index, IndexState, Listed};
 use super::layout::{Bucket, Counts, Cursor, Layout, bucket_of};
 use super::lists::Head;
@@ -33,6 +34,11 @@ pub(in crate::keyspace) fn verify_indexes(rows: &dyn Rows, meta: &Meta) -> Resul
         let is_successor = |other: &Listed| listed.precedes(other) && other.is_filling;
         if listed.is_replaced && !directory.all().iter().any(is_successor) {
             return Err(wrong("is replaced by nothing".to_owned()));
+        }
+        if (Counts::read(rows, listed.space)?.deleted > 0)
+            != meta.garbage.cleans_index(rows, listed.space.0)?
+        {
+            return Err(wrong("disagrees with the garbage queue".to_owned()));
         }
         let (index, first) = (listed.open(rows)?, listed.space.0.to_be_bytes());
         let mut found = load(rows, &first, after_prefix(&first).as_deref())?;
@@ -106,8 +112,16 @@ fn expected_rows(
     (found, sizes): (&RowMap, Counts),
 ) -> Result<(RowMap, Contents), StoreError> {
     let (space, mut expected, mut words) = (index.space, RowMap::new(), Contents::default());
-    let Counts { last_number, last_node, .. } = Counts::read(rows, space)?;
+    let Counts { last_number, last_node, deleted, .. } = Counts::read(rows, space)?;
     let mut counts = Counts { last_number, last_node, ..sizes };
+    for row in (0..deleted).map(|position| space.deleted_row(position).to_vec()) {
+        let value = found.get(&row).ok_or_else(super::damaged)?;
+        let document = Deleted::decode(value)?;
+        let (postings, share) = document.words(index);
+        words.add_words(index, document.number, &postings)?;
+        counts = counts.replace(Counts::default(), share);
+        expected.insert(row, value.clone());
+    }
     let cursor = index.is_filling.then(|| Cursor::read(rows, space)).transpose()?;
     let remaining: Vec<_> = cursor.iter().flat_map(|cursor| cursor.remaining(index)).collect();
     let cursor_row = found.get_key_value(&space.cursor_row()[..]).filter(|_| index.is_filling);

@@ -71,6 +71,16 @@ impl Contents {
         let Summary { number, norms, .. } = summary;
         require(number > 0 && self.slots.insert((KEYS.tag, number), key.to_vec()).is_none())?;
         self.slots.extend(norms.map(|norms| ((NORMS.tag, number), encode_norms(norms))));
+        self.add_words(index, number, postings)
+    }
+
+    /// Adds the words of a document, which may have been deleted.
+    pub fn add_words(
+        &mut self,
+        index: &Index,
+        number: u64,
+        postings: &Postings,
+    ) -> Result<(), StoreError> {
         self.apply(&changes(index, number, &Postings::default(), postings), EVERYTHING)
     }
 

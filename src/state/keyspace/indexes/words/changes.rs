@@ -66,6 +66,20 @@ pub(super) fn changes(index: &Index, number: u64, old: &Postings, new: &Postings
     by_field.into_values().chain([dictionary]).collect::<Vec<_>>().concat().into()
 }
 
+/// Changes the words of the document `number` in the tree.
+pub(in crate::keyspace::indexes) fn change_lists(
+    rows: &mut impl RowsMut,
+    (index, counts): (&Index, &mut Counts),
+    number: u64,
+    [old, new]: [&Postings; 2],
+) -> Result<(), StoreError> {
+    let changes = changes(index, number, old, new);
+    if changes.is_empty() {
+        return Ok(());
+    }
+    Editor { rows, space: index.space, last_id: &mut counts.last_node }.apply(changes)
+}
+
 /// Replaces the words, norms and key of a document that has a number before or after a change. It updates
 /// the totals of those rows in `counts`.
 pub(in crate::keyspace::indexes) fn replace_words(
@@ -75,10 +89,7 @@ pub(in crate::keyspace::indexes) fn replace_words(
     [old, new]: [&Footprint; 2],
 ) -> Result<(), StoreError> {
     let (space, number) = (index.space, old.summary.number.max(new.summary.number));
-    let changes = changes(index, number, &old.postings, &new.postings);
-    if !changes.is_empty() {
-        Editor { rows, space, last_id: &mut counts.last_node }.apply(changes)?;
-    }
+    change_lists(rows, (index, &mut *counts), number, [&old.postings, &new.postings])?;
     let mut grown = 0;
     if old.summary.number != new.summary.number {
         grown += KEYS.set(rows, space, number, (new.summary.number > 0).then_some(key))?;

@@ -3,7 +3,7 @@
 //! Each document has a number, which it keeps until it is deleted. Each word or stem of each text field
 //! has a *list* of those numbers with their positions. All lists of an index are one sequence, which a
 //! B-tree stores in leaves of some KiB. Its inner nodes buffer the changes of their children (a Bε-tree),
-//! so a text with hundreds of words changes a few rows, and no work is left for the background.
+//! so a text with hundreds of words changes a few rows, and needs no merge in the background.
 //!
 //! - `block.rs` and `node.rs` encode the tree, `editing.rs` changes it, and `reading.rs` reads it.
 //! - `changes.rs` turns a changed document into changes of the lists, which `postings.rs` encodes.
@@ -29,7 +29,7 @@ mod tests;
 mod walk;
 
 pub(super) use self::audit::Contents;
-pub(super) use self::changes::replace_words;
+pub(super) use self::changes::{change_lists, replace_words};
 pub(super) use self::counts::{count_holders, stored_count};
 pub(super) use self::reading::{TreeReader, tree_bytes};
 pub(super) use self::sorting::SortedWalk;

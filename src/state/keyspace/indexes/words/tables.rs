@@ -141,6 +141,10 @@ impl TableReader {
         Ok(take_slot(&mut self.slots_from(documents, number)?)?.ok_or_else(damaged)?)
     }
 
+    pub fn is_used(&mut self, documents: &Documents, number: u64) -> Result<bool, ReadError> {
+        Ok(take_slot(&mut self.slots_from(documents, number)?)?.is_some())
+    }
+
     /// Returns the first number in use from `number` on.
     pub fn next_used(
         &mut self,

@@ -89,6 +89,7 @@ impl NumberWalk {
                 candidate.unload();
             }
             if *number < END
+                && (evaluation.counts.deleted == 0 || norms.is_used(documents, *number)?)
                 && let Some(score) = self.examine(evaluation, candidate)?
             {
                 return Ok(Some(score));
