@@ -1,18 +1,28 @@
 //! What writes owe to each background job that deletes, and which jobs a clock entry can leave out.
 
-use arakoon::command::apply::{Replies, apply_batch};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+
 use arakoon::command::batch::{encode_cluster, encode_command, encode_jobs, seal};
 use arakoon::keyspace::{
     Backlog, CLUSTER_VERSION, ClusterRecord, Identity, JobOrder, JobStatus, Meta,
 };
+use arakoon::node::environment::{Applied, ApplyJob};
+use arakoon::node::{Applier, Outcome, Respond, TrackingClients};
+use arakoon::paxos::{Ballot, Entry, Index, Value};
 use arakoon::store::{Store, StoreLocation, StoreOptions};
+use arakoon_replication::node::Waiter;
 use bytes::BytesMut;
 
 use crate::support::client::request;
 
+/// The rows that list created and deleted keys, which grow to a fixed size.
+const JOURNALS: &[u8] = b"\0\0\0\0w";
+
 /// Applies entries as a node does, and follows the debts.
 struct Log {
     store: Store,
+    applier: Applier,
     index: u64,
     stamp_ms: u64,
     jobs: JobStatus,
@@ -22,22 +32,46 @@ impl Log {
     fn new() -> Log {
         let (store, _) =
             Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
-        let mut log = Log { store, index: 0, stamp_ms: 1_000_000, jobs: JobStatus::default() };
+        let applier = Applier::new(store.clone(), Applied::default(), Arc::default());
+        let mut log =
+            Log { store, applier, index: 0, stamp_ms: 1_000_000, jobs: JobStatus::default() };
         let record =
             ClusterRecord { version: CLUSTER_VERSION, identity: Identity(1), members: Vec::new() };
         log.apply(|items| encode_cluster(items, &record));
         log
     }
 
-    fn apply(&mut self, encode: impl FnOnce(&mut BytesMut)) {
-        let (mut items, mut rows) = (BytesMut::new(), self.store.entry());
-        encode(&mut items);
+    /// Applies an entry with one item from each of some clients, and returns their channels for replies.
+    fn submit(&mut self, items: &[BytesMut]) -> Vec<Receiver<Outcome>> {
+        let client = |item: &BytesMut| {
+            let (sender, receiver) = channel();
+            let respond: Respond = Box::new(move |outcome| drop(sender.send(outcome)));
+            let (items, tracking_clients) = (item.clone().freeze(), TrackingClients::default());
+            (
+                Waiter {
+                    count: 1,
+                    remainder: None,
+                    items,
+                    tracking_clients,
+                    respond: Some(respond),
+                },
+                receiver,
+            )
+        };
+        let (waiters, receivers) = items.iter().map(client).unzip();
         self.index += 1;
-        let batch = seal(self.stamp_ms, 0, 1, &[items]);
-        let effects = apply_batch(self.index, &batch, &mut rows, Replies::Wanted).expect("applies");
-        assert!(!format!("{:?}", effects.outcomes).contains("Error"), "{:?}", effects.outcomes);
-        rows.commit(self.index);
-        self.jobs = self.jobs.followed_by(effects.jobs.expect("the entry has an item"));
+        let value = Value::Batch(seal(self.stamp_ms, 0, items.len() as u32, items));
+        let entry = Entry { index: Index(self.index), ballot: Ballot::ZERO, value };
+        self.applier.apply(ApplyJob { entries: vec![(entry, waiters)] }).expect("applies");
+        self.jobs = self.applier.applied().jobs;
+        receivers
+    }
+
+    fn apply(&mut self, encode: impl FnOnce(&mut BytesMut)) {
+        let mut item = BytesMut::new();
+        encode(&mut item);
+        let outcome = self.submit(&[item])[0].try_recv().expect("the reply is not held");
+        assert!(!format!("{outcome:?}").contains("Err"), "{outcome:?}");
     }
 
     fn write(&mut self, line: &str) {
@@ -57,8 +91,8 @@ impl Log {
 
     fn rows(&self) -> usize {
         let mut rows = 0;
-        let counted = self.store.freeze().export_rows(&[], &mut |_, _| {
-            rows += 1;
+        let counted = self.store.freeze().export_rows(&[], &mut |row, _| {
+            rows += usize::from(!row.starts_with(JOURNALS));
             true
         });
         counted.map(|()| rows).expect("reads")
@@ -67,8 +101,7 @@ impl Log {
     fn bytes(&self) -> usize {
         let mut bytes = 0;
         let counted = self.store.freeze().export_rows(&[], &mut |row, value| {
-            // The journal for WATCH grows to a fixed size.
-            if !row.starts_with(b"\0\0\0\0w") {
+            if !row.starts_with(JOURNALS) {
                 bytes += row.len() + value.len();
             }
             true
@@ -86,7 +119,7 @@ fn many(count: usize, part: impl Fn(usize) -> String) -> String {
 #[test]
 fn the_entries_that_writes_owe_keep_the_stored_data_bounded() {
     type Round = fn(usize) -> Vec<String>;
-    let loads: [(&str, Round); 6] = [
+    let loads: [(&str, Round); 7] = [
         ("keys", |round| {
             vec![format!("MSETEX 1500 {} PX 10", many(1500, |it| format!("{round}:{it} 1")))]
         }),
@@ -109,6 +142,14 @@ fn the_entries_that_writes_owe_keep_the_stored_data_bounded() {
                 format!("RPUSH list {}", many(600, |it| format!("{it:03000}"))),
                 "LTRIM list -1 -1".into(),
             ]
+        }),
+        ("deleted texts", |round| match round {
+            0 => vec!["FT.CREATE texts SCHEMA body TEXT".into()],
+            _ => {
+                let text = many(60, |it| format!("{it:060}")).replace(' ', ",");
+                let writes = (0..40).map(|it| format!("HSET {it} body {text}"));
+                writes.chain([format!("DEL {}", many(40, |it| it.to_string()))]).collect()
+            }
         }),
         ("indexed documents", |round| match round {
             0 => vec!["FT.CREATE texts SCHEMA body TEXT".into()],
@@ -168,4 +209,55 @@ fn expiry_goes_on_while_the_jobs_that_add_data_are_left_out() {
         log.run_jobs(false);
     }
     assert!(log.rows() > rows + 2000 && log.backlog("indexing") == Backlog::Tasks(0));
+}
+
+fn expiring(prefix: &str, count: usize, ms: u64) -> String {
+    format!("MSETEX {count} {} PX {ms}", many(count, |it| format!("{prefix}:{it} 1")))
+}
+
+#[test]
+fn a_high_debt_delays_each_client_by_what_it_has_added() {
+    let mut log = Log::new();
+    log.applier.debtors().set_repaying(true);
+    log.write(&expiring("old", 10_000, 10));
+    log.stamp_ms += 50;
+    log.write(&expiring("first", 9000, 99_000));
+    let lines = [
+        expiring("large", 5000, 99_000),
+        expiring("medium", 700, 99_000),
+        expiring("small", 1, 99_000),
+        "INCR counter".into(),
+    ];
+    let clients = log.submit(&lines.map(|line| {
+        let mut item = BytesMut::new();
+        encode_command(&mut item, 0, &request(&line).arguments);
+        item
+    }));
+    let mut waited_entries = [None; 4];
+    for entry in 0..5 {
+        for (client, waited) in clients.iter().zip(&mut waited_entries) {
+            *waited = waited.or(client.try_recv().ok().map(|_| entry));
+        }
+        log.run_jobs(false);
+    }
+    assert_eq!(waited_entries, [None, Some(4), Some(1), Some(0)]);
+    log.applier.debtors().set_repaying(false);
+    assert!(matches!(clients[0].try_recv(), Ok(Ok(_))), "a node that stops leading replies");
+}
+
+#[test]
+fn a_debt_counts_the_cost_of_indexed_texts() {
+    let mut log = Log::new();
+    log.write("FT.CREATE texts PREFIX 1 doc: SCHEMA body TEXT");
+    let text = many(150, |it| format!("w{it}")).replace(' ', ",");
+    (0..150).for_each(|it| log.write(&format!("HSET doc:{it} body {text}")));
+    (0..100).for_each(|it| log.write(&format!("PEXPIRE doc:{it} 10")));
+    log.stamp_ms += 50;
+    log.write(&expiring("session", 1000, 99_000));
+    assert_eq!(log.jobs.entries_owed(), 2);
+    log.run_jobs(false);
+    let expired = log.applier.applied().expired_keys;
+    assert!(log.jobs.entries_owed() == 0 && expired < 40, "{expired} texts pay for 1,000 sessions");
+    (100..150).for_each(|it| log.write(&format!("PEXPIRE doc:{it} 99000")));
+    assert!(log.jobs.entries_owed() >= 6, "50 texts owe the removal of 100");
 }

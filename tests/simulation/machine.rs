@@ -324,7 +324,7 @@ impl Machine {
         // Opening a log syncs its contents.
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;
-        let driver = Driver::new(start);
+        let driver = Driver::new(start).with_debtors(applier.debtors());
         let status = driver.status().clone();
         let sessions = Sessions::new(self.node, plan, store.clone(), applier.counts(), users, seed);
         let (shared, marker) = (sessions.shared(), self.users_marker.clone());

@@ -66,6 +66,6 @@ pub use runtime::{Ended, Node, NodeDependencies, Outbox, PeerOutbox};
 pub use snapshot::{FrozenState, SnapshotSize};
 pub use startup::EarlyStop;
 pub use status::{CatchUp, HandOverState, Role, Status};
-pub use submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies};
+pub use submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 pub use tracking::{TrackingClient, TrackingClients};
 pub use version_gate::{MemberVersions, VersionSettings};

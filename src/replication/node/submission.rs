@@ -9,6 +9,7 @@ use super::refusal::Refusal;
 use super::tracking::TrackingClients;
 use crate::command::apply::ItemOutcome;
 use crate::command::script_slots::ScriptUse;
+use crate::keyspace::Debts;
 
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -72,6 +73,8 @@ pub struct Remainder {
     /// batch's last log entry.
     pub(super) answers: Arc<Mutex<SubmissionReplies>>,
     pub(super) held_bytes: usize,
+    /// What the applied commands owe to the background jobs.
+    pub(super) debts: Debts,
 }
 
 /// One client's commands in a proposed log entry, waiting for their share of the entry's replies.

@@ -2,14 +2,17 @@
 //!
 //! While a job that deletes rows has a backlog, each write that adds something of the job's kind
 //! incurs a *debt* of twice that amount. What the job deletes repays the debt, and an empty backlog
-//! cancels it. The master hurries its clock entries while there is a debt, and slows writes down while
-//! the debt is high. A backlog therefore shrinks at least as fast as writes add to it, at any rate of
-//! writes. A large deletion does not stop writers either, because they owe only for what they add.
+//! cancels it. Both count cost: an indexed document adds its weight (`indexes/record.rs`) to that of its
+//! key. The master hurries its clock entries while there is a debt. While the debt is high, a write that
+//! adds to it gets its reply once its own part is repaid. A backlog therefore shrinks at least as fast
+//! as writes add to it, at any rate of writes, and a client that adds nothing does not wait for it.
 //!
-//! Debts decide only which entries the master proposes. They are not replicated state.
+//! Debts decide only which entries the master proposes, and when it replies. They are not replicated state.
 
 /// How much a job must delete for each thing that writes add while it has a backlog.
 const OWED_PER_ADDED: i64 = 2;
+/// A debt is *high* if it takes more than this many clock entries to repay.
+pub const OWED_ENTRIES_MAX: u64 = 16;
 
 /// What a job deletes, and writes add.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +21,7 @@ pub(super) enum Account {
     Expiring,
     /// Keys, which a range deletion may have to delete.
     Keys,
-    /// The tree nodes of collections and the pages of strings.
+    /// The tree nodes of collections, the pages of strings, and the words of indexed texts.
     Nodes,
 }
 
@@ -34,18 +37,48 @@ impl Account {
     }
 }
 
-/// The debts that one log entry has incurred, less what it has repaid.
+/// The debts that a log entry or some of its items have incurred, less what they have repaid.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Debts([i64; Account::ALL.len()]);
+pub struct Debts([i64; Account::ALL.len()]);
 
 impl Debts {
     #[inline]
-    pub fn incur(&mut self, account: Account, added: u64) {
+    pub(super) fn incur(&mut self, account: Account, added: u64) {
         self.0[account as usize] += OWED_PER_ADDED * added as i64;
     }
 
-    pub fn repay(&mut self, account: Account, deleted: usize) {
+    pub(super) fn repay(&mut self, account: Account, deleted: usize) {
         self.0[account as usize] -= deleted as i64;
+    }
+
+    /// Returns the sum of two debts.
+    pub fn plus(self, other: Debts) -> Debts {
+        Debts(std::array::from_fn(|at| self.0[at] + other.0[at]))
+    }
+
+    /// Returns the difference between two debts.
+    pub fn minus(self, other: Debts) -> Debts {
+        Debts(std::array::from_fn(|at| self.0[at] - other.0[at]))
+    }
+
+    /// Returns what an entry has repaid, given the status that it alone has produced.
+    pub fn repaid_by(entry: JobStatus) -> Debts {
+        Debts(entry.debts.map(|change| (-change.unwrap_or(0)).max(0)))
+    }
+
+    /// Reduces these debts, and `repaid`, by the share of one of this many debtors.
+    pub fn take_share(&mut self, repaid: &mut Debts, debtors: usize) {
+        for (debt, repaid) in self.0.iter_mut().zip(&mut repaid.0) {
+            let share = ((*repaid as u64).div_ceil(debtors as u64) as i64).min(*debt).max(0);
+            (*debt, *repaid) = (*debt - share, *repaid - share);
+        }
+    }
+
+    /// Returns whether any of these debts is part of one that is high in `jobs`.
+    pub fn must_wait(self, jobs: &JobStatus) -> bool {
+        let waits =
+            |it: Account| self.0[it as usize] > 0 && jobs.entries_owed_to(it) > OWED_ENTRIES_MAX;
+        Account::ALL.into_iter().any(waits)
     }
 }
 
@@ -75,9 +108,11 @@ impl JobStatus {
 
     /// Returns about how many clock entries it takes to repay all debts.
     pub fn entries_owed(&self) -> u64 {
-        let entries =
-            |account: Account| self.debts[account as usize].unwrap_or(0) / account.per_entry();
-        Account::ALL.into_iter().map(entries).max().unwrap_or(0).max(0) as u64
+        Account::ALL.into_iter().map(|it| self.entries_owed_to(it)).max().unwrap_or(0)
+    }
+
+    fn entries_owed_to(&self, account: Account) -> u64 {
+        (self.debts[account as usize].unwrap_or(0) / account.per_entry()).max(0) as u64
     }
 }
 

@@ -229,6 +229,11 @@ impl Meta {
 }
 
 impl Keyspace<'_> {
+    /// Returns the debts of the entry so far.
+    pub(crate) fn debts(&self) -> Debts {
+        self.rows.debts
+    }
+
     /// Runs one step of every background job. `keys_max` limits the keys, ids or sessions that each
     /// of them expires or evicts.
     pub fn run_jobs(&mut self, keys_max: u16) -> Result<JobReport, StoreError> {

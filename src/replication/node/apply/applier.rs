@@ -7,14 +7,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::counts::AppliedCounts;
+use super::debtors::{Answered, Debtors};
 use super::deferred::{self, Settled};
 use super::users::UsersNeeded;
 use crate::command::apply::{
-    ApplyError, Effects, Mode, Observer, Progress, Replies, apply_batch_observed,
+    ApplyError, Effects, Mode, Observer, Progress, Replies, apply_batch_with_debts,
 };
 use crate::command::users::UserTable;
 use crate::keyspace::{
-    Changed, ClusterRecord, EventClasses, Identity, Meta, Rules, Skipped, index_once_ids,
+    Changed, ClusterRecord, Debts, EventClasses, Identity, Meta, OWED_ENTRIES_MAX, Rules, Skipped,
+    index_once_ids,
 };
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::event::{AppliedUsers, EventListener, NodeEvent, Publication};
@@ -49,6 +51,7 @@ pub struct Applier {
     /// ballot never counts as replayed, whatever its index, because it was written after startup.
     replayed_until: Position,
     deferred: Vec<Submission>,
+    debtors: Arc<Debtors>,
     /// The users in the store.
     users: Arc<UserTable>,
     /// What remains to be applied until the users are complete, if anything.
@@ -65,6 +68,7 @@ impl Applier {
             store,
             applied,
             deferred: Vec::new(),
+            debtors: Arc::default(),
             users,
             users_needed: None,
             times_items: false,
@@ -162,6 +166,16 @@ impl Applier {
         self.counts.clone()
     }
 
+    /// Returns the replies that wait for the background jobs, for [`crate::node::Driver::with_debtors`].
+    #[doc(hidden)]
+    pub fn debtors(&self) -> Arc<Debtors> {
+        self.debtors.clone()
+    }
+
+    fn has_high_debt(&self) -> bool {
+        self.applied.jobs.entries_owed() > OWED_ENTRIES_MAX
+    }
+
     /// Returns how far the log has been applied to the store.
     pub fn applied(&self) -> Applied {
         self.applied
@@ -257,7 +271,7 @@ impl Applier {
             assert_eq!(entry.index, self.applied.index.next(), "an entry is applied out of order");
             let wanted = wanted(&waiters);
             let tracking_clients = tracking_clients(&waiters);
-            let mut effects =
+            let (mut effects, debts) =
                 self.apply_entry(&entry, wanted, tracking_clients.tracks_any_reads())?;
             if self.applied.skipped.is_some() {
                 // This node skipped a command that panicked, so its state may differ from the other
@@ -303,9 +317,9 @@ impl Applier {
                 is_replayed,
             }));
             let filled = std::mem::take(&mut effects.filled);
-            let answers = self.distribute(effects, waiters);
+            let (answers, debtors) = (self.distribute(effects, debts, waiters), self.debtors());
             let send_replies = move || {
-                answers.into_iter().for_each(|(mut waiter, answers)| waiter.answer(Ok(answers)));
+                answers.into_iter().for_each(|answered| debtors.answer(answered));
             };
             match &self.on_node_event {
                 Some(on_node_event) if !filled.is_empty() => {
@@ -323,12 +337,14 @@ impl Applier {
         Ok(frozen)
     }
 
+    /// Returns the effects, and the debts of each item if the entry began with a high debt.
     fn apply_entry(
         &mut self,
         entry: &Entry,
         wanted: Replies,
         notes_reads: bool,
-    ) -> Result<Effects, ApplyError> {
+    ) -> Result<(Effects, Vec<Debts>), ApplyError> {
+        let (had_high_debt, mut debts) = (self.has_high_debt(), Vec::new());
         let (mut mode, mut progress) = (self.mode(wanted, notes_reads), Progress::default());
         progress.is_timed = self.times_items && wanted == Replies::Wanted;
         // If an attempt to apply the entry fails, all its changes are discarded. The next attempt
@@ -336,7 +352,9 @@ impl Applier {
         // error.
         let (rows, effects) = loop {
             let mut rows = self.store.entry();
-            match panics::contain(|| self.run(entry, &mut rows, mode, &progress)) {
+            debts.clear();
+            let noted = had_high_debt.then_some(&mut debts);
+            match panics::contain(|| self.run(entry, &mut rows, mode, &progress, noted)) {
                 Ok(Err(error @ ApplyError::FailedAfterChange(_))) if !mode.undo_each_command => {
                     tracing::error!(index = %entry.index, "{error}; the command is rolled back on all nodes");
                     mode.undo_each_command = true;
@@ -367,7 +385,10 @@ impl Applier {
             self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         }
         self.note(entry, &effects)?;
-        Ok(effects)
+        if let Some(jobs) = effects.jobs.filter(|_| had_high_debt) {
+            self.debtors.repay(Debts::repaid_by(jobs), self.applied.jobs);
+        }
+        Ok((effects, debts))
     }
 
     /// Splits an entry's replies among the client requests that wait for it. A request that was
@@ -376,8 +397,10 @@ impl Applier {
     fn distribute(
         &mut self,
         effects: Effects,
+        debts: Vec<Debts>,
         waiters: Vec<Waiter>,
-    ) -> Vec<(Waiter, SubmissionReplies)> {
+    ) -> Vec<Answered> {
+        let mut debts = debts.into_iter();
         let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
         let mut outcomes = effects.outcomes;
         if plants(Bug::RepliesSwapped) {
@@ -387,9 +410,18 @@ impl Applier {
             (outcomes.into_iter(), Vec::with_capacity(waiters.len()));
         for waiter in waiters {
             let outcomes = outcomes.by_ref().take(waiter.count as usize).collect();
+            let earlier = waiter.remainder.as_ref().map(|it| it.debts).unwrap_or_default();
+            let debts = debts.by_ref().take(waiter.count as usize).fold(earlier, Debts::plus);
             match deferred::settle(waiter, SubmissionReplies { outcomes, time_ms }) {
-                Settled::Complete(waiter, answers) => complete.push((waiter, answers)),
-                Settled::Deferred(rest) => self.deferred.extend(rest),
+                Settled::Complete(waiter, replies) => {
+                    complete.push(Answered { waiter, replies, debts })
+                }
+                Settled::Deferred(mut rest) => {
+                    if let Some(remainder) = rest.as_mut().and_then(|it| it.remainder.as_mut()) {
+                        remainder.debts = debts;
+                    }
+                    self.deferred.extend(rest);
+                }
             }
         }
         complete
@@ -413,18 +445,20 @@ impl Applier {
         rows: &mut dyn RowsMut,
         mode: Mode,
         progress: &Progress,
+        debts: Option<&mut Vec<Debts>>,
     ) -> Result<Effects, ApplyError> {
         match &entry.value {
             Value::Batch(batch) => {
                 let on_script = |call| self.emit(NodeEvent::Script(call));
                 let observer = Observer { on_script: &on_script, progress };
-                return apply_batch_observed(
+                return apply_batch_with_debts(
                     entry.index.0,
                     batch,
                     rows,
                     mode,
                     &self.users,
                     observer,
+                    debts,
                 );
             }
             Value::Establish { members } => change_members(rows, |known| {

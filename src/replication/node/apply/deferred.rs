@@ -21,6 +21,7 @@ use crate::command::apply::{Ending, ItemOutcome, NotRun, Retry};
 use crate::command::batch::Items;
 use crate::command::limits::held_replies_too_large;
 use crate::command::script_slots::find_scripts;
+use crate::keyspace::Debts;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
@@ -77,7 +78,14 @@ fn next_piece(waiter: Waiter, done: SubmissionReplies, all: usize) -> Option<Sub
             let answers = Arc::<Mutex<SubmissionReplies>>::default();
             let respond = collecting(answers.clone(), count as usize, all, respond?);
             (
-                Box::new(Remainder { items, count, tracking_clients, answers, held_bytes: 0 }),
+                Box::new(Remainder {
+                    items,
+                    count,
+                    tracking_clients,
+                    answers,
+                    held_bytes: 0,
+                    debts: Debts::default(),
+                }),
                 respond,
             )
         }

@@ -2,9 +2,11 @@
 
 mod applier;
 mod counts;
+mod debtors;
 mod deferred;
 mod users;
 
 pub use applier::{Applier, ClusterListener};
 pub use counts::AppliedCounts;
+pub use debtors::Debtors;
 pub use users::UsersNeeded;

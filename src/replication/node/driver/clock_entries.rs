@@ -15,8 +15,8 @@
 
 use std::collections::VecDeque;
 
-use super::debt_throttle::DebtThrottle;
 use crate::command::batch::EXPIRED_PER_CLOCK_MAX;
+use crate::keyspace::OWED_ENTRIES_MAX;
 use crate::node::environment::Applied;
 use crate::paxos::Index;
 
@@ -39,14 +39,10 @@ const LATE_FACTOR_MAX: u64 = 4;
 /// The limit on expired keys deleted per entry never drops below this, because each entry has a
 /// fixed cost.
 const EXPIRED_KEYS_MIN: u16 = 50;
-/// The most entries in flight. Writes slow down while they owe more than this.
-pub(super) const OWED_ENTRIES_MAX: u64 = 16;
 
 /// The pacing state of the entries that the master proposes to delete expired keys.
 #[derive(Debug)]
 pub(super) struct ClockEntries {
-    /// The pace of the writes between them.
-    pub throttle: DebtThrottle,
     /// The entries that are proposed and not applied yet.
     in_flight: VecDeque<InFlight>,
     /// The value of [`Applied::expiry_us`] before the first of them.
@@ -71,7 +67,6 @@ impl Default for ClockEntries {
         let expired_keys_max = EXPIRED_PER_CLOCK_MAX;
         let in_flight = VecDeque::new();
         ClockEntries {
-            throttle: DebtThrottle::default(),
             in_flight,
             expiry_us: 0,
             paused_until_us: 0,

@@ -4,15 +4,36 @@
 //! that delete. The jobs that add data wait wherever writes would, and a little earlier for disk space,
 //! so that they do not take the space that writes need.
 
+use std::sync::Arc;
+
 use bytes::BytesMut;
 
 use super::Driver;
 use crate::command::batch;
-use crate::keyspace::{JobOrder, V5};
+use crate::keyspace::{JobOrder, OWED_ENTRIES_MAX, V5};
+use crate::node::apply::Debtors;
 use crate::node::environment::Environment;
 use crate::paxos::NodeSet;
 
+/// Held replies are sent if the applier has had no entry for this long.
+const STALLED_US: u64 = 1_000_000;
+
+/// What the driver knows about the replies that wait for the jobs.
+#[derive(Default)]
+pub(super) struct Repayment {
+    debtors: Arc<Debtors>,
+    is_running: bool,
+    progress_us: u64,
+}
+
 impl Driver {
+    /// Lets the applier that has these debtors hold their replies while this driver runs the jobs.
+    #[doc(hidden)]
+    pub fn with_debtors(mut self, debtors: Arc<Debtors>) -> Driver {
+        self.repayment.debtors = debtors;
+        self
+    }
+
     /// Returns the nodes whose disks keep this master from running the jobs that add data.
     pub(super) fn nodes_without_room(&self, environment: &dyn Environment) -> NodeSet {
         // Below version 5, the jobs that delete pause too. That is better only than a full disk here.
@@ -27,12 +48,22 @@ impl Driver {
         others.chain(is_tight.then(|| self.node())).collect()
     }
 
-    /// Returns whether writes wait until the jobs have deleted more.
-    pub(super) fn holds_writes_for_jobs(&self, environment: &dyn Environment) -> bool {
-        let owed = self.applied.jobs.entries_owed();
-        // Below version 5, no job runs while one of them must pause.
-        !self.clock_entries.throttle.admits(owed, self.applied.index, self.now_us)
-            && (self.cluster_version() >= V5 || self.nodes_without_room(environment).is_empty())
+    /// Ensures that no reply waits for a clock entry that may never come.
+    pub(super) fn watch_repayment(&mut self, environment: &dyn Environment) {
+        if self.applied.jobs.entries_owed() <= OWED_ENTRIES_MAX
+            || self.apply_queue.dispatched() > self.applied.index
+        {
+            self.repayment.progress_us = self.now_us;
+        }
+        let is_running = self.lead.is_some()
+            && !self.stopping()
+            && !self.pauses_writes()
+            && self.now_us < self.repayment.progress_us + STALLED_US
+            // Below version 5, no job runs while one of them must pause.
+            && (self.cluster_version() >= V5 || self.nodes_without_room(environment).is_empty());
+        if std::mem::replace(&mut self.repayment.is_running, is_running) != is_running {
+            self.repayment.debtors.set_repaying(is_running);
+        }
     }
 
     /// Appends the item of a clock entry if one is due, and returns the most keys that it may evict.

@@ -16,7 +16,6 @@ mod catch_up;
 mod clock_entries;
 mod conditions;
 mod config_consent;
-mod debt_throttle;
 mod dispatch;
 mod divergence;
 mod handover;
@@ -36,11 +35,12 @@ mod versions;
 use std::sync::Arc;
 
 use self::catch_up::CatchUpState;
-use self::clock_entries::{ClockEntries, OWED_ENTRIES_MAX};
+use self::clock_entries::ClockEntries;
 use self::conditions::Conditions;
 use self::dispatch::ApplyQueue;
 use self::divergence::Divergence;
 use self::handover::Succession;
+use self::jobs::Repayment;
 use self::log_pins::LogPins;
 use self::members::MemberChanges;
 use self::proposals::Proposals;
@@ -173,6 +173,7 @@ pub struct Driver {
     applied: Applied,
     apply_queue: ApplyQueue,
     clock_entries: ClockEntries,
+    repayment: Repayment,
     eviction: Arc<Eviction>,
     versions: Versions,
     users: UserSeeding,
@@ -293,6 +294,7 @@ impl Driver {
             apply_queue: ApplyQueue::new(applied.index),
             clock_entries: ClockEntries::default(),
             eviction: start.eviction,
+            repayment: Repayment::default(),
             versions: Versions::new(start.versions),
             users: UserSeeding::new(start.user_seed),
             reclaim: Reclaim::new(
@@ -360,9 +362,7 @@ impl Driver {
         let waits_for_store = self.apply_queue.dispatched() < self.replica.chosen()
             || to_apply >= UNAPPLIED_ENTRIES_MAX
             || !environment.admits_writes()
-            || self.eviction.holds_writes()
-            || self.apply_queue.dispatched() > self.applied.index
-                && self.holds_writes_for_jobs(environment);
+            || self.eviction.holds_writes();
         if waits_for_store && environment.store_makes_progress() {
             self.proposals.wait_for_store(self.now_us, self.replica.chosen());
         }
@@ -381,6 +381,7 @@ impl Driver {
         self.advance_members(environment);
         self.propose(environment);
         self.dispatch(environment);
+        self.watch_repayment(environment);
         self.advance_replica_reads(environment);
         self.advance_handover(environment);
         self.request_chunks(environment);
@@ -662,11 +663,6 @@ impl Driver {
             "applied {applied:?} after {:?}",
             self.applied
         );
-        // Writes that wait for the jobs do not time out while those make progress.
-        if self.applied.jobs.entries_owed() > OWED_ENTRIES_MAX && applied.index > self.applied.index
-        {
-            self.proposals.wait_for_store(self.now_us, Index(0));
-        }
         self.applied = applied;
         self.clock.at_least(applied.stamp_ms, self.now_us);
         self.apply_queue.applied(applied.index);

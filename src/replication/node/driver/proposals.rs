@@ -93,6 +93,11 @@ impl Proposals {
         self.proposed.len()
     }
 
+    /// Returns the index of the latest entry in flight, or 0.
+    pub fn last_index(&self) -> Index {
+        self.proposed.back().map_or(Index(0), |it| it.position.index)
+    }
+
     pub fn is_empty(&self) -> bool {
         self.queue.is_empty() && self.proposed.is_empty()
     }

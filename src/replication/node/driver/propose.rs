@@ -70,8 +70,6 @@ impl Driver {
             let position =
                 self.replica.propose(Value::Batch(payload)).expect("leadership was checked above");
             self.proposals.proposed(position, waiters, deadline_us);
-            let owed = self.applied.jobs.entries_owed();
-            self.clock_entries.throttle.proposed(position.index, owed, self.now_us);
             environment.note_writes_proposed();
             environment.time_proposal(position.index, arrived_us);
             self.flush(environment);
@@ -93,12 +91,14 @@ impl Driver {
     fn may_propose(&self, environment: &dyn Environment) -> bool {
         let last = self.replica.last().index.0;
         let is_large = self.proposals.queued_bytes() >= LARGE_BATCH_BYTES;
-        (last - self.replica.durable().0 < UNSAVED_ENTRIES_MAX || is_large)
+        // While a debt is being repaid, the log may always have an unsaved clock entry.
+        let awaited =
+            if self.applied.jobs.entries_owed() > 0 { self.proposals.last_index().0 } else { last };
+        (awaited.saturating_sub(self.replica.durable().0) < UNSAVED_ENTRIES_MAX || is_large)
             && last - self.replica.chosen().0 < UNCHOSEN_ENTRIES_MAX
             && last - self.applied.index.0 < UNAPPLIED_ENTRIES_MAX
             && environment.admits_writes()
-            && (self.stopping()
-                || !self.eviction.holds_writes() && !self.holds_writes_for_jobs(environment))
+            && (self.stopping() || !self.eviction.holds_writes())
     }
 
     /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.

@@ -158,7 +158,7 @@ impl Node {
         applier.report_users(users_needed).map_err(std::io::Error::other)?;
         let (reader, flush_reader, preparer) = (log.reader(), log.reader(), log.preparer());
         let (space_reader, snapshot_reader) = (log.reader(), log.reader());
-        let counts = applier.counts();
+        let (counts, debtors) = (applier.counts(), applier.debtors());
         let (inbox, fatal) = (Arc::<Inbox>::default(), dependencies.fatal);
         let log_durable = Arc::new(AtomicU64::new(start.recovered.last.0));
         let keep_bytes = dependencies.log_keep_bytes;
@@ -244,8 +244,9 @@ impl Node {
             membership: start.membership.clone(),
             members_changed: dependencies.members_changed,
         };
-        let driver =
-            runtime.spawn(async move { run_driver(Driver::new(start), &mut environment).await });
+        let driver = runtime.spawn(async move {
+            run_driver(Driver::new(start).with_debtors(debtors), &mut environment).await
+        });
         Ok(Node { handle, context, driver, workers, engine_watch })
     }
 

@@ -53,8 +53,8 @@ use super::spec::Spec;
 use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
 use crate::keyspace::{
-    Changed, ClusterRecord, EntryEffects, EventClasses, JobReport, JobStatus, KeyMove, KeySize,
-    Keyspace, Maxmemory, Published, ReadyKey, Victims,
+    Changed, ClusterRecord, Debts, EntryEffects, EventClasses, JobReport, JobStatus, KeyMove,
+    KeySize, Keyspace, Maxmemory, Published, ReadyKey, Victims,
 };
 use crate::lua::name_of;
 use crate::store::{Rows, RowsMut, StoreError};
@@ -247,7 +247,27 @@ pub fn apply_batch_observed(
     users: &Arc<UserTable>,
     observer: Observer,
 ) -> Result<Effects, ApplyError> {
-    apply_batch_traced(index, batch, rows, mode, users, observer, None)
+    apply_batch_traced(index, batch, rows, mode, users, observer, Extras::default())
+}
+
+/// Works like [`apply_batch_observed`], and appends the debts of each item that runs to `debts`.
+pub fn apply_batch_with_debts(
+    index: u64,
+    batch: &Bytes,
+    rows: &mut dyn RowsMut,
+    mode: Mode,
+    users: &Arc<UserTable>,
+    observer: Observer,
+    debts: Option<&mut Vec<Debts>>,
+) -> Result<Effects, ApplyError> {
+    apply_batch_traced(index, batch, rows, mode, users, observer, Extras { tracer: None, debts })
+}
+
+/// What some callers learn about an entry besides its effects.
+#[derive(Default)]
+struct Extras<'a> {
+    tracer: Tracer<'a>,
+    debts: Option<&'a mut Vec<Debts>>,
 }
 
 fn apply_batch_traced(
@@ -257,7 +277,7 @@ fn apply_batch_traced(
     mode: Mode,
     users: &Arc<UserTable>,
     observer: Observer,
-    tracer: Tracer,
+    Extras { tracer, debts }: Extras,
 ) -> Result<Effects, ApplyError> {
     let (payload, mut batch) = (&batch[..], Batch::open(batch)?);
     let (event_classes, notes_reads) = (mode.events, mode.notes_reads);
@@ -274,7 +294,7 @@ fn apply_batch_traced(
     let mut applying = Applying::new(keyspace, mode, users, observer, batch.stamp_us);
     applying.tracer = tracer;
     let _dialect = scripting::use_dialect_of(applying.keyspace.rules());
-    let outcomes = applying.run_items(&mut batch, payload)?;
+    let outcomes = applying.run_items(&mut batch, payload, debts)?;
     let effects = applying.finish(outcomes)?;
     let texts = batch.scripts.into_iter().map(|(_, text)| text);
     Ok(Effects {
@@ -392,6 +412,7 @@ impl<'a> Applying<'a> {
         &mut self,
         batch: &mut Batch,
         payload: &[u8],
+        mut debts: Option<&mut Vec<Debts>>,
     ) -> Result<Vec<ItemOutcome>, ApplyError> {
         // A corrupt count must not allocate far more than the entry's size.
         let count = payload.len().min(batch.count as usize);
@@ -409,7 +430,11 @@ impl<'a> Applying<'a> {
                     self.keyspace.next_item();
                 }
                 self.position = outcomes.len();
+                let owed = self.keyspace.debts();
                 outcomes.push(self.apply_item(item)?);
+                if let Some(debts) = &mut debts {
+                    debts.push(self.keyspace.debts().minus(owed));
+                }
                 if let Some(stopwatch) = &mut self.stopwatch {
                     let (steps, has_script) =
                         (self.keyspace.meter().steps(), item.script_seed.is_some());

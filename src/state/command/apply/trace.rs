@@ -6,7 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::{ApplyError, Applying, Ending, Mode, Observer, Progress, Replies, apply_batch_traced};
+use super::{
+    ApplyError, Applying, Ending, Extras, Mode, Observer, Progress, Replies, apply_batch_traced,
+};
 use crate::command::batch::{Batch, BatchError, Item};
 use crate::command::logged_writes::WritePosition;
 use crate::command::scripting::trace::{self as script_calls, Calls};
@@ -126,7 +128,15 @@ fn trace<E: From<ApplyError>>(
             on_script: &|call| on_script(call.is_some()),
             progress: &Progress::default(),
         };
-        apply_batch_traced(index, batch, &mut rows, mode, users, observer, tracer)
+        apply_batch_traced(
+            index,
+            batch,
+            &mut rows,
+            mode,
+            users,
+            observer,
+            Extras { tracer, debts: None },
+        )
     };
     let outcomes = if splits_transactions { run(None)?.outcomes } else { Vec::new() };
     let is_split =
