@@ -33,6 +33,7 @@ mod row_costs;
 mod script_scans;
 mod script_slots;
 mod search_cursors;
+mod search_deletions;
 mod search_limits;
 mod search_model;
 mod search_ranking;
