@@ -46,10 +46,11 @@ fn apply(
 ) -> Result<(), String> {
     for (entry, waiters) in job.entries {
         let (began, before) = (Instant::now(), applier.applied());
-        let has_clients = !waiters.is_empty();
+        let (has_clients, memtables) = (!waiters.is_empty(), context.store.unflushed());
         let one = ApplyJob { entries: vec![(entry, waiters)] };
         let applied = timed("slow apply", || applier.apply(one));
         let (after, took_us) = (applier.applied(), began.elapsed().as_micros() as u64);
+        context.large_entry.applied(after.index.0, memtables, context.store.unflushed());
         context.applying_us.fetch_add(took_us, Ordering::Relaxed);
         if has_clients {
             context.timings.apply_queue.add((began - queued).as_micros() as u64);
@@ -86,7 +87,7 @@ fn apply(
 /// but only before it passes a batch of entries to the apply thread. That is not enough, because a
 /// small entry can write hundreds of megabytes.
 fn wait_for_memory(context: &ThreadContext) {
-    while context.store.unflushed().is_overfull() && !context.stopping.load(Ordering::SeqCst) {
+    while context.memtable_pressure().is_overfull() && !context.stopping.load(Ordering::SeqCst) {
         std::thread::sleep(Duration::from_millis(2));
     }
 }

@@ -22,6 +22,7 @@ mod engine_watch;
 mod flush;
 mod housekeeping;
 mod job_queue;
+mod large_entry;
 mod log_thread;
 mod outbox;
 mod prefetch;
@@ -178,6 +179,7 @@ impl Node {
             applying_us: Arc::default(),
             snapshot_began_us: Arc::default(),
             log_durable,
+            large_entry: Arc::default(),
             store: store.clone(),
             snapshots: snapshots.within(DiskBudget::of(&store)),
             disk_watch: DiskWatch::default(),

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::disk_watch::DiskWatch;
 use super::job_queue::JobQueue;
+use super::large_entry::LargeEntry;
 use super::log_thread::LogWriter;
 use super::processor_time::ProcessorTime;
 use super::report::Fatal;
@@ -15,7 +16,7 @@ use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotSize};
 use crate::node::timings::Timings;
 use crate::paxos::{NodeId, Position};
-use crate::store::Store;
+use crate::store::{MemtableUsage, Store};
 
 /// How long the housekeeping and flush threads sleep when idle. Free disk space is checked at this
 /// interval, so it must be much shorter than the time in which a fast disk could fill the reserved
@@ -72,7 +73,15 @@ pub(super) struct ThreadContext {
     /// entries can be applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
+    pub(super) large_entry: Arc<LargeEntry>,
     pub(super) snapshots: SnapshotDirectory,
     pub(super) disk_watch: DiskWatch,
     pub(super) fatal: Fatal,
+}
+
+impl ThreadContext {
+    /// Returns the usage of the memtables that decides whether writes stall.
+    pub(super) fn memtable_pressure(&self) -> MemtableUsage {
+        self.large_entry.without(self.store.unflushed())
+    }
 }

@@ -143,12 +143,12 @@ impl Environment for ThreadEnvironment {
     }
 
     fn is_memory_full(&self) -> bool {
-        let unflushed = self.context.store.unflushed();
+        let unflushed = self.context.memtable_pressure();
         unflushed.is_full() && !self.may_overfill(&unflushed)
     }
 
     fn admits_writes(&self) -> bool {
-        let unflushed = self.context.store.unflushed();
+        let unflushed = self.context.memtable_pressure();
         let delay_us = write_delay(&unflushed).as_micros() as u64;
         let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
         !unflushed.is_full() && (delay_us == 0 || !is_early()) || self.may_overfill(&unflushed)
@@ -167,7 +167,7 @@ impl Environment for ThreadEnvironment {
     }
 
     fn stalls_writes(&self) -> bool {
-        let unflushed = self.context.store.unflushed();
+        let unflushed = self.context.memtable_pressure();
         unflushed.is_full() || !write_delay(&unflushed).is_zero()
     }
 

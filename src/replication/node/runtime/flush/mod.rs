@@ -75,6 +75,7 @@ impl Flusher<'_> {
     fn step(&mut self) -> Result<(), String> {
         let store = &self.context.store;
         let backlog = self.backlog()?;
+        self.context.large_entry.flushed(backlog.flushed);
         let decision = self.governor.decide(&backlog, Instant::now());
         if decision == Decision::Freeze {
             store.freeze_for_flush();
