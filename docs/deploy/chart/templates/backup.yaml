@@ -1,6 +1,9 @@
 {{- if .Values.backup.to }}
 {{- $backup := list . "backup" }}
 {{- $hasProbe := include "arakoon.probesBackup" . }}
+{{- /* Only a mounted Secret is renewed. Keys among the values take precedence over it. */}}
+{{- $hasOwnKeys := list .Values.objectStore.env .Values.backup.extraEnv | toJson | regexMatch "AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN)" }}
+{{- $keys := $hasOwnKeys | ternary "" .Values.objectStore.existingSecret }}
 {{- if $hasProbe }}
 # `helm test` finds the backup by this name.
 apiVersion: v1
@@ -61,6 +64,9 @@ spec:
             - {{ quote . }}
             {{- end }}
           {{- include "arakoon.storeEnv" . | nindent 10 }}
+            {{- if $keys }}
+            - { name: AWS_KEYS_DIRECTORY, value: /etc/arakoon-store-keys }
+            {{- end }}
             {{- include "arakoon.more" (list $.Values.backup.extraEnv 12) }}
           {{- if $hasProbe }}
           ports:
@@ -73,8 +79,15 @@ spec:
           {{- end }}
           volumeMounts:
             {{- include "arakoon.toolMounts" . | nindent 12 }}
+            {{- if $keys }}
+            - { name: arakoon-store-keys, mountPath: /etc/arakoon-store-keys, readOnly: true }
+            {{- end }}
             {{- include "arakoon.more" (list $.Values.backup.extraVolumeMounts 12) }}
       volumes:
         {{- include "arakoon.toolVolumes" . | nindent 8 }}
+        {{- with $keys }}
+        - name: arakoon-store-keys
+          secret: { secretName: {{ . }} }
+        {{- end }}
         {{- include "arakoon.more" (list $.Values.backup.extraVolumes 8) }}
 {{- end }}

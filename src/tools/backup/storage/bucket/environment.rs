@@ -39,7 +39,7 @@ pub fn builder() -> anyhow::Result<AmazonS3Builder> {
         names.push(name.to_owned());
     }
     let has_any = |variables: &[&str]| names.iter().any(|name| variables.contains(&name.as_str()));
-    if has_any(&key_files::VARIABLES) && !has_any(SOURCES[0]) {
+    if key_files::are_in_directory() || has_any(&key_files::VARIABLES) && !has_any(SOURCES[0]) {
         return Ok(builder.with_credentials(Arc::new(KeyFiles::open()?)));
     }
     check_credentials(&names, is_disabled)?;

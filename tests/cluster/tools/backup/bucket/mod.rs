@@ -424,4 +424,23 @@ fn a_backup_follows_renewed_access_keys_and_authorities_and_shows_the_stall_befo
     renew(&mut minio);
     wait_for_probe(&http, "/readyz", 200, "has saved the writes");
     follower.stop();
+
+    // The chart mounts its Secret, and also passes it in variables that are never renewed.
+    write(&cluster, "AWS_ACCESS_KEY_ID", KEY_ID);
+    write(&cluster, "AWS_SECRET_ACCESS_KEY", SECRET);
+    let mut command = Tools(&cluster, &minio.address).command(&line);
+    command.envs([
+        ("AWS_ENDPOINT_URL", format!("https://{}", minio.address).as_str()),
+        ("AWS_EC2_METADATA_DISABLED", "true"),
+        ("AWS_CA_BUNDLE", "store.crt"),
+        ("AWS_KEYS_DIRECTORY", "."),
+    ]);
+    let follower = Follower::spawn(command, cluster.file().with_file_name("mounted.log"));
+    follower.wait_for("following the log");
+    write(&cluster, "AWS_SECRET_ACCESS_KEY", "revoked-sesame");
+    ask(&cluster, &["SET", "key", "2"]);
+    follower.wait_for("HTTP 403");
+    write(&cluster, "AWS_SECRET_ACCESS_KEY", SECRET);
+    wait_for_probe(&http, "/readyz", 200, "has saved the writes");
+    follower.stop();
 }
