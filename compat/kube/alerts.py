@@ -41,6 +41,9 @@ def scrape(rendered: list[Object], pods: list[Object], password: str) -> dict[st
             # Prometheus renames a label that the target has too.
             text = re.sub(r"\b(job|instance)=", r"exported_\1=", text)
             for name, labels, value in re.findall(r"^(\w+)(?:{(.*)})? (\S+)$", text, re.MULTILINE):
+                # One scrape stands for minutes here, but a symptom may be that of a moment.
+                if name == "arakoon_clients_suffering":
+                    continue
                 # The clock of promtool begins at 0.
                 is_time = name.endswith("_timestamp_seconds") and value != "0"
                 series[f"{name}{{{target},{labels}}}"] = str(int(float(value) - time.time())) if is_time else value

@@ -19,6 +19,22 @@ groups:
         annotations:
           summary: "{{ $labels.job }} has no master with a quorum."
           description: Run arakoon status, and start the nodes that are down.
+      - alert: ArakoonClientsSuffer
+        expr: max by (job, symptom) (arakoon_clients_suffering) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The clients of {{ $labels.job }} have {{ $labels.symptom }}."
+          description: Run arakoon status, which shows the errors or waits, and their cause if it is known.
+      - alert: ArakoonNearLimit
+        expr: arakoon_limits_near > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is at or near a limit, such as maxmemory."
+          description: Run arakoon status, which names the limit.
       - alert: ArakoonNodeNotReady
         expr: arakoon_ready == 0
         for: 10m

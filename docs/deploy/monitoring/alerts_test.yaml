@@ -316,3 +316,26 @@ tests:
               summary: The backup of arakoon has lost files, so the latest writes cannot be restored.
               description: The backup is repairing itself. Check its output, and find out what removes its files.
       - {alertname: ArakoonBackupDamaged, eval_time: 16m}
+  # One scrape sees a stall. Later the data reaches maxmemory, which it has long been near.
+  - interval: 1m
+    input_series:
+      - {series: 'arakoon_clients_suffering{job="arakoon", instance="a", symptom="waiting_requests"}', values: 0 1 0x18}
+      - {series: 'arakoon_clients_suffering{job="arakoon", instance="a", symptom="failing_requests"}', values: 0x14 1x5}
+      - {series: 'arakoon_limits_near{job="arakoon", instance="a"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: ArakoonClientsSuffer, eval_time: 1m}
+      - {alertname: ArakoonClientsSuffer, eval_time: 2m}
+      - alertname: ArakoonNearLimit
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a is at or near a limit, such as maxmemory.
+              description: Run arakoon status, which names the limit.
+      - alertname: ArakoonClientsSuffer
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: arakoon, symptom: failing_requests}
+            exp_annotations:
+              summary: The clients of arakoon have failing_requests.
+              description: Run arakoon status, which shows the errors or waits, and their cause if it is known.
