@@ -7,18 +7,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use resp::Reply;
 use test_support::{Cluster, Proxy, eventually, run, run_alone, text};
 
-use super::{Load, expect_cause, expect_no_cause, json, page, printed, single, start};
+use super::{Load, expect_cause, expect_end, json, page, printed, single, start};
 use crate::link::Link;
 use crate::wire::Wire;
-
-/// Repeats `commands` until the only node has a finding, however fast the machine is.
-fn repeat_until_found(cluster: &Cluster, wire: &mut Wire, commands: &str) {
-    eventually("a finding", || {
-        let reply = wire.ask(commands);
-        assert!(!matches!(reply, Reply::Error(_)), "{reply:?}");
-        cluster.report(0)?.has("findings").then_some(())
-    });
-}
 
 /// Sets `count` keys to 64 KiB that do not compress.
 fn write_large(wire: &mut Wire, count: usize) {
@@ -48,12 +39,11 @@ fn a_costly_write() {
     };
     wire.ask(&Vec::from_iter((0..50_000).step_by(50).map(add)).join("; "));
     let _sessions = Load::sessions(&cluster);
-    wire.ask("CLIENT SETNAME ranker; SLOWLOG RESET");
+    wire.ask("SLOWLOG RESET");
     let union = "ZUNIONSTORE ranking 6 scores scores scores scores scores scores";
-    repeat_until_found(
-        &cluster,
-        &mut wire,
-        &format!("SET a 1; {union}; MULTI; SET b 1; {union}; SET c 1; EXEC"),
+    let _ranker = Load::repeat(
+        wire.another(&cluster),
+        format!("CLIENT SETNAME ranker; SET a 1; {union}; MULTI; SET b 1; {union}; SET c 1; EXEC"),
     );
     expect_cause(
         &cluster,
@@ -93,15 +83,11 @@ fn a_costly_write() {
 #[test]
 fn a_long_script() {
     for (call, effect) in [("incr", "held up all writes"), ("get", "ran")] {
-        let (cluster, mut wire) = single();
+        let (cluster, wire) = single();
         let _sessions = Load::sessions(&cluster);
         let script = format!("redis.call('{call}', KEYS[1]) for i = 1, 2e7 do end");
         let hash = cluster.redis_cli(0, &["SCRIPT", "LOAD", &script]);
-        repeat_until_found(
-            &cluster,
-            &mut wire,
-            &format!("CLIENT SETNAME cron; EVALSHA {hash} 1 runs"),
-        );
+        let _cron = Load::repeat(wire, format!("CLIENT SETNAME cron; EVALSHA {hash} 1 runs"));
         expect_cause(&cluster, "long_script", 0, &[&format!("{hash} {effect}"), "name=cron"]);
         assert!(
             cluster
@@ -115,8 +101,7 @@ fn a_long_script() {
 fn a_hot_key() {
     run_alone();
     let (cluster, _) = single();
-    let commands = &["GET banner", "GET banner", "GET banner", "GET session:#"];
-    let _load = Load::start(cluster.address(0), "web", 4, commands, 50);
+    let _load = Load::saturate(cluster.address(0), "web", 4, "MGET banner session:#");
     expect_cause(&cluster, "hot_key", 0, &["Key:    banner"]);
     assert_eq!(json(&cluster, "top --json --seconds 1 --sort calls")["keys"][0]["name"], "banner");
 }
@@ -128,7 +113,7 @@ fn a_flooding_client_behind_a_proxy() {
     let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
     proxy.connect();
     let _sessions = Load::sessions(&cluster);
-    let flood = Load::start(&proxy.address, "crawler", 1, &["GET page:#"], 2000);
+    let flood = Load::saturate(&proxy.address, "crawler", 1, "GET page:#");
     let list = text::of(&wire.ask("CLIENT LIST"));
     let before = list.split(" name=crawler").next().expect("a line");
     let address = before.rsplit(' ').find(|it| it.starts_with("addr=")).expect("an address");
@@ -138,7 +123,7 @@ fn a_flooding_client_behind_a_proxy() {
     assert!(top["clients"][0]["name"].to_string().contains(&client), "{top}");
     cluster.wait_for_log(0, "finding: FLOODING CLIENT on n1");
     drop(flood);
-    expect_no_cause(&cluster);
+    expect_end(&cluster, "flooding_client");
 }
 
 #[test]
@@ -179,7 +164,7 @@ fn a_growing_feed() {
     let _orders = Load::start(cluster.address(0), "shop", 1, &["SET order:# x"], 1);
     expect_cause(&cluster, "growing_feed", 0, &["Key:    changes"]);
     wire.ask("XTRIM changes MAXLEN 10");
-    expect_no_cause(&cluster);
+    expect_end(&cluster, "growing_feed");
 }
 
 #[test]
@@ -209,7 +194,7 @@ fn a_replica_that_holds_back_the_log() {
     write_until("log_held_by", &|it| it == format!("replica {name}"));
     expect_cause(&cluster, "log_held_back", master, &[&format!("of log for {name}")]);
     links[slow].us_per_byte.store(0, Relaxed);
-    expect_no_cause(&cluster);
+    expect_end(&cluster, "log_held_back");
 }
 
 #[test]

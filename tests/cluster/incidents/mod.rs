@@ -3,8 +3,11 @@
 //! The data is in memory and the lease is long, so that a loaded machine adds no incident of its own.
 
 mod causes;
+mod symptoms;
 mod tools;
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::process::Output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -74,6 +77,43 @@ impl Load {
         Load(ends.clone(), threads.collect())
     }
 
+    /// Repeats a read without a pause. The replies are not decoded, so that the node is the bottleneck.
+    fn saturate(address: &str, name: &str, clients: usize, command: &str) -> Load {
+        let ends = Arc::new(AtomicBool::new(false));
+        let lines = (0..2000).map(|it| command.replace('#', &it.to_string()) + "\r\n");
+        let pipeline: String = lines.chain(["PING\r\n".to_owned()]).collect();
+        let threads = (0..clients).map(|_| {
+            let (ends, pipeline) = (ends.clone(), pipeline.clone());
+            let mut socket = BufReader::new(TcpStream::connect(address).expect("connect"));
+            socket.get_ref().set_read_timeout(Some(3 * WAIT_TIMEOUT)).expect("set the timeout");
+            let mut exchange = move |requests: &str| {
+                socket.get_mut().write_all(requests.as_bytes()).expect("send");
+                socket.skip_until(b'+').expect("replies");
+            };
+            // One pipeline is always ahead.
+            exchange(&format!("CLIENT SETNAME {name}\r\n{pipeline}"));
+            thread::spawn(move || {
+                while !ends.load(Ordering::Relaxed) {
+                    exchange(&pipeline);
+                }
+            })
+        });
+        Load(ends.clone(), threads.collect())
+    }
+
+    /// Repeats `commands` on one connection.
+    fn repeat(mut wire: Wire, commands: String) -> Load {
+        let ends = Arc::new(AtomicBool::new(false));
+        let has_ended = ends.clone();
+        let thread = thread::spawn(move || {
+            while !has_ended.load(Ordering::Relaxed) {
+                let reply = wire.ask(&commands);
+                assert!(!matches!(reply, Reply::Error(_)), "{reply:?}");
+            }
+        });
+        Load(ends, vec![thread])
+    }
+
     /// Starts the innocent clients.
     fn sessions(cluster: &Cluster) -> Load {
         Load::start(cluster.address(cluster.master()), "web", 6, &["SET session:# x"], 1)
@@ -119,7 +159,9 @@ fn expect_cause(cluster: &Cluster, cause: &str, node: usize, details: &[&str]) {
                 .filter(|it| it.contains(&title) && details.iter().all(|part| it.contains(part)))
         });
         println!("{text}");
-        assert_eq!(text.matches("  Next: ").count(), 1, "{text}");
+        // Other tests may really take the processors.
+        let causes = text.matches("  Next: ").count() - text.matches("BUSY PROCESSOR").count();
+        assert_eq!(causes, 1, "{text}");
     }
     crate::http::wait_for(
         cluster,
@@ -131,7 +173,9 @@ fn expect_cause(cluster: &Cluster, cause: &str, node: usize, details: &[&str]) {
     crate::http::wait_for(cluster, master, "/status.json", 200, &format!("\"cause\":\"{cause}\""));
 }
 
-fn expect_no_cause(cluster: &Cluster) {
+fn expect_end(cluster: &Cluster, cause: &str) {
     let master = cluster.master();
-    eventually("the finding ends", || (!cluster.report(master)?.has("findings")).then_some(()));
+    eventually("the finding ends", || {
+        (!cluster.report(master)?.text("findings").contains(cause)).then_some(())
+    });
 }

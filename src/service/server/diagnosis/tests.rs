@@ -1,1 +1,303 @@
-//! Staged figures.
+//! Stages the figures of incidents and of healthy clusters, and checks all that the diagnosis says.
+
+use super::Diagnosis;
+use super::figures::{Figures, Fill, Heaviest, Peer, Second, Stage, ThreadUse};
+use crate::node::timings::Recent;
+use crate::proxy::symptoms::Symptoms;
+use crate::server::clients::registry::{EVICTED, REFUSED};
+use crate::server::clients::tally::Event;
+use crate::server::statistics::costs::{Cost, KeyName};
+use crate::server::statistics::experience::{Wait, Waited, failure};
+use crate::server::statistics::long_calls::LongCall;
+use crate::status::diagnosis::{Finding, merge};
+
+/// Figures, and the seconds that further changes apply to.
+struct Scene(Figures, std::ops::Range<usize>);
+
+fn master() -> Scene {
+    let second = Second { us: 1_000_000, commands: 200, is_serving: true, ..Second::default() };
+    let mut figures =
+        Figures { is_master: true, seconds: vec![second; 10].into(), ..Figures::default() };
+    figures.profile.us = 10_000_000;
+    Scene(figures, 0..10)
+}
+
+fn steady(ms: u64) -> Recent {
+    let us = 1000 * ms;
+    Recent { count: 10_000 / ms, mean_us: us, median_us: us, low_us: us, high_us: us }
+}
+
+fn stage(count: u64, ms: u64) -> Stage {
+    Stage { count, us: count * ms * 1000, long_us: count * ms * 1000 }
+}
+
+fn fill(used: u64) -> Fill {
+    Fill { used, max: 100, holder: Some("holder".into()) }
+}
+
+fn heavy(command: &'static str, rate: u64) -> Option<Heaviest> {
+    Some(Heaviest {
+        client: "heavy".into(),
+        command,
+        connections: 1,
+        rate,
+        other_connections: 5,
+        other_rate: 200,
+    })
+}
+
+impl Scene {
+    fn during(self, seconds: std::ops::Range<usize>) -> Scene {
+        Scene(self.0, seconds)
+    }
+
+    fn with(mut self, change: impl FnOnce(&mut Figures)) -> Scene {
+        change(&mut self.0);
+        self
+    }
+
+    fn each(mut self, change: impl FnMut(&mut Second)) -> Scene {
+        self.0.seconds.range_mut(self.1.clone()).for_each(change);
+        self
+    }
+
+    fn errors(self, text: &str, count: u64) -> Scene {
+        self.each(|it| it.errors.extend(failure(text).map(|event| (event, (count, None)))))
+    }
+
+    fn loses(self, event: Event) -> Scene {
+        self.each(|it| it.lost_connections.extend([(event, (1, None))]))
+    }
+
+    fn waits(self, kind: Wait, ms: u64) -> Scene {
+        self.each(|it| {
+            it.waits[kind as usize] = Waited { count: 5, us: 5000 * ms, longest_us: 1000 * ms }
+        })
+    }
+
+    /// The times are percentages.
+    fn thread(self, name: &str, running: u64, ready: u64, written_bytes: u64) -> Scene {
+        let used =
+            ThreadUse { running_us: running * 10_000, ready_us: ready * 10_000, written_bytes };
+        self.each(|it| it.threads.extend([(name.to_owned(), used)]))
+    }
+
+    fn syncs(self, ms: u64) -> Scene {
+        self.each(|it| it.sync = stage(1000 / ms, ms)).with(|it| it.syncs = steady(ms))
+    }
+
+    fn peer(self, heartbeat_ms: u64, entry_ms: u64, distance_ms: u64) -> Scene {
+        let peer = Peer {
+            heartbeat: steady(heartbeat_ms),
+            entry: steady(entry_ms),
+            distance_us: 1000 * distance_ms,
+        };
+        self.with(|it| it.peers.extend([("n2".to_owned(), peer)]))
+    }
+
+    /// Adds one long call for each second.
+    fn calls(self, is_logged: bool, ms: u64) -> Scene {
+        let (us, client, count) = (1000 * ms, "caller".into(), self.1.len());
+        let call = LongCall {
+            ended_us: 0,
+            us,
+            command: "sort",
+            script: None,
+            is_logged,
+            client,
+            first_key: None,
+        };
+        self.with(|it| it.long_calls.extend(vec![call; count]))
+    }
+
+    /// Lets one client take eight seconds with `calls` of a command on one key.
+    fn profile(self, command: &'static str, calls: u64) -> Scene {
+        let cost = Cost { calls, ns: 8_000_000_000, samples: 100, ..Cost::default() };
+        self.with(|it| {
+            it.profile.total += cost;
+            it.profile.commands.add(&command, cost);
+            it.profile.clients.add("caller", cost);
+            it.profile.keys.add(&KeyName::new(0, b"key"), cost);
+        })
+    }
+
+    fn proxy(self, change: impl FnOnce(&mut Symptoms)) -> Scene {
+        let mut symptoms = Symptoms::default();
+        change(&mut symptoms);
+        self.with(|it| it.proxies.push(("host".into(), symptoms)))
+    }
+
+    #[track_caller]
+    fn says(&self, expected: &str) {
+        self.continues(&mut Diagnosis::default(), expected);
+    }
+
+    /// `expected` lists the findings, each with the client that it names.
+    #[track_caller]
+    fn continues(&self, diagnosis: &mut Diagnosis, expected: &str) {
+        let found = diagnosis.judge(&self.0);
+        let names = found.iter().map(|(it, _)| match &it.client {
+            Some(client) => format!("{}:{client}", it.cause),
+            None => it.cause.clone(),
+        });
+        assert_eq!(Vec::from_iter(names).join(" "), expected, "{found:#?}");
+        assert!(found.is_empty() || found.iter().any(|it| !it.0.next_step.is_empty()));
+    }
+}
+
+#[test]
+fn healthy_clusters_have_no_finding() {
+    for expected in ["NOSCRIPT", "BUSYGROUP", "LOCKED by a script", "ERR unknown subcommand 'x'"] {
+        master().errors(expected, 100).says("");
+    }
+    // A probe without a login, and rare mistakes.
+    master().errors("NOAUTH", 1).errors("ERR syntax error", 1).says("");
+    // An outage that is over, and a rolling restart.
+    master().during(3..8).errors("CLUSTERDOWN", 200).says("");
+    master().with(|it| it.elections = [1, 9, 20].into()).says("");
+    master().with(|it| (it.store.data, it.store.can_evict) = (fill(100), true)).says("");
+    // Heavy clients that delay no one.
+    master()
+        .thread("io 0", 10, 0, 0)
+        .profile("get", 900_000)
+        .with(|it| it.by_calls = heavy("get", 90_000))
+        .says("");
+    master().calls(true, 300).says("");
+    master().during(0..1).calls(false, 900).waits(Wait::LongRead, 900).says("");
+    master().thread("io 0", 100, 0, 0).says("");
+    master().syncs(40).each(|it| it.log_bytes = 50 << 20).says("");
+    // Distant zones, and one short stall.
+    master().peer(70, 72, 70).waits(Wait::Write, 140).says("");
+    master().during(2..3).waits(Wait::Write, 150).says("");
+}
+
+#[test]
+fn symptoms_need_no_known_cause() {
+    for code in
+        ["MISCONF", "NOREPLICAS", "IMPORTING", "WRONGPASS", "NOPERM", "READONLY", "WRONGTYPE"]
+    {
+        master().errors(code, 10).says("failing_requests");
+    }
+    master().during(0..1).waits(Wait::Write, 2000).says("waiting_requests");
+    master().with(|it| it.elections = [1, 9, 20, 30].into()).says("lost_connections");
+    master().proxy(|it| it.failed_requests = 1).says("failing_requests");
+    master().proxy(|it| it.masterless_s = 4).says("waiting_requests");
+    master().proxy(|it| it.round_trip_ms = 200).says("waiting_requests");
+}
+
+#[test]
+fn a_limit_warns_first_and_names_its_holder_only_when_clients_suffer() {
+    let data = |used| master().with(|it| it.store.data = Fill { holder: None, ..fill(used) });
+    data(89).says("");
+    data(92).says("near_limit");
+    data(101).errors("OOM", 1).says("failing_requests limit_reached");
+    master().with(|it| it.connections = fill(95)).says("near_limit");
+    master()
+        .with(|it| it.connections = fill(100))
+        .loses(REFUSED)
+        .says("lost_connections limit_reached:holder");
+    master()
+        .with(|it| it.buffers = fill(99))
+        .loses(EVICTED)
+        .says("lost_connections limit_reached:holder");
+    master()
+        .proxy(|it| (it.refused_connections, it.clients) = (5, (9, 9)))
+        .says("lost_connections limit_reached");
+    master().with(|it| it.store.disk = (120, 100)).says("near_limit");
+    let held = || master().waits(Wait::Held, 1000);
+    held()
+        .with(|it| it.pause = Some((9000, "script".into())))
+        .says("waiting_requests limit_reached:script");
+    held()
+        .with(|it| it.store.cache_warning = Some(String::new()))
+        .says("waiting_requests limit_reached");
+}
+
+#[test]
+fn the_user_of_the_resource_is_named() {
+    let writes = || master().waits(Wait::Write, 200);
+    writes().calls(true, 200).calls(false, 900).says("waiting_requests costly_write:caller");
+    writes().with(|it| it.script_runs = true).says("waiting_requests long_script");
+    let large = writes().syncs(90).peer(40, 200, 0).each(|it| it.log_bytes = 40 << 20);
+    large
+        .with(|it| it.by_input = heavy("set", 40 << 20))
+        .says("waiting_requests heavy_traffic:heavy");
+    let applying = || writes().thread("apply", 80, 0, 0).each(|it| it.apply = stage(8, 100));
+    applying().profile("lrem", 4000).says("waiting_requests costly_write:caller");
+    applying()
+        .with(|it| it.by_calls = heavy("set", 90_000))
+        .says("waiting_requests flooding_client:heavy");
+    applying().with(|it| it.by_calls = heavy("get", 9000)).says("waiting_requests overload");
+    writes()
+        .thread("apply", 80, 0, 0)
+        .with(|it| it.store.jobs = vec!["expiry"])
+        .says("waiting_requests background_job");
+    writes().syncs(90).thread("snapshot", 10, 0, 90 << 20).says("waiting_requests background_job");
+
+    let busy = || master().thread("io 0", 95, 0, 0);
+    busy()
+        .with(|it| it.by_calls = heavy("get", 900_000))
+        .says("waiting_requests flooding_client:heavy");
+    busy().profile("get", 9_000_000).says("hot_key");
+    let reads = || busy().waits(Wait::IoThread, 30);
+    reads().profile("hgetall", 4000).says("waiting_requests costly_read:caller");
+    reads()
+        .with(|it| it.by_output = heavy("get", 900 << 20))
+        .says("waiting_requests heavy_traffic:heavy");
+    reads().says("waiting_requests overload");
+    master()
+        .waits(Wait::LongRead, 900)
+        .calls(false, 900)
+        .says("waiting_requests costly_read:caller");
+}
+
+#[test]
+fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
+    // These clients stand out, but do no harm.
+    let writes = || {
+        master().waits(Wait::Write, 160).calls(true, 15).with(|it| it.by_calls = heavy("get", 9000))
+    };
+    writes().syncs(80).says("waiting_requests slow_disk");
+    writes().each(|it| it.sync = stage(1, 160)).says("waiting_requests slow_disk");
+    writes().peer(80, 81, 0).says("waiting_requests slow_link");
+    writes()
+        .waits(Wait::Processor, 60)
+        .syncs(40)
+        .peer(80, 160, 0)
+        .says("waiting_requests busy_processor");
+    writes().thread("log", 2, 95, 0).syncs(40).says("waiting_requests busy_processor");
+    master().peer(1, 80, 0).says("slow_disk");
+}
+
+#[test]
+fn the_blame_does_not_move_when_the_load_ends() {
+    let (diagnosis, expected) = (&mut Diagnosis::default(), "waiting_requests background_job");
+    master()
+        .waits(Wait::Write, 200)
+        .syncs(90)
+        .thread("flush", 10, 0, 90 << 20)
+        .continues(diagnosis, expected);
+    master().during(4..10).waits(Wait::Write, 200).syncs(90).continues(diagnosis, expected);
+    master().continues(diagnosis, "");
+}
+
+#[test]
+fn a_suspicion_is_checked_against_the_suspect() {
+    let on_n2 = |causes: &str| {
+        let finding =
+            |cause: &str| Finding { cause: cause.into(), node: "n2".into(), ..Finding::default() };
+        Vec::from_iter(causes.split_whitespace().map(finding))
+    };
+    for (suspected, own, expected) in [
+        ("slow_link", Some(""), "slow_link"),
+        ("slow_link", Some("busy_processor"), "busy_processor"),
+        ("slow_link", None, "slow_node"),
+        ("slow_disk", Some("slow_disk"), "slow_disk"),
+        ("slow_disk", Some(""), "slow_node"),
+    ] {
+        let (suspected, own) = (on_n2(suspected), own.map(on_n2));
+        let mut reports = vec![("n1", suspected.as_slice())];
+        reports.extend(own.as_deref().map(|it| ("n2", it)));
+        assert_eq!(Vec::from_iter(merge(&reports).into_iter().map(|it| it.cause)), [expected]);
+    }
+}

@@ -40,7 +40,7 @@ pub(super) fn query(connector: &Connector, members: Vec<MemberInfo>) -> Vec<Quer
     nodes
 }
 
-/// Queries the chosen nodes again. A failure leaves the earlier result.
+/// Queries the chosen nodes again. A failure leaves an earlier report.
 fn repeat(
     connector: &Connector,
     nodes: &mut [QueriedNode],
@@ -50,7 +50,7 @@ fn repeat(
     let chosen: Vec<&mut QueriedNode> = nodes.iter_mut().filter(|it| is_chosen(it)).collect();
     let members: Vec<_> = chosen.iter().map(|it| it.member.clone()).collect();
     for (node, report) in chosen.into_iter().zip(query::fetch_all(connector, &members, timeout)) {
-        if report.is_ok() {
+        if report.is_ok() || node.report.is_err() {
             node.report = report;
         }
     }
