@@ -29,6 +29,7 @@
     compat/bench --flushall                 disk space after FLUSHALL; not part of --all
     compat/bench --instructions [--check]   instructions for each command, by callgrind; not part of --all
     compat/bench --programs                 processor time and log bytes of real programs; not part of --all
+    compat/bench --cold-writes              bytes written for many hashes and a large filter; not part of --all
     compat/bench --cliffs                   every data command on small and large keys; not part of --all
     compat/bench --compare --baseline OLD   the loads above in turns with an earlier program; not part of --all
     compat/bench --short                    a quick look, never a verdict
@@ -50,9 +51,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
-from speed import (by_size, by_type, cliffs, compared_calls, compared_loads, comparison, documents, experiments,
-                   failover, features, held_up, instructions, large, memory, pipelines, plot, real_programs, report,
-                   resources, security, sustained, through_proxy, transfer)
+from speed import (by_size, by_type, cliffs, cold_writes, compared_calls, compared_loads, comparison, documents,
+                   experiments, failover, features, held_up, instructions, large, memory, pipelines, plot,
+                   real_programs, report, resources, security, sustained, through_proxy, transfer)
 from speed.fixed_rate import main as fixed_rate
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 from speed.overview import parts as overview
@@ -109,6 +110,8 @@ def parse():
     add("--profiles", type=Path, metavar="DIRECTORY", help="for --instructions: keep callgrind's output of each load")
     add("--programs", action="store_true", help="the master's processor time and log bytes for real programs' work")
     add("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
+    add("--cold-writes", type=float, nargs="?", const=1.0, metavar="SCALE",
+        help="bytes written by small changes to many hashes and to a large Bloom filter, with both engines [1]")
     add("--compare", action="store_true", help="the loads that are slower than with --baseline, found in short turns")
     add("--baseline", type=Path, metavar="PROGRAM",
         help="an earlier program, for --compare, --redis, --types, --failover, --transfer, --instructions, "
@@ -181,7 +184,7 @@ def parse():
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
               or arguments.proxy or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall
               or arguments.large or arguments.documents or arguments.instructions or arguments.programs
-              or arguments.cliffs or arguments.failover or arguments.compare)
+              or arguments.cliffs or arguments.cold_writes or arguments.failover or arguments.compare)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
     if not (arguments.etcd or others or arguments.security):
@@ -286,6 +289,8 @@ def measure(arguments):
             results["tables"] += [table]
         if arguments.programs:
             results["tables"] += real_programs.measure(setting, arguments.only, arguments.short)
+        if arguments.cold_writes:
+            results["tables"] += [cold_writes.measure(setting, arguments.cold_writes, arguments.only)]
         if arguments.cliffs and arguments.baseline:
             results["tables"] += compared_calls.measure(setting, arguments.baseline, arguments.only)
         elif arguments.cliffs:

@@ -85,13 +85,14 @@ class Node(Server):
     """A standalone node."""
 
     writing_thread = "apply"
+    memory = NODE_MEMORY
 
     def __init__(self, name: str, parent: Path, program: Path, engine: str) -> None:
         super().__init__(name, parent)
         self.program, self.engine = program.resolve(), engine
 
     def command(self) -> list[str]:
-        options = {"port": self.port, "dir": self.directory / "data", "engine": self.engine, "memory": NODE_MEMORY}
+        options = {"port": self.port, "dir": self.directory / "data", "engine": self.engine, "memory": self.memory}
         options["exit-with-parent"] = os.getpid()
         return [str(self.program), "serve", *(f"--{name}={value}" for name, value in options.items())]
 
