@@ -5,8 +5,8 @@
 /// fault is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
-    /// A key that is deleted and written again counts as new for the scans in progress.
-    RecreatedKeyIsNew,
+    /// A restarted node does not index the stored list of deleted keys.
+    DeletedNamesNotIndexed,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -46,4 +46,5 @@ mod support;
 mod syntax;
 mod version_3;
 mod version_5;
+mod version_6;
 mod watches;

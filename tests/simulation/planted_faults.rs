@@ -12,7 +12,13 @@ use crate::planted;
 type PlanForSeed = fn(u64) -> Plan;
 
 /// The faults that the simulator must find.
-const FAULTS: &[(Fault, PlanForSeed)] = &[];
+const FAULTS: &[(Fault, PlanForSeed)] = &[(Fault::DeletedNamesNotIndexed, with_restarts)];
+
+fn with_restarts(seed: u64) -> Plan {
+    let plan = Plan::new(seed).with_features(&[crate::features::Feature::Clients]);
+    let plan = Plan { member_count: 3, clients: 10, think_us: 3_000, ..plan };
+    plan.only(&[]).at_least(crate::plan::Fault::Kill, 1.0)
+}
 
 /// A row of either table.
 #[derive(Clone, Copy)]

@@ -53,6 +53,8 @@ rules! {
     reaches_all_random_keys: V5,
     /// A journal lists created keys and swapped databases, so that WATCH notices a change that was undone.
     journals_creations: V5,
+    /// A key that is written again soon after its deletion keeps the entry that created it.
+    lists_deleted_names: V6,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.

@@ -25,6 +25,7 @@ pub(super) struct Savepoint {
     sizes: usize,
     moves: usize,
     journal: usize,
+    deleted_names: usize,
     events: EventClasses,
     feeds: FeedsSavepoint,
     indexes: Directory,
@@ -133,6 +134,7 @@ impl Keyspace<'_> {
             sizes: self.effects.sizes.len(),
             moves: self.effects.moves.len(),
             journal: self.journal.savepoint(),
+            deleted_names: self.deleted_names.savepoint(),
             events: self.effects.event_classes,
             feeds: self.feeds.savepoint(),
             indexes: self.indexes.directory.clone(),
@@ -174,6 +176,7 @@ impl Keyspace<'_> {
         self.effects.sizes.truncate(before.sizes);
         self.effects.moves.truncate(before.moves);
         self.journal.roll_back(before.journal);
+        self.deleted_names.roll_back(before.deleted_names);
         self.effects.event_classes = before.events;
         self.feeds.roll_back(before.feeds);
         self.indexes.roll_back(before.indexes);

@@ -10,6 +10,7 @@ use super::effects::key_events::EventClass;
 use super::effects::recording::EntryEffects;
 use super::feeds::Feeds;
 use super::indexes::Indexes;
+use super::keys::deleted_names::DeletedNames;
 use super::keys::deletion_record::{RangeDeletion, hiding_deletion};
 use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
 use super::keys::meta::{Database, Meta, ReplicatedClock};
@@ -70,9 +71,10 @@ pub struct Keyspace<'a> {
     pub(super) round: Option<OpenRound>,
     pub(super) evicting: Evicting,
     pub(super) journal: Journal,
+    pub(super) deleted_names: DeletedNames,
     /// The versions that created the keys which the running transaction or script has deleted, by the
     /// hash of the key. No client can see such a key missing if the item writes it again, so SCAN must
-    /// not take it for a new one.
+    /// not take it for a new one. From cluster version 6 on, `deleted_names` takes its place.
     deleted_in_item: foldhash::HashMap<u64, Version>,
 }
 
@@ -123,6 +125,7 @@ impl<'a> Keyspace<'a> {
             round: None,
             evicting: Evicting::default(),
             journal: Journal::default(),
+            deleted_names: DeletedNames::default(),
             deleted_in_item: foldhash::HashMap::default(),
         })
     }
@@ -140,6 +143,7 @@ impl<'a> Keyspace<'a> {
         assert!(self.round.is_none(), "the entry ended before it left its round");
         self.once_ids().write_queue();
         self.journal.write(self.rows.unmetered);
+        self.deleted_names.write(self.rows.unmetered);
         if self.effects.has_opened_import {
             self.allow_past_deadlines();
         }
@@ -540,7 +544,10 @@ impl<'a> Keyspace<'a> {
     /// Deletes an existing key without emitting an event.
     pub fn delete_without_event(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
         self.changes += 1;
-        if self.rules.keeps_creation_within_items && self.is_in_compound_item() {
+        if self.rules.keeps_creation_within_items
+            && !self.rules.lists_deleted_names
+            && self.is_in_compound_item()
+        {
             let hash = xxh3_64_with_seed(key, self.selected_space().into());
             self.deleted_in_item.insert(hash, header.created);
         }
@@ -609,7 +616,7 @@ impl<'a> Keyspace<'a> {
         self.effects.note_changed(key);
         header.created = old
             .filter(|_| self.rules().records_creation && !plants(Bug::OverwrittenKeyIsNew))
-            .map_or_else(|| self.creation_of_new(key, header.version), |old| old.created);
+            .map_or_else(|| self.creation_of_new(key, header.version), |old| Ok(old.created))?;
         if header.gone_at(self.expired_until_ms()) {
             match old {
                 Some(old) => self.remove_row(self.database, key, old)?,
@@ -663,10 +670,14 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Returns the version that created a key which has no row, and gets one at `version`.
-    fn creation_of_new(&self, key: &[u8], version: Version) -> Version {
+    fn creation_of_new(&mut self, key: &[u8], version: Version) -> Result<Version, StoreError> {
+        if self.rules.lists_deleted_names {
+            return Ok(self.creation_of_deleted(key)?.unwrap_or(version));
+        }
         let hash = || xxh3_64_with_seed(key, self.selected_space().into());
         let deleted = &self.deleted_in_item;
-        (!deleted.is_empty()).then(|| deleted.get(&hash()).copied()).flatten().unwrap_or(version)
+        let created = (!deleted.is_empty()).then(|| deleted.get(&hash()).copied());
+        Ok(created.flatten().unwrap_or(version))
     }
 
     /// Deletes the row of a key that has expired or is hidden by a range deletion.
@@ -704,6 +715,7 @@ impl<'a> Keyspace<'a> {
     ) -> Result<(), StoreError> {
         self.effects.note_changed(key);
         self.indexer().update_key(database, key, Some(header), None)?;
+        self.list_deletion(database, key, header)?;
         self.feed_writer().record_deletion(database, key, header);
         self.sizes().count_size(database, key, Some(header), None);
         if header.kind == Type::Stream {

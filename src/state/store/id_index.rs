@@ -60,6 +60,15 @@ fn split(id: &[u8; 16]) -> (u16, u16) {
     (u16::from_be_bytes([id[0], id[1]]), u16::from_be_bytes([id[2], id[3]]))
 }
 
+/// The pages of the keyspace's list of deleted keys, by the hashes in them.
+#[derive(Default)]
+pub(crate) struct PageIndex {
+    /// The number of the latest page with each hash.
+    pub pages: foldhash::HashMap<u64, u64>,
+    /// The first page that has yet to be added.
+    pub next_page: u64,
+}
+
 /// The rows of a queue, by the ids in them.
 #[derive(Default)]
 pub struct IdIndex {
@@ -69,6 +78,8 @@ pub struct IdIndex {
     next: u64,
     /// The next bucket to drop its expired ids.
     sweep_at: u16,
+    /// Another index that is valid for as long as the store keeps its rows.
+    pub(crate) deleted_names: PageIndex,
 }
 
 impl IdIndex {
@@ -77,7 +88,8 @@ impl IdIndex {
     pub fn advance(&mut self, queue: &Range<u64>) -> Range<u64> {
         if queue.is_empty() {
             if self.next > 0 {
-                *self = IdIndex::default();
+                let deleted_names = std::mem::take(&mut self.deleted_names);
+                *self = IdIndex { deleted_names, ..IdIndex::default() };
             }
             return 0..0;
         }

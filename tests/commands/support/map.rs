@@ -2,8 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use arakoon::store::{Rows, RowsMut, StoreError};
+use arakoon::store::{Rows, RowsMut, SharedIdIndex, StoreError};
 use bytes::Bytes;
 
 /// The bytes of rows and their values. Each row counts once. Those of space 0 do not count, because all
@@ -51,22 +52,45 @@ pub struct MapRows {
     /// For each open savepoint, the length that the undo list `replaced` had when the savepoint was
     /// opened.
     parts: Vec<usize>,
+    id_index: CachedIndex,
+}
+
+/// An index that is derived from the rows. A copy of the rows fills its own, as a restarted node does.
+#[derive(Default)]
+struct CachedIndex(SharedIdIndex);
+
+impl Clone for CachedIndex {
+    fn clone(&self) -> CachedIndex {
+        CachedIndex::default()
+    }
+}
+
+impl PartialEq for CachedIndex {
+    fn eq(&self, _: &CachedIndex) -> bool {
+        true
+    }
+}
+
+impl std::fmt::Debug for CachedIndex {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("CachedIndex")
+    }
 }
 
 impl MapRows {
-    /// Returns all rows but the journal for WATCH, which grows to a fixed size.
+    /// Returns all rows but the journals for WATCH and SCAN, which grow to a fixed size.
     fn data(&self) -> impl Iterator<Item = (&Bytes, &Bytes)> {
         self.rows.iter().filter(|(row, _)| !row.starts_with(b"\0\0\0\0w"))
     }
 
-    /// Returns the number of rows outside the journal for WATCH.
+    /// Returns the number of rows outside those journals.
     pub fn count(&self) -> usize {
         self.data().count()
     }
 
-    /// Returns the number of rows in that journal.
+    /// Returns the number of rows in the journal for WATCH.
     pub fn count_of_journal(&self) -> usize {
-        self.rows.len() - self.count()
+        self.rows.range(Bytes::from("\0\0\0\0w")..Bytes::from("\0\0\0\0w\x02")).count()
     }
 
     /// Returns the size of the values that differ from those in `before`.
@@ -97,16 +121,14 @@ impl Rows for MapRows {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let from = self.rows.range(Bytes::copy_from_slice(first)..);
-        let within = from.take_while(|(row, _)| end.is_none_or(|end| &row[..] < end));
-        let mut within: Vec<_> = within.collect();
-        if reverse {
-            within.reverse();
-        }
-        within.into_iter().all(|(row, value)| {
+        let end = end.map_or(Unbounded, |end| Excluded(end.max(first)));
+        let mut within = self.rows.range::<[u8], _>((Included(first), end));
+        while let Some((row, value)) = if reverse { within.next_back() } else { within.next() } {
             note_access(row, Some(value), false);
-            visit(row, value)
-        });
+            if !visit(row, value) {
+                break;
+            }
+        }
         Ok(())
     }
 }
@@ -131,6 +153,10 @@ impl RowsMut for MapRows {
         note_access(row, None, true);
         let old = self.rows.remove(row);
         self.note_replaced(Bytes::copy_from_slice(row), old);
+    }
+
+    fn id_index(&self) -> SharedIdIndex {
+        self.id_index.0.clone()
     }
 
     fn retire_space(&mut self, space: u32) {

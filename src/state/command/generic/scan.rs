@@ -5,6 +5,7 @@
 //! that existed when it began.** A key's header records the version at which the key was created,
 //! and an overwrite keeps it ([`Header::created`]). The scan skips keys that were created later,
 //! for example by RENAME, so a client that renames each key to a higher name never sees it twice.
+//! A key that is deleted and soon written again is not new (`keyspace/keys/deleted_names.rs`).
 //! Rows written in cluster version 0 lack that record. A scan that began in that version still
 //! terminates, because it stops after what was then the last key.
 //!

@@ -2,6 +2,7 @@
 
 mod copies;
 pub(super) mod databases;
+pub(super) mod deleted_names;
 pub(super) mod deletion_record;
 pub(super) mod expiry;
 pub(super) mod header;

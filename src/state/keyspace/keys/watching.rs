@@ -48,7 +48,7 @@ fn damaged() -> StoreError {
 }
 
 /// Returns the number with which a row begins, and the rest. A missing row has the number 0.
-fn read_counted(rows: &dyn Rows, row: &[u8]) -> Result<(u64, Bytes), StoreError> {
+pub(super) fn read_counted(rows: &dyn Rows, row: &[u8]) -> Result<(u64, Bytes), StoreError> {
     let Some(mut value) = rows.get(row)? else { return Ok((0, Bytes::new())) };
     Ok((value.try_get_u64().map_err(|_| damaged())?, value))
 }
