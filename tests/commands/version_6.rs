@@ -92,3 +92,58 @@ fn a_running_and_a_restarted_node_remember_the_same_deletions() {
         assert_eq!(text::of(&client.run(&rest)), r#"["0", ["k", "n64", "n65599", "z"]]"#);
     }
 }
+
+/// Returns whether a transaction runs after `lines`, if it has watched a stream with a group.
+fn passes_watch(version: u16, lines: &str, queued: &str) -> bool {
+    let mut client = Client::at_version(version);
+    run_all(&mut client, "XADD s 1 f v; XADD s 2 f v; XADD s IDMP p m * f v; XGROUP CREATE s g 0");
+    run_all(&mut client, "XREADGROUP GROUP g c COUNT 1 STREAMS s >; WATCH s");
+    let before = client.run("AK.VERSION s");
+    run_all(&mut client, lines);
+    assert_ne!(client.run("AK.VERSION s"), before, "the version covers every change: {lines}");
+    client.verify();
+    let (_, replies) = client.send(["MULTI", queued, "EXEC"].map(request).into());
+    matches!(replies[2], Reply::Array(_))
+}
+
+#[test]
+fn a_watch_of_a_stream_ignores_its_bookkeeping() {
+    for lines in [
+        "XGROUP CREATE s other 0",
+        "XGROUP SETID s g 0",
+        "XGROUP DESTROY s g",
+        "XGROUP CREATECONSUMER s g d",
+        "XGROUP DELCONSUMER s g c",
+        "XREADGROUP GROUP g c STREAMS s >; XACK s g 1 2",
+        "XCLAIM s g d 0 1",
+        "XAUTOCLAIM s g d 0 0",
+        "XNACK s g FAIL IDS 1 1",
+        "XSETID s 99999999999999",
+        "XCFGSET s IDMP-MAXSIZE 5",
+        "XADD s IDMP p m * f v",
+        "XIDMPRECORD s p other 1-0",
+    ] {
+        for (version, queued) in [(V5, "XADD s * f v"), (V6, "XADD s * f v"), (V6, "XLEN s")] {
+            assert_eq!(passes_watch(version, lines, queued), version == V6, "{lines}");
+        }
+    }
+}
+
+#[test]
+fn a_watch_of_a_stream_notices_a_change_between_its_bookkeeping() {
+    for change in [
+        "XADD s * f v",
+        "XADD s MAXLEN 3 * f v",
+        "XDEL s 2",
+        "XTRIM s MAXLEN 1",
+        "XACKDEL s g IDS 1 1",
+        "EXPIRE s 100; PERSIST s",
+        "RENAME s t; RENAME t s",
+        "COPY s t; COPY t s REPLACE",
+        "EVAL redis.call('restore','s',0,redis.call('dump','s'),'replace') 0",
+        "EVAL redis.call('xack','s','g',1);redis.call('expire','s',9) 0",
+    ] {
+        let lines = format!("XGROUP CREATE s before 0; {change}; XGROUP CREATE s after 0");
+        assert!(!passes_watch(V6, &lines, "XADD s * f v"), "{change}");
+    }
+}

@@ -55,6 +55,8 @@ rules! {
     journals_creations: V5,
     /// A key that is written again soon after its deletion keeps the entry that created it.
     lists_deleted_names: V6,
+    /// WATCH ignores an edit of a stream that neither adds nor removes entries.
+    watches_only_entries: V6,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.

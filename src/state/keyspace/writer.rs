@@ -436,7 +436,7 @@ impl<'a> Keyspace<'a> {
         stored: &Stored,
         deadline_ms: u64,
     ) -> Result<(), StoreError> {
-        let header = Header { version: self.version, deadline_ms, ..stored.header };
+        let header = Header { deadline_ms, ..stored.header.changed_at(self.version) };
         if header.gone_at(self.expired_until_ms()) {
             return self.delete(key, &stored.header);
         }
@@ -458,7 +458,7 @@ impl<'a> Keyspace<'a> {
         name: &[u8],
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
-        let header = Header { version: self.version, ..stored.header };
+        let header = stored.header.changed_at(self.version);
         let (space, selected) = (self.selected_space(), self.selected());
         let content = self.rewritten_content(key, stored)?;
         let content = self.sizes().remeasured(space, header.kind, content)?;
@@ -480,7 +480,7 @@ impl<'a> Keyspace<'a> {
         source: &Stored,
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
-        let header = Header { version: self.version, ..source.header };
+        let header = source.header.changed_at(self.version);
         match source.header.kind.is_collection() {
             true => {
                 // The header does not say how many of the fields expire.

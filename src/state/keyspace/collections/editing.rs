@@ -518,7 +518,14 @@ impl<'k, 'a> Collection<'k, 'a> {
         let version = keyspace.version;
         let deadline_ms = old.filter(|_| !replaces).map_or(0, |old| old.deadline_ms);
         let (created, size, is_paged) = (version, count, false);
-        let header = Header { kind, is_paged, version, created, deadline_ms, size, fields };
+        let mut header = Header { kind, is_paged, version, created, deadline_ms, size, fields };
+        // `u64::MAX` only wakes the readers.
+        let adds_no_entry = kind == Type::Stream && !replaces && matches!(appended, 0 | u64::MAX);
+        if let Some(old) = old.filter(|old| adds_no_entry && old.size == size)
+            && keyspace.rules().watches_only_entries
+        {
+            header.keep_watched_version(&old);
+        }
         match replaces {
             true => keyspace.put(key, header, &content.encode(), old.as_ref())?,
             false => keyspace.put_row(key, header, &content.encode(), old.as_ref())?,

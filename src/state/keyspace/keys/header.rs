@@ -92,6 +92,8 @@ pub struct FieldDeadlines {
     /// The time up to which field expirations are included in the key's stored version. Each field
     /// that expires counts as a change to the key, so a read advances the version for the fields
     /// that expired after this time.
+    ///
+    /// A stream has no fields, and keeps the encoded version of its entries here instead.
     pub counted_ms: u64,
 }
 
@@ -107,6 +109,10 @@ const FIELDS_EXPIRE: u8 = 0x40;
 const FIELD_DEADLINES_BYTES: usize = 8 + 8 + 8;
 /// A flag in the type byte of a string that is stored in pages.
 const PAGED: u8 = 0x20;
+/// A flag in the type byte of a stream whose last change left its entries alone. The header then ends with
+/// a u64: a set bit, the distance in the log to the version that WATCH compares, and that version's position.
+const WATCHED_VERSION: u8 = 0x10;
+const POSITION_BITS: u32 = 24;
 /// The size of the shared buffer into which short rows are encoded next to each other.
 const BUFFER_BYTES: usize = 4 << 10;
 
@@ -128,7 +134,7 @@ pub struct Header {
     /// The length of a string or a document's text, or the number of elements of a collection.
     /// Expired fields count while they are stored.
     pub size: u64,
-    /// The expiry times of a hash's fields. All zero for other types.
+    /// The expiry times of a hash's fields. Those of other types are zero.
     pub fields: FieldDeadlines,
 }
 
@@ -153,7 +159,37 @@ impl Header {
     pub fn bytes(&self) -> usize {
         let created = if self.is_overwritten() { CREATED_BYTES } else { 0 };
         let fields = if self.fields_expire() { FIELD_DEADLINES_BYTES } else { 0 };
-        HEADER_BYTES + created + fields
+        HEADER_BYTES + created + fields + if self.has_watched_version() { 8 } else { 0 }
+    }
+
+    fn has_watched_version(&self) -> bool {
+        self.kind == Type::Stream && self.fields.counted_ms != 0
+    }
+
+    /// Returns the version that WATCH compares, if this is a stream whose last change it ignores.
+    pub(in crate::keyspace) fn watched_version(&self) -> Option<Version> {
+        let encoded = self.fields.counted_ms & (u64::MAX >> 1);
+        self.has_watched_version().then(|| Version {
+            index: self.version.index.saturating_sub(encoded >> POSITION_BITS),
+            position: (encoded % (1 << POSITION_BITS)) as u32,
+        })
+    }
+
+    /// Makes WATCH ignore the change of a stream from `old` to this header. It does not if the last change
+    /// of the entries lies before a recovery, which skips more indexes than the header can hold.
+    pub(in crate::keyspace) fn keep_watched_version(&mut self, old: &Header) {
+        let Version { index, position } = old.watched_version().unwrap_or(old.version);
+        let distance = self.version.index.wrapping_sub(index);
+        if distance < (1 << (63 - POSITION_BITS)) && position < (1 << POSITION_BITS) {
+            self.fields.counted_ms = (1 << 63) | (distance << POSITION_BITS) | u64::from(position);
+        }
+    }
+
+    /// Returns the header after a change at `version` that WATCH notices.
+    pub(in crate::keyspace) fn changed_at(self, version: Version) -> Header {
+        let fields =
+            if self.kind == Type::Stream { FieldDeadlines::default() } else { self.fields };
+        Header { version, fields, ..self }
     }
 
     /// Returns whether the value can have rows in addition to the key's own.
@@ -173,7 +209,8 @@ impl Header {
         let overwritten = if self.is_overwritten() { OVERWRITTEN } else { 0 };
         let fields_expire = if self.fields_expire() { FIELDS_EXPIRE } else { 0 };
         let paged = if self.is_paged { PAGED } else { 0 };
-        row.put_u8(self.kind.code() | overwritten | fields_expire | paged);
+        let watched = if self.has_watched_version() { WATCHED_VERSION } else { 0 };
+        row.put_u8(self.kind.code() | overwritten | fields_expire | paged | watched);
         row.put_u64(self.version.index);
         row.put_u32(self.version.position);
         row.put_u64(self.deadline_ms);
@@ -185,6 +222,8 @@ impl Header {
         if self.fields_expire() {
             row.put_u64(self.fields.first_ms);
             row.put_u64(self.fields.last_ms);
+            row.put_u64(self.fields.counted_ms);
+        } else if self.has_watched_version() {
             row.put_u64(self.fields.counted_ms);
         }
         row.put_slice(content);
@@ -202,6 +241,8 @@ impl Header {
         let unknown = || StoreError::Damaged(format!("key of unknown type {}", header[0]));
         let code = header[0] & !(OVERWRITTEN | FIELDS_EXPIRE);
         let is_paged = code == Type::String.code() | PAGED;
+        let has_watched_version = code == Type::Stream.code() | WATCHED_VERSION;
+        let code = if has_watched_version { Type::Stream.code() } else { code };
         let kind = if is_paged { Type::String } else { Type::of_code(code).ok_or_else(unknown)? };
         let position = u32::from_be_bytes([header[9], header[10], header[11], header[12]]);
         let version = Version { index: u64_at(1), position };
@@ -212,6 +253,10 @@ impl Header {
             _ => Version { index: rest.get_u64(), position: rest.get_u32() },
         };
         let fields = match header[0] & FIELDS_EXPIRE {
+            0 if has_watched_version => {
+                let counted_ms = rest.try_get_u64().map_err(|_| damaged())?;
+                FieldDeadlines { counted_ms, ..FieldDeadlines::default() }
+            }
             0 => FieldDeadlines::default(),
             _ if rest.len() < FIELD_DEADLINES_BYTES => return Err(damaged()),
             _ => FieldDeadlines {
