@@ -147,3 +147,51 @@ fn a_watch_of_a_stream_notices_a_change_between_its_bookkeeping() {
         assert!(!passes_watch(V6, &lines, "XADD s * f v"), "{change}");
     }
 }
+
+#[test]
+fn options_may_follow_the_fields() {
+    for (line, reply, ttl) in [
+        ("HEXPIRE h 100 FIELDS 1 f NX", "[:0]", 50),
+        ("HPEXPIRE h 100000 GT FIELDS 2 f NX gt", "[:1, :-2]", 100),
+        ("HEXPIREAT h 1 FIELDS 1 f LT", "[:2]", -2),
+        ("HPEXPIREAT h 1 FIELDS 1 f GT", "[:0]", 50),
+        ("HEXPIRE h 100 NX FIELDS 1 f XX", "-ERR Multiple condition", 50),
+        ("HEXPIRE h 100 FIELDS 1 f XX g", "-ERR unknown argument: g", 50),
+        ("HGETEX h FIELDS 1 f EX 100", "[\"v\"]", 100),
+        ("HGETEX h FIELDS 1 f PERSIST", "[\"v\"]", -1),
+        ("HGETEX h FIELDS 1 f EX", "-ERR missing expire time", 50),
+        ("HGETEX h PERSIST FIELDS 1 f EX 5", "-ERR Only one of EX", 50),
+        ("HSETEX h FIELDS 2 f w EX 5 EX 100", ":1", 100),
+        ("HSETEX h FXX FIELDS 1 f w KEEPTTL", ":1", 50),
+        ("HSETEX h EX 100 FIELDS 1 f w FNX", ":0", 50),
+        ("HSETEX h FXX EX 5 FIELDS 1 f w FNX", "-ERR Only one of FXX", 50),
+    ] {
+        let mut client = Client::new();
+        client.run("HSETEX h EX 50 FIELDS 1 f v");
+        let found = text::of(&client.run(line));
+        assert!(found.starts_with(reply), "{line}: {found}");
+        assert_eq!(text::of(&client.run("HTTL h FIELDS 1 f")), format!("[:{ttl}]"), "{line}");
+    }
+}
+
+#[test]
+fn options_after_the_fields_fail_in_an_old_entry_as_in_the_old_release() {
+    for (line, error) in [
+        ("HEXPIRE h 100 FIELDS 1 f NX", "must match the number of arguments"),
+        ("HGETEX h FIELDS 1 f EX 100", "must match the number of arguments"),
+        ("HSETEX h FIELDS 1 f w EX 100", "wrong number of arguments"),
+    ] {
+        let (logged, _) = Client::new().send(vec![request(line)]);
+        for version in 1..=V5 {
+            let mut client = Client::at_version(version);
+            client.run("HSET h f v");
+            assert!(client.send(vec![request(line)]).0.is_empty(), "{line} has entered the log");
+            let script = ["redis.call('set', 'written', 1) return redis.pcall(unpack(ARGV))", "0"];
+            let words: Vec<&str> = script.into_iter().chain(line.split(' ')).collect();
+            let reply = client.run_with("EVAL", &words);
+            assert!(is_error(&reply, error), "{line} at version {version}: {reply:?}");
+            client.node.propose(logged[0].clone()).expect("the node takes writes");
+            assert_eq!(text::of(&client.run("HTTL h FIELDS 1 f")), "[:-1]", "{line}");
+        }
+    }
+}

@@ -47,6 +47,8 @@ rules! {
     keeps_creation_within_items: V5,
     /// Older commands have the options of Redis 8.8, such as XADD IDMP.
     has_options_of_redis_8_8: V5,
+    /// HSETEX, HGETEX and HEXPIRE accept options behind their fields.
+    has_options_after_fields: V6,
     /// A tentative blocking command is returned unless it finds something.
     returns_empty_pops: V5,
     /// RANDOMKEY can return every key.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::field_time::FieldTime;
-use super::{INVALID_COUNT, counted_fields};
+use super::{INVALID_COUNT, counted_fields, late_options};
 use crate::command::collection::{collection, elements};
 use crate::command::outcome::Outcome;
 use crate::command::parse::{TimeFormat, is};
@@ -27,7 +27,11 @@ const HEXPIRE: Spec = Spec {
     syntax: "key seconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
     summary: "Gives hash fields a TTL in seconds.",
     complexity: "O(N log M) for N given fields in a hash of M",
-    more: More { behaviours: &[Behaviour::HadOppositeOomFlag], ..More::NONE },
+    more: More {
+        behaviours: &[Behaviour::HadOppositeOomFlag],
+        min_version: late_options::min_version,
+        ..More::NONE
+    },
 };
 
 /// The spec of HTTL, which is also the template for the other read commands in this module.
@@ -109,7 +113,7 @@ const DONE: Reply = Reply::Integer(1);
 const DELETED: Reply = Reply::Integer(2);
 
 /// The condition under which an expiry time is changed.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Condition {
     Always,
     /// NX: the field has no expiry time.
@@ -158,11 +162,18 @@ impl<'a> ExpireCall<'a> {
         args: &'a [Bytes],
         form: TimeFormat,
     ) -> Result<ExpireCall<'a>, Reply> {
+        let (args, late) = late_options::split(args);
         let time = FieldTime::parse(&args[2], form, command)?;
-        let condition = Condition::parse(&args[3]);
+        let mut condition = Condition::parse(&args[3]);
         let fields_at = if condition.is_some() { 4 } else { 3 };
         let invalid = "ERR Parameter `numFields` should be greater than 0";
         let fields = counted_fields(&args[fields_at..], invalid)?;
+        for word in late {
+            let new = Condition::parse(word).ok_or_else(|| late_options::unknown(word))?;
+            if condition.replace(new).is_some_and(|old| old != new) {
+                return Err(Reply::error("ERR Multiple condition flags specified"));
+            }
+        }
         let condition = condition.unwrap_or(Condition::Always);
         Ok(ExpireCall { key: &args[1], time, condition, fields })
     }

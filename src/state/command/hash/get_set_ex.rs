@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::field_time::FieldTime;
-use super::{INVALID_COUNT, counted_fields};
+use super::{INVALID_COUNT, counted_fields, late_options};
 use crate::command::collection::{collection, elements};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
@@ -42,7 +42,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] FIELDS numfields:integer field ...",
         summary: "Returns the values of hash fields, and optionally changes their expiry time.",
         complexity: "O(N log M) for N given fields in a hash of M",
-        more: More { dry_run: Some(only_reads), ..More::NONE },
+        more: More {
+            dry_run: Some(only_reads),
+            min_version: late_options::min_version,
+            ..More::NONE
+        },
     },
     Spec {
         name: "hsetex",
@@ -56,7 +60,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [FNX | FXX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL] FIELDS numfields:integer (field value) ...",
         summary: "Sets hash fields with an optional expiry time; returns 0 if FNX or FXX prevents it.",
         complexity: "O(N log M) for N given fields in a hash of M",
-        more: More::NONE,
+        more: More { min_version: late_options::min_version, ..More::NONE },
     },
 ];
 
@@ -108,14 +112,39 @@ struct GetCall<'a> {
 
 impl<'a> GetCall<'a> {
     fn parse(args: &'a [Bytes]) -> Result<GetCall<'a>, Reply> {
-        let (change, fields_at) = match TimeFormat::of_option(&args[2]) {
-            Some(form) => (ExpiryChange::Set(FieldTime::parse(&args[3], form, "hgetex")?), 4),
-            None if is(&args[2], "PERSIST") => (ExpiryChange::Remove, 3),
-            None => (ExpiryChange::Keep, 2),
-        };
-        let fields = counted_fields(&args[fields_at..], INVALID_COUNT)?;
-        Ok(GetCall { key: &args[1], change, fields })
+        let (args, mut late) = late_options::split(args);
+        let (mut change, rest) = GetCall::option(&args[2..])?;
+        let fields = counted_fields(rest, INVALID_COUNT)?;
+        while let Some(word) = late.first() {
+            let (Some(new), rest) = GetCall::option(late)? else {
+                return Err(late_options::unknown(word));
+            };
+            if change.replace(new).is_some() {
+                let text =
+                    "ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified";
+                return Err(Reply::error(text));
+            }
+            late = rest;
+        }
+        Ok(GetCall { key: &args[1], change: change.unwrap_or(ExpiryChange::Keep), fields })
     }
+
+    /// Parses the option with which `words` may begin, and returns the words behind it.
+    fn option(words: &[Bytes]) -> Result<(Option<ExpiryChange>, &[Bytes]), Reply> {
+        Ok(match TimeFormat::of_option(&words[0]) {
+            Some(form) => {
+                let time =
+                    FieldTime::parse(words.get(1).ok_or_else(missing_time)?, form, "hgetex")?;
+                (Some(ExpiryChange::Set(time)), &words[2..])
+            }
+            None if is(&words[0], "PERSIST") => (Some(ExpiryChange::Remove), &words[1..]),
+            None => (None, words),
+        })
+    }
+}
+
+fn missing_time() -> Reply {
+    Reply::error("ERR missing expire time")
 }
 
 fn hgetex(keyspace: &mut Keyspace, call: GetCall) -> Outcome {
@@ -162,14 +191,15 @@ struct SetCall<'a> {
 
 impl<'a> SetCall<'a> {
     fn parse(args: &'a [Bytes]) -> Result<SetCall<'a>, Failure> {
-        let (mut must_exist, mut change) = (None, None);
+        let (mut must_exist, mut change, mut pairs) = (None, None, None);
         let mut at = 2;
         while let Some(option) = args.get(at) {
             at += 1;
-            if is(option, "FIELDS") {
-                let pairs = SetCall::pairs(&args[at..])?;
-                let change = change.unwrap_or(ExpiryChange::Remove);
-                return Ok(SetCall { key: &args[1], must_exist, change, pairs });
+            if is(option, "FIELDS") && pairs.is_none() {
+                let end = late_options::position(args).unwrap_or(args.len());
+                pairs = Some(SetCall::pairs(args.get(at..end).unwrap_or_default())?);
+                at = end;
+                continue;
             }
             let form = TimeFormat::of_option(option);
             if form.is_some() || is(option, "KEEPTTL") {
@@ -182,8 +212,7 @@ impl<'a> SetCall<'a> {
                 change = Some(ExpiryChange::Keep);
             }
             if let Some(form) = form {
-                let missing = || Reply::error("ERR missing expire time");
-                let time = args.get(at).ok_or_else(missing)?;
+                let time = args.get(at).ok_or_else(missing_time)?;
                 at += 1;
                 change = Some(ExpiryChange::Set(FieldTime::parse(time, form, "hsetex")?));
             } else if is(option, "FXX") || is(option, "FNX") {
@@ -198,7 +227,9 @@ impl<'a> SetCall<'a> {
                 return Err(Reply::error(format!("ERR unknown argument: {option}")).into());
             }
         }
-        Err(wrong_arity("hsetex").into())
+        let pairs = pairs.ok_or_else(|| wrong_arity("hsetex"))?;
+        let change = change.unwrap_or(ExpiryChange::Remove);
+        Ok(SetCall { key: &args[1], must_exist, change, pairs })
     }
 
     /// Parses the arguments after FIELDS: a count, and that many field-value pairs.

@@ -4,6 +4,7 @@ pub mod expiry;
 mod field_time;
 pub mod fields;
 pub mod get_set_ex;
+pub(super) mod late_options;
 mod random;
 
 use bytes::Bytes;

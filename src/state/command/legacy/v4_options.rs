@@ -1,11 +1,12 @@
-//! Hides the options that cluster version 5 adds to older commands.
+//! Hides the options that cluster versions 5 and 6 add to older commands.
 //!
-//! Such a call is never proposed below that version. But an earlier release has logged it as a part of a
+//! Such a call is never proposed below its version. But an earlier release has logged it as a part of a
 //! transaction, where it failed, and a script can make it at any time. It must fail with the same error,
 //! which depends on the other arguments too.
 
 use bytes::Bytes;
 
+use crate::command::hash::late_options;
 use crate::command::parse::is;
 use crate::command::table;
 use crate::keyspace::Rules;
@@ -17,6 +18,14 @@ const OPTION_LENGTH_MAX: usize = 3;
 /// Returns the call with an unknown word in place of each option that `rules` lack, if it has any.
 #[inline]
 pub(in crate::command) fn disabled(args: &[Bytes], rules: &Rules) -> Option<Vec<Bytes>> {
+    if !rules.has_options_after_fields
+        && let Some(at) = late_options::position(args)
+    {
+        let mut args = args.to_vec();
+        // A script is charged for the length of its arguments.
+        args[at] = vec![b'?'; args[at].len()].into();
+        return Some(args);
+    }
     if rules.has_options_of_redis_8_8 {
         return None;
     }
