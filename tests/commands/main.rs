@@ -25,6 +25,7 @@ mod page;
 mod pipelines;
 mod programs;
 mod proxy;
+mod random_keys;
 mod read_ahead;
 mod redis_8;
 mod replicated_results;

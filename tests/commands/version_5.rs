@@ -1,8 +1,6 @@
 //! The results that cluster version 5 corrects. An entry of version 4 keeps its result, because nodes of
 //! 0.4.0 apply it too.
 
-use std::collections::BTreeSet;
-
 use arakoon::keyspace::{CLUSTER_VERSION, V4};
 use arakoon::server::ClientRefusal;
 use resp::Reply;
@@ -81,15 +79,6 @@ fn each_item_of_an_entry_has_a_later_time() {
     }
     assert!(times.is_sorted_by(|earlier, later| earlier < later), "{times:?}");
     assert!(times.iter().all(|time| time.starts_with(":1000000")), "{times:?}");
-}
-
-#[test]
-fn randomkey_reaches_most_keys() {
-    let mut client = Client::new();
-    let pairs: Vec<String> = (0..10_000).map(|at| format!("user:{}", at / 2)).collect();
-    client.run_with("MSET", &pairs);
-    let drawn: BTreeSet<String> = (0..20_000).map(|_| text::of(&client.run("RANDOMKEY"))).collect();
-    assert!(drawn.len() > 4000, "only {} of 5,000 keys", drawn.len());
 }
 
 #[test]

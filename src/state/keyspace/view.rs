@@ -220,6 +220,11 @@ impl<'a> View<'a> {
         View { latest: Some(latest), ..self }
     }
 
+    /// Returns whether the view belongs to a log entry that is being applied.
+    pub(super) fn is_in_entry(&self) -> bool {
+        self.latest.is_some()
+    }
+
     /// Returns the view set to follow `rules`, for use while a log entry is applied.
     pub(super) fn with_rules(self, rules: &'static Rules) -> View<'a> {
         View { rules, ..self }

@@ -204,6 +204,9 @@ fn type_of(view: &View, args: &[Bytes]) -> Outcome {
 const COUNTED_KEYS_MAX: u64 = 256;
 
 fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
+    if view.keys() > COUNTED_KEYS_MAX && view.may_sample() {
+        return Ok(view.sample_key()?.map_or(Reply::Null, Reply::Bulk));
+    }
     let mut random = Random::new(view.seed());
     let mut range = KeyRange::all();
     if view.keys() > COUNTED_KEYS_MAX && view.rules().reaches_all_random_keys {

@@ -11,4 +11,5 @@ pub(super) mod meta;
 pub(super) mod meta_row;
 pub(super) mod range;
 pub(super) mod range_deletion;
+mod sampling;
 pub(super) mod watching;

@@ -1,0 +1,146 @@
+//! Draws a key so that each prefix is about as likely as its share of the keys.
+//!
+//! Rows have no ranks, and keeping them would cost every write. So a draw estimates the sizes of ranges. It
+//! halves a range by the first byte in which its keys differ, and follows a random half down to a few keys.
+//! A half that was not followed counts as much as its sibling (Knuth, "Estimating the Efficiency of
+//! Backtrack Programs"). Further descents refine the estimates until they add up to the known number of keys.
+
+use bytes::Bytes;
+
+use crate::keyspace::{KeyRange, Random, ReadError, View, next_key};
+
+/// A range with at most this many keys is counted instead of split.
+const LISTED_KEYS_MAX: usize = 8;
+/// No refinement begins after this much work, so that a draw usually stays a short read.
+const REFINING_STEPS: u64 = 4000;
+/// A script estimates only in this many first calls, because a draw takes ten times the work of a descent.
+const ESTIMATING_CALLS_MAX: u64 = 2000;
+
+/// A range of keys.
+struct Part {
+    /// Its first keys. It has no others unless they are more than [`LISTED_KEYS_MAX`].
+    first_keys: Vec<Bytes>,
+    end: Option<Vec<u8>>,
+    depth: u32,
+    /// The position of its lower half, once it is split. The upper half follows that.
+    halves: Option<usize>,
+    /// The estimated number of keys.
+    size: f64,
+}
+
+impl Part {
+    fn is_unexplored(&self) -> bool {
+        self.halves.is_none() && self.first_keys.len() > LISTED_KEYS_MAX
+    }
+}
+
+struct Sampler<'v, 'a> {
+    view: &'v View<'a>,
+    random: Random,
+    /// The whole database comes first, and each part before its halves.
+    parts: Vec<Part>,
+}
+
+impl Sampler<'_, '_> {
+    fn keys(&self, range: &KeyRange, reverse: bool, count: usize) -> Result<Vec<Bytes>, ReadError> {
+        let mut keys = Vec::new();
+        self.view.search(range, reverse, &mut |key, _, _| {
+            keys.push(Bytes::copy_from_slice(key));
+            keys.len() < count
+        })?;
+        // Long names count as work, which bounds the memory of the refinement.
+        self.view.spend(keys.iter().map(|key| key.len() as u64 / 1024).sum())?;
+        Ok(keys)
+    }
+
+    fn add(&mut self, first_keys: Vec<Bytes>, end: Option<Vec<u8>>, depth: u32) {
+        let size = first_keys.len() as f64;
+        self.parts.push(Part { first_keys, end, depth, halves: None, size });
+    }
+
+    /// Splits an unexplored part into two that have keys, and returns the position of the lower one.
+    fn split(&mut self, at: usize) -> Result<usize, ReadError> {
+        let (lower, part) = (self.parts.len(), &mut self.parts[at]);
+        part.halves = Some(lower);
+        let (mut keys, depth) = (std::mem::take(&mut part.first_keys), part.depth + 1);
+        let mut range = KeyRange { first: keys[0].to_vec(), end: part.end.take() };
+        let greatest = self.keys(&range, true, 1)?.pop().unwrap_or_default();
+        // The least key is often a prefix of all others, and would be split off alone.
+        let common = keys[1].iter().zip(&greatest).take_while(|(one, other)| one == other).count();
+        range.first = match keys[1].get(common).zip(greatest.get(common)) {
+            Some((low, high)) => [&greatest[..common], &[low.midpoint(*high) + 1]].concat(),
+            None => next_key(&keys[1]),
+        };
+        let upper_keys = self.keys(&range, false, LISTED_KEYS_MAX + 1)?;
+        keys.retain(|key| key[..] < range.first[..]);
+        self.add(keys, Some(range.first), depth);
+        self.add(upper_keys, range.end, depth);
+        Ok(lower)
+    }
+
+    /// Follows random halves of a part until both are counted, and updates all estimates.
+    fn explore(&mut self, mut at: usize) -> Result<(), ReadError> {
+        while self.parts[at].is_unexplored() {
+            let (lower, side) = (self.split(at)?, self.random.below(2) as usize);
+            at = lower + if self.parts[lower + side].is_unexplored() { side } else { 1 - side };
+        }
+        for at in (0..self.parts.len()).rev() {
+            let Some(lower) = self.parts[at].halves else { continue };
+            for (half, sibling) in [(lower, lower + 1), (lower + 1, lower)] {
+                if self.parts[half].is_unexplored() {
+                    self.parts[half].size = self.parts[sibling].size;
+                }
+            }
+            self.parts[at].size = self.parts[lower].size + self.parts[lower + 1].size;
+        }
+        Ok(())
+    }
+
+    /// Returns the part that needs a descent most, unless the estimates are good enough.
+    fn most_doubtful(&self) -> Option<usize> {
+        let (estimated, known) = (self.parts[0].size, self.view.keys() as f64);
+        let unexplored = || self.parts.iter().enumerate().filter(|(_, it)| it.is_unexplored());
+        let (at, largest) =
+            unexplored().max_by(|one, other| one.1.size.total_cmp(&other.1.size))?;
+        if largest.size > estimated / 4.0 || estimated > known * 1.25 {
+            return Some(at);
+        }
+        let (widest, _) = unexplored().min_by_key(|(_, it)| it.depth)?;
+        (estimated < known * 0.8).then_some(widest)
+    }
+
+    fn draw(mut self) -> Result<Option<Bytes>, ReadError> {
+        let steps_max = self.view.meter().steps().saturating_add(REFINING_STEPS);
+        let keys = self.keys(&KeyRange::all(), false, LISTED_KEYS_MAX + 1)?;
+        self.add(keys, None, 0);
+        while let Some(at) = self.most_doubtful().filter(|_| self.view.meter().steps() < steps_max)
+        {
+            self.explore(at)?;
+        }
+        let mut at = 0;
+        loop {
+            if self.parts[at].is_unexplored() {
+                self.explore(at)?;
+            }
+            let Part { first_keys, halves, size, .. } = &self.parts[at];
+            let Some(lower) = *halves else {
+                let rank = self.random.below(first_keys.len() as u64) as usize;
+                return Ok(first_keys.get(rank).cloned());
+            };
+            let fraction = self.random.bits() as f64 / u64::MAX as f64;
+            at = lower + usize::from(fraction * size >= self.parts[lower].size);
+        }
+    }
+}
+
+impl View<'_> {
+    /// Returns whether [`View::sample_key`] may be used. A log entry may not, because all writes would wait.
+    pub(crate) fn may_sample(&self) -> bool {
+        !self.is_in_entry() && self.script_call.get() <= ESTIMATING_CALLS_MAX
+    }
+
+    /// Returns a random key, or `None` if there is none.
+    pub(crate) fn sample_key(&self) -> Result<Option<Bytes>, ReadError> {
+        Sampler { view: self, random: Random::new(self.seed()), parts: Vec::new() }.draw()
+    }
+}
