@@ -16,6 +16,7 @@ mod growing_timeout;
 pub mod http;
 mod keepalive;
 mod log_limit;
+mod name_servers;
 mod pipe;
 mod resolver;
 mod stream;

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::{LogLimit, host_of};
+use super::{LogLimit, host_of, name_servers};
 
 /// How long a caller waits for a lookup if the host's last addresses are known.
 const FRESH_WITHIN: Duration = Duration::from_millis(100);
@@ -28,8 +28,8 @@ const REPORTED_AFTER: Duration = Duration::from_secs(1);
 const HOSTS_MAX: usize = 1024;
 
 /// Returns the addresses of a host, with any port. It may block. The error `NotFound` means that the name
-/// does not exist.
-type Lookup = dyn Fn(&str) -> io::Result<Vec<SocketAddr>> + Send + Sync;
+/// was removed. The flag says whether addresses are known, without which that does not matter.
+type Lookup = dyn Fn(&str, bool) -> io::Result<Vec<SocketAddr>> + Send + Sync;
 
 /// Returns the socket addresses of `host:port`. If DNS is slow or fails, they are the host's last known
 /// ones. Cancel safe.
@@ -39,10 +39,12 @@ pub async fn resolve(address: &str) -> io::Result<Vec<SocketAddr>> {
     SYSTEM.resolve(address).await
 }
 
-fn ask_system(host: &str) -> io::Result<Vec<SocketAddr>> {
+fn ask_system(host: &str, is_known: bool) -> io::Result<Vec<SocketAddr>> {
     let hints = AddrInfoHints { socktype: SockType::Stream.into(), ..AddrInfoHints::default() };
     let found = getaddrinfo(Some(host), None, Some(hints)).map_err(|error| match error.kind() {
-        LookupErrorKind::NoName | LookupErrorKind::NoData => {
+        LookupErrorKind::NoName | LookupErrorKind::NoData
+            if is_known && name_servers::deny(host) =>
+        {
             io::Error::new(io::ErrorKind::NotFound, io::Error::from(error))
         }
         _ => io::Error::other(io::Error::from(error)),
@@ -141,7 +143,8 @@ impl Resolver {
             return;
         }
         let (lookup, own) = (self.lookup.clone(), host.clone());
-        let run = move || own.record(lookup(&own.name), began);
+        let is_known = !host.state.borrow().addresses.is_empty();
+        let run = move || own.record(lookup(&own.name, is_known), began);
         if let Err(error) = std::thread::Builder::new().name("resolver".into()).spawn(run) {
             host.record(Err(error), began);
         }
@@ -202,7 +205,7 @@ mod tests {
     fn scripted(fresh_within: Duration) -> (Resolver, Sender<&'static str>) {
         let (answer, answers) = channel::<&str>();
         let answers = Mutex::new(answers);
-        let lookup = move |_: &str| {
+        let lookup = move |_: &str, _: bool| {
             let answer = answers.lock().recv().map_err(io::Error::other)?;
             let kind = match answer {
                 "no such name" => io::ErrorKind::NotFound,

@@ -2,11 +2,11 @@
 
 use std::net::UdpSocket;
 use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 
 use resp::Reply;
 use rustix::process::geteuid;
-use test_support::{Cluster, Proxy, program, report_skipped, run, share_machine};
+use test_support::{Cluster, Proxy, eventually, program, report_skipped, run, share_machine};
 
 /// Set in the copy of the test that runs in its own network and mount namespaces.
 const INSIDE: &str = "TEST_IS_IN_NAMESPACES";
@@ -15,6 +15,8 @@ const RESOLV_CONF: &str = "nameserver 127.0.0.2\nnameserver 127.0.0.3\noptions t
 
 /// How many of the name servers are silent, beginning with the first.
 static SILENT: AtomicUsize = AtomicUsize::new(0);
+/// The response code of the answers. Only with 0 do they have a record.
+static CODE: AtomicU8 = AtomicU8::new(0);
 
 /// Answers every query for an IPv4 address with 127.0.0.1, and any other query with no record.
 fn serve_names(address: &str, is_silent: fn() -> bool) {
@@ -24,10 +26,11 @@ fn serve_names(address: &str, is_silent: fn() -> bool) {
         while let Ok((_, client)) = socket.recv_from(&mut query) {
             let name_bytes = query[12..].iter().position(|it| *it == 0).expect("the name ends");
             let question = &query[12..12 + name_bytes + 5];
-            let is_ipv4 = question[name_bytes + 2] == 1;
-            let header = [0x85, 0x80, 0, 1, 0, u8::from(is_ipv4), 0, 0, 0, 0];
+            let code = CODE.load(Ordering::SeqCst);
+            let has_record = question[name_bytes + 2] == 1 && code == 0;
+            let header = [0x85, 0x80 | code, 0, 1, 0, u8::from(has_record), 0, 0, 0, 0];
             let record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1];
-            let answer = [&query[..2], &header, question, if is_ipv4 { &record } else { &[] }];
+            let answer = [&query[..2], &header, question, if has_record { &record } else { &[] }];
             if !is_silent() {
                 socket.send_to(&answer.concat(), client).expect("send the answer");
             }
@@ -41,10 +44,11 @@ fn succeeds(command: &mut Command) {
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&text));
 }
 
-#[test]
-fn a_silent_name_server_delays_the_cluster_but_does_not_stop_it() {
+/// Returns true in the copy of the running test that has its own namespaces. Otherwise runs that copy.
+fn is_in_namespaces() -> bool {
     if !geteuid().is_root() {
-        return report_skipped("only root can create a network namespace");
+        report_skipped("only root can create a network namespace");
+        return false;
     }
     if std::env::var_os(INSIDE).is_none() {
         share_machine();
@@ -52,13 +56,59 @@ fn a_silent_name_server_delays_the_cluster_but_does_not_stop_it() {
         let tests = std::env::current_exe().expect("locate the test executable");
         let mut again = Command::new("unshare");
         again.args(["--net", "--mount"]).arg(tests).args(["--exact", &name]).env(INSIDE, "1");
-        return succeeds(&mut again);
+        succeeds(&mut again);
+        return false;
+    }
+    succeeds(Command::new("ip").args(["link", "set", "lo", "up"]));
+    true
+}
+
+/// Mounts a file with `text` over `path`.
+fn replace_file(path: &str, text: &str) {
+    let file = tempfile::NamedTempFile::new().expect("create a file");
+    std::fs::write(file.path(), text).expect("write the file");
+    succeeds(Command::new("mount").arg("--bind").arg(file.path()).arg(path));
+}
+
+#[test]
+fn addresses_are_forgotten_only_if_a_name_server_denies_the_name() {
+    if !is_in_namespaces() {
+        return;
+    }
+    // The C library then reports every failure of DNS as a name that does not exist.
+    replace_file("/etc/nsswitch.conf", "hosts: dns files\n");
+    replace_file(
+        "/etc/resolv.conf",
+        "nameserver 127.0.0.2\nsearch test\noptions timeout:1 attempts:1\n",
+    );
+    serve_names("127.0.0.2:53", || SILENT.load(Ordering::SeqCst) >= 1);
+    let runtime = tokio::runtime::Runtime::new().expect("start a runtime");
+    let resolves = || runtime.block_on(arakoon_replication::net::resolve("db:1")).is_ok();
+    let is_looking_up = || {
+        let mut threads = std::fs::read_dir("/proc/self/task").expect("list the threads").flatten();
+        threads.any(|it| std::fs::read(it.path().join("comm")).is_ok_and(|it| it == b"resolver\n"))
+    };
+    eventually("the name resolves", || resolves().then_some(()));
+    // These are SERVFAIL, REFUSED and silence.
+    for (code, silent) in [(2, 0), (5, 0), (0, 1)] {
+        CODE.store(code, Ordering::SeqCst);
+        SILENT.store(silent, Ordering::SeqCst);
+        assert!(resolves(), "during a lookup with the code {code}");
+        eventually("the lookup ends", || (!is_looking_up()).then_some(()));
+        assert!(resolves(), "after a lookup with the code {code}");
+    }
+    CODE.store(3, Ordering::SeqCst);
+    SILENT.store(0, Ordering::SeqCst);
+    eventually("the name is forgotten", || (!resolves()).then_some(()));
+}
+
+#[test]
+fn a_silent_name_server_delays_the_cluster_but_does_not_stop_it() {
+    if !is_in_namespaces() {
+        return;
     }
     let mut cluster = Cluster::stopped(3, "");
-    let resolv_conf = cluster.file().with_file_name("resolv.conf");
-    std::fs::write(&resolv_conf, RESOLV_CONF).expect("write the file");
-    succeeds(Command::new("ip").args(["link", "set", "lo", "up"]));
-    succeeds(Command::new("mount").arg("--bind").arg(&resolv_conf).arg("/etc/resolv.conf"));
+    replace_file("/etc/resolv.conf", RESOLV_CONF);
     serve_names("127.0.0.2:53", || SILENT.load(Ordering::SeqCst) >= 1);
     serve_names("127.0.0.3:53", || SILENT.load(Ordering::SeqCst) >= 2);
 
