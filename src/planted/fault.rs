@@ -7,6 +7,10 @@
 pub enum Fault {
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,
+    /// The replicated clock follows the master's wall clock against those of the majority.
+    MasterFollowsOwnClock,
+    /// After a stop of all nodes, the time of the first election is final although a slow clock set it.
+    SlowClockNotDoubted,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -1,6 +1,7 @@
 //! All nodes stop, and a minority returns with wall clocks that are hours wrong.
 //!
-//! The replicated clock must never pass real time. If all nodes return together, it must reach real time.
+//! The replicated clock must never pass real time. Once all nodes have returned, it must reach real time
+//! and stay there, so that every deadline holds.
 
 use crate::features::Feature;
 use crate::machine::WALL_START_MS;
@@ -10,8 +11,10 @@ use crate::world::{Event, World};
 
 const HOUR_MS: i64 = 3_600_000;
 const OUTAGE_US: u64 = 30_000_000;
-/// The right clocks are up to 2 s off, and a master with a wrong one slews by a tenth.
-const TOLERANCE_MS: i64 = 8_000;
+/// The clocks are up to 2 s off before the first outage.
+const TOLERANCE_MS: i64 = 2_500;
+/// In this time, a master that followed its wrong clock would gain or lose 600 ms.
+const OBSERVED_US: u64 = 6_000_000;
 
 pub fn plan(seed: u64) -> Plan {
     crate::partial_failures::plan(seed).with_features(&[Feature::Clients, Feature::Outage])
@@ -26,8 +29,9 @@ impl World {
             }
             let mut nodes: Vec<usize> = (0..count).collect();
             self.rng.shuffle(&mut nodes);
-            let offset_ms = [2 * HOUR_MS, 2 * HOUR_MS, -2 * HOUR_MS][self.rng.usize(..3)];
-            let is_staggered = self.rng.bool();
+            let offset_ms = if self.rng.bool() { 2 * HOUR_MS } else { -2 * HOUR_MS };
+            // The election waits for the deciding voter only in the second case.
+            let last_us = [0, 3_000_000, 14_000_000][self.rng.usize(..3)];
             for (position, node) in nodes.into_iter().enumerate() {
                 self.crash(node, false);
                 // This cancels the usual restart.
@@ -35,12 +39,10 @@ impl World {
                 machine.generation += 1;
                 machine.wall_offset_ms = if position < count / 2 { offset_ms } else { 0 };
                 let generation = machine.generation;
-                // With a slow clock and a late node, the time lags until it is corrected.
-                let late_us =
-                    if is_staggered && offset_ms > 0 { self.rng.u64(..3_000_000) } else { 0 };
+                let late_us = if position > count / 2 { last_us } else { 0 };
                 self.after(OUTAGE_US + late_us, Event::Start { node, generation });
             }
-            self.run_until(self.now_us + OUTAGE_US + 3_000_000);
+            self.run_until(self.now_us + OUTAGE_US + last_us + 1_000_000);
             if self.await_all_ready() {
                 self.check_time_after_outage();
             }
@@ -49,13 +51,21 @@ impl World {
         self.plan.faults_us = self.now_us;
     }
 
+    /// Returns how far the master's replicated clock is from real time.
+    fn clock_error_ms(&self) -> Option<i64> {
+        let machine = &self.machines[self.master()?];
+        let floor = machine.process.as_ref()?.status.stamp_floor;
+        let stamp_ms = floor.stamp_ms(machine.clock.now_us(self.now_us));
+        Some((stamp_ms as i64 - (WALL_START_MS + self.now_us / 1000) as i64).abs())
+    }
+
     fn check_time_after_outage(&mut self) {
-        let Some(machine) = self.master().map(|master| &self.machines[master]) else { return };
-        let Some(process) = &machine.process else { return };
-        let stamp_ms = process.status.stamp_floor.stamp_ms(machine.clock.now_us(self.now_us));
-        let off_ms = stamp_ms as i64 - (WALL_START_MS + self.now_us / 1000) as i64;
-        if off_ms.abs() > TOLERANCE_MS {
-            self.violate("replicated clock", format!("it is {off_ms} ms off after an outage"));
+        let Some(first_ms) = self.clock_error_ms() else { return };
+        self.run_until(self.now_us + OBSERVED_US);
+        let Some(later_ms) = self.clock_error_ms() else { return };
+        if first_ms > TOLERANCE_MS || later_ms > first_ms + 400 {
+            let what = format!("it is {first_ms} ms off after an outage, and then {later_ms} ms");
+            self.violate("replicated clock", what);
         }
         self.tally("outages");
     }

@@ -12,7 +12,11 @@ use crate::planted;
 type PlanForSeed = fn(u64) -> Plan;
 
 /// The faults that the simulator must find.
-const FAULTS: &[(Fault, PlanForSeed)] = &[(Fault::DeletedNamesNotIndexed, with_restarts)];
+const FAULTS: &[(Fault, PlanForSeed)] = &[
+    (Fault::DeletedNamesNotIndexed, with_restarts),
+    (Fault::MasterFollowsOwnClock, crate::outages::plan),
+    (Fault::SlowClockNotDoubted, crate::outages::plan),
+];
 
 fn with_restarts(seed: u64) -> Plan {
     let plan = Plan::new(seed).with_features(&[crate::features::Feature::Clients]);

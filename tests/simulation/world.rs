@@ -593,6 +593,7 @@ impl World {
         // A real driver would have slept through these inputs.
         let are_idle = (1..=process.driver.idle_votes()).contains(&inputs.len())
             && inputs.iter().all(Input::is_vote);
+        let doubted_time = process.driver.doubts_time();
         process.driver.step(clock_us, inputs, &mut recorder);
         assert!(!(are_idle && recorder.proposed.get()), "writes have waited for an idle vote");
         if write_stall_us_max > 0 && recorder.proposed.get() {
@@ -624,11 +625,15 @@ impl World {
         let stamp_ms = status.stamp_floor.stamp_ms(clock_us) as i64;
         // The leader has applied its first entry, so its value of the replicated clock now holds
         // for all nodes.
-        if (leads || has_just_led) && keeps_time && self.clock_setters.contains_key(&status.ballot)
+        if (leads || has_just_led)
+            && keeps_time
+            && (doubted_time || self.clock_setters.contains_key(&status.ballot))
         {
             if let Some(Some(voters)) = self.clock_setters.insert(status.ballot, None) {
                 self.check_clock_setter(node, status.ballot, voters);
             }
+            // A leader that doubts the time after a stop may still jump.
+            self.leadership_clock.take_if(|_| doubted_time);
             let (ahead_ms, now_ms) = (stamp_ms - (now_us / 1000) as i64, (now_us / 1000) as i64);
             let before_ms = self.clock_base.map_or(i64::MIN, |(before_ms, _)| before_ms);
             self.clock_base = Some((before_ms.max(ahead_ms), now_ms));

@@ -64,4 +64,12 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     assert!((3500..=3600).contains(&left("session")), "the correction does not shorten a TTL");
     let is_logged = (0..3).any(|member_id| cluster.log(member_id).contains("off real time"));
     assert!(is_logged, "a node logs the clock error");
+
+    // The next leader learns the correction only from its log, and must count the time of the outage.
+    cluster.kill_all();
+    (0..3).for_each(|id| std::fs::remove_dir_all(cluster.dir(id).join("store")).expect("remove"));
+    std::fs::write(&offset, "+7200\n").expect("write the file");
+    cluster.start_all();
+    assert!(eventually("a master tells the time", || time(&cluster)) > now_s() + 7000);
+    assert_eq!(cluster.redis_cli(cluster.master(), &["exists", "token", "session"]), "0");
 }

@@ -4,16 +4,22 @@
 //! That leader sets the replicated clock forward, which expires keys and cannot be undone. So it takes
 //! the latest time that a majority of the voters' clocks have reached. A minority of fast clocks then
 //! has no effect, and a minority of slow ones has none if all voters run.
+//!
+//! If the running clocks disagree and a missing one would decide, the time is *in doubt*. The election then
+//! waits a while for that voter. After that, the cluster serves at the earlier time, and the master
+//! completes the jump once a majority has reached the later one.
 
 use std::collections::BTreeMap;
 
 use crate::paxos::NodeId;
 
-/// The wall clocks of the nodes that do not know the replicated clock yet.
+/// The wall clocks of the nodes that do not know the replicated clock yet, or doubt it.
 #[derive(Debug, Default)]
 pub struct WallTimes {
     /// Each node's latest report, with the boot clock time of its arrival.
     reports: BTreeMap<NodeId, (u64, u64)>,
+    /// Since when the time is in doubt, on the boot clock.
+    pub doubted_since_us: Option<u64>,
 }
 
 impl WallTimes {
@@ -34,6 +40,14 @@ impl WallTimes {
 pub fn reached_by_majority(clocks_ms: impl Iterator<Item = Option<u64>>) -> u64 {
     let mut clocks_ms: Vec<u64> = clocks_ms.map(|ms| ms.unwrap_or(0)).collect();
     clocks_ms.sort_unstable_by_key(|ms| std::cmp::Reverse(*ms));
+    clocks_ms.get(clocks_ms.len() / 2).copied().unwrap_or(0)
+}
+
+/// Returns the latest time that half of the clocks have reached, if the unknown ones agree with the fastest.
+pub fn possibly_reached(clocks_ms: &[Option<u64>]) -> u64 {
+    let fastest_ms = clocks_ms.iter().flatten().copied().max().unwrap_or(0);
+    let mut clocks_ms: Vec<u64> = clocks_ms.iter().map(|ms| ms.unwrap_or(fastest_ms)).collect();
+    clocks_ms.sort_unstable();
     clocks_ms.get(clocks_ms.len() / 2).copied().unwrap_or(0)
 }
 

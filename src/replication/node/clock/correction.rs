@@ -1,18 +1,21 @@
 //! Measures the offset of the replicated clock (the time by which keys expire) from real time,
 //! using the wall clocks of a majority.
 //!
-//! The replicated clock never goes back, and is slewed toward the master's wall clock by only 10%
+//! The replicated clock never goes back, and is slewed toward those wall clocks by only 10%
 //! of the elapsed time. If the wall clock is one hour off at the first start after an outage, the
 //! error would therefore last ten hours. So when a majority agrees for some seconds on an offset
 //! that is too large for slewing, the master records the offset in a log entry. Absolute times are
 //! converted with that offset from then on.
 
 use crate::paxos::NodeId;
+use crate::planted::{Fault, has_fault};
 
 /// The largest offset of the replicated clock from real time that is left to slewing instead of
 /// being corrected by a log entry. Slewing runs the clock 10% fast or slow, and so removes one
 /// second of offset every ten seconds.
 pub const SLEW_OFFSET_MS_MAX: i64 = 5_000;
+/// A node does not report a wall clock that is this close to the cluster's time.
+pub const UNREPORTED_MS_MAX: u64 = 250;
 /// Two clocks agree if they differ by at most this.
 const AGREE_WITHIN_MS: i64 = 1_000;
 /// A majority must agree on the replicated clock's offset from real time for this long before the
@@ -29,11 +32,6 @@ pub struct WallClockReports {
     /// of receipt.
     reports: Vec<(NodeId, i64, u64)>,
     agreed_since_us: Option<u64>,
-    /// How far the master's own wall clock is behind that of the majority.
-    pub own_behind_ms: i64,
-    /// The clock offset that this master last proposed as a correction. The log entry that carries
-    /// it may not be applied yet.
-    corrected_ms: i64,
 }
 
 impl WallClockReports {
@@ -42,6 +40,26 @@ impl WallClockReports {
     pub fn observe(&mut self, node: NodeId, ahead_ms: i64, now_us: u64) {
         self.reports.retain(|(other, ..)| *other != node);
         self.reports.push((node, ahead_ms, now_us));
+    }
+
+    /// Returns how far the replicated clock is ahead of the wall clock that it should follow. That is the
+    /// median of the voters' clocks, or the master's if it agrees with that, because no delay distorts it. A
+    /// voter without a report agrees with the cluster's time. The arguments are those of [`Self::look`].
+    pub fn followed_ms(&self, own_ms: i64, known_ms: i64, member_count: usize, now_us: u64) -> i64 {
+        let agrees = |ahead_ms: i64| own_ms.abs_diff(ahead_ms) <= AGREE_WITHIN_MS.unsigned_abs();
+        if self.reports.is_empty() && agrees(known_ms) {
+            return own_ms;
+        }
+        let valid = self.reports.iter().filter(|(.., at_us)| now_us <= at_us + REPORT_VALID_US);
+        let mut all: Vec<i64> = valid.map(|(_, ahead_ms, _)| *ahead_ms).chain([own_ms]).collect();
+        all.resize(member_count.max(all.len()), known_ms);
+        all.sort_unstable();
+        let median_ms = known_ms.clamp(all[(all.len() - 1) / 2], all[all.len() / 2]);
+        if agrees(median_ms) || has_fault(Fault::MasterFollowsOwnClock) {
+            own_ms
+        } else {
+            median_ms
+        }
     }
 
     /// Returns a new offset of the replicated clock from real time, if one should be recorded. That
@@ -61,12 +79,6 @@ impl WallClockReports {
         let near = |one: i64, other: i64| one.abs_diff(other) <= AGREE_WITHIN_MS.unsigned_abs();
         let by_majority =
             reports().find(|one| 2 * reports().filter(|it| near(*it, *one)).count() > member_count);
-        // Forget the recorded error of the master's wall clock once that clock has been fixed. It
-        // counts as fixed when it is closer to the majority's time than to its old, wrong time.
-        let wrong_ms = self.corrected_ms.saturating_add(self.own_behind_ms);
-        if own_ms.abs_diff(self.corrected_ms) < own_ms.abs_diff(wrong_ms) {
-            self.own_behind_ms = 0;
-        }
         let off = |ahead_ms: &i64| ahead_ms.abs_diff(known_ms) > SLEW_OFFSET_MS_MAX.unsigned_abs();
         let Some(ahead_ms) = by_majority.filter(off) else {
             self.agreed_since_us = None;
@@ -77,8 +89,6 @@ impl WallClockReports {
             return None;
         }
         self.agreed_since_us = None;
-        self.corrected_ms = ahead_ms;
-        self.own_behind_ms = if near(own_ms, ahead_ms) { 0 } else { own_ms - ahead_ms };
         Some(ahead_ms)
     }
 }
@@ -100,7 +110,11 @@ mod tests {
                 clocks.observe(NodeId(member_id), *ahead_ms, second * SECOND_US);
             }
             let ahead_ms = clocks.look(own_ms, known_ms, 3, second * SECOND_US)?;
-            Some((second, ahead_ms, clocks.own_behind_ms))
+            Some((
+                second,
+                ahead_ms,
+                own_ms - clocks.followed_ms(own_ms, known_ms, 3, second * SECOND_US),
+            ))
         })
     }
 
@@ -121,22 +135,19 @@ mod tests {
     }
 
     #[test]
-    fn a_masters_own_error_is_remembered_until_its_clock_is_fixed() {
-        let mut clocks = WallClockReports::default();
-        for second in 0..=3 {
-            (1..3).for_each(|member_id| {
-                clocks.observe(NodeId(member_id), HOUR_MS, second * SECOND_US)
-            });
-            let found = clocks.look(0, 0, 3, second * SECOND_US);
-            assert_eq!(found, (second == 3).then_some(HOUR_MS));
-        }
-        // The three cases are: before the clock correction is applied, after it is applied, and
-        // after the master's wall clock has been fixed.
-        for (own_ms, known_ms, behind_ms) in
-            [(0, 0, -HOUR_MS), (0, HOUR_MS, -HOUR_MS), (HOUR_MS, HOUR_MS, 0)]
-        {
-            assert_eq!(clocks.look(own_ms, known_ms, 3, 4 * SECOND_US), None);
-            assert_eq!(clocks.own_behind_ms, behind_ms, "{own_ms}, {known_ms}");
+    fn a_master_follows_its_own_clock_only_near_the_median() {
+        for (own_ms, others, member_count, followed_ms) in [
+            (HOUR_MS, &[][..], 1, HOUR_MS),
+            (HOUR_MS, &[], 2, 0),
+            (HOUR_MS, &[], 3, 0),
+            (40, &[HOUR_MS], 3, 40),
+            (3_000, &[2_900], 3, 3_000),
+            (-HOUR_MS, &[2_000, 2_100], 3, 2_000),
+            (HOUR_MS, &[HOUR_MS], 5, 0),
+        ] {
+            let mut clocks = WallClockReports::default();
+            (1..).zip(others).for_each(|(id, ahead_ms)| clocks.observe(NodeId(id), *ahead_ms, 0));
+            assert_eq!(clocks.followed_ms(own_ms, 0, member_count, 0), followed_ms, "{others:?}");
         }
     }
 }

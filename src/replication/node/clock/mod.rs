@@ -14,8 +14,8 @@ mod replicated;
 mod system;
 
 pub use crate::paxos::Reading;
-pub(super) use agreement::{WallTimes, reached_by_majority};
-pub(super) use correction::{SLEW_OFFSET_MS_MAX, WallClockReports};
+pub(super) use agreement::{WallTimes, possibly_reached, reached_by_majority};
+pub(super) use correction::{SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports};
 pub(super) use pause::DisruptionMarker;
 pub use pause::{PauseDetector, VMCLOCK};
 pub(super) use replicated::REPORTED_OFFSET_MS;

@@ -136,10 +136,10 @@ struct Leadership {
     /// The latest time on the replicated clock among the nodes that elected this leader; 0 if none
     /// of them had synchronized its clock.
     electors_time_ms: u64,
-    /// The replicated clock as it was before the election. It is restored if leadership ends before
-    /// the leader's first entry is applied, because the clock may have jumped to a wrong wall clock
-    /// time.
-    clock_before: StampClock,
+    /// The time that the wall clocks of a majority had reached at the election; 0 if most are unknown.
+    electors_wall_ms: u64,
+    /// The boot clock time of the election.
+    elected_at_us: u64,
     /// Whether this leader has proposed the users of its config.
     has_seeded: bool,
     /// The last entry with which this leader has proposed to raise the cluster version.
@@ -340,10 +340,10 @@ impl Driver {
         self.limit_announcements();
         self.track_peers(environment);
         for input in inputs {
-            self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
+            self.replica.set_time(self.clock.kept_ms(self.now_us).unwrap_or(0));
             self.on_input(input, environment);
         }
-        self.replica.set_time(self.settled_clock().kept_ms(self.now_us).unwrap_or(0));
+        self.replica.set_time(self.clock.kept_ms(self.now_us).unwrap_or(0));
         self.limit_announcements();
         self.track_members();
         let to_apply = match self.is_witness {
@@ -624,12 +624,13 @@ impl Driver {
             NodeMessage::SnapshotChunk(chunk) => self.on_chunk(from, chunk, environment),
             NodeMessage::AskForMastership { ballot } => self.on_mastership_request(from, ballot),
             NodeMessage::WallClock { ahead_ms } => {
-                if self.is_data_voter(from) {
+                if self.replica.members().voters().contains(from) {
                     self.wall_clocks.observe(from, ahead_ms, self.now_us);
                 }
             }
             NodeMessage::WallTime { wall_ms } => {
-                self.wall_times.observe(from, wall_ms, self.now_us)
+                self.wall_times.observe(from, wall_ms, self.now_us);
+                self.weigh_wall_times(environment);
             }
             NodeMessage::Skipped { digest, index } => {
                 self.on_skipped(from, digest, index, environment);
@@ -663,7 +664,12 @@ impl Driver {
             "applied {applied:?} after {:?}",
             self.applied
         );
-        self.applied = applied;
+        let before = std::mem::replace(&mut self.applied, applied).index;
+        if let Some(lead) =
+            self.lead.filter(|it| before < it.establish && it.establish <= applied.index)
+        {
+            self.take_over_clock(lead);
+        }
         self.clock.at_least(applied.stamp_ms, self.now_us);
         self.apply_queue.applied(applied.index);
         self.clock_entries.applied(&applied, self.now_us);
@@ -705,7 +711,8 @@ impl Driver {
                 self.lead = Some(Leadership {
                     establish,
                     electors_time_ms: time_ms,
-                    clock_before: self.clock,
+                    electors_wall_ms: self.wall_time_of_majority_ms(environment),
+                    elected_at_us: self.now_us,
                     has_seeded: false,
                     raise: Index::default(),
                 });
@@ -714,11 +721,9 @@ impl Driver {
                 self.catch_up.cancel();
                 self.eviction.set_leading(true);
                 self.wall_clocks = WallClockReports::default();
-                self.clock.lead(self.time_after_stop_ms(environment), time_ms, self.now_us);
             }
             Event::Deposed { ballot, reason } => {
                 tracing::info!(%ballot, reason, "leadership ended");
-                self.clock = self.settled_clock();
                 self.lead = None;
                 if !plants(Bug::ScriptSlotsOutliveLeadership) {
                     self.proposals.script_slots = None;

@@ -105,7 +105,7 @@ impl Driver {
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
         self.applied.cluster?;
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
-        let (member_count, now_us) = (self.data_voter_count(), self.now_us);
+        let (member_count, now_us) = (self.replica.members().voters().len(), self.now_us);
         let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;
         tracing::warn!(
             "the cluster's time of day (used by TIME and absolute expiry times) was {} ms off real time according to the system clocks of most nodes, and is being corrected",

@@ -1,22 +1,32 @@
 //! The driver's part in the replicated clock: the master advances it and sends it to the other nodes,
 //! which report how far their wall clocks are from it.
 
-use super::Driver;
+use super::{Driver, Leadership};
 use crate::keyspace::V5;
-use crate::node::clock::{SLEW_OFFSET_MS_MAX, StampClock, reached_by_majority};
+use crate::node::clock::{
+    SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports, possibly_reached, reached_by_majority,
+};
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
 use crate::paxos::{Message, NodeId};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, Fault, has_fault, plants};
 
 /// No wall clock counts as later than this, the year 9999, so that no arithmetic on it overflows.
 const WALL_MS_MAX: u64 = 253_402_300_799_000;
+/// How long an election waits for a voter whose clock would decide the time after a stop. A later jump
+/// also shortens the TTLs that clients have set meanwhile.
+const DECIDING_VOTER_WAIT_US: u64 = 10_000_000;
+
+/// Returns whether `later_ms` is too far ahead of `earlier_ms` for slewing.
+fn is_far_ahead(later_ms: u64, earlier_ms: u64) -> bool {
+    later_ms > earlier_ms.saturating_add_signed(SLEW_OFFSET_MS_MAX)
+}
 
 impl Driver {
     /// Returns whether this node has synchronized its replicated clock with a leader since the node
     /// started.
     pub fn keeps_time(&self) -> bool {
-        self.settled_clock().kept_ms(self.now_us).is_some()
+        self.clock.kept_ms(self.now_us).is_some()
     }
 
     /// Returns the latest time on the replicated clock among the nodes that elected this leader; 0
@@ -25,13 +35,23 @@ impl Driver {
         self.lead.map_or(0, |lead| lead.electors_time_ms)
     }
 
-    /// Returns the replicated clock. Until a new leader's first entry is applied, this is the clock
-    /// as it was before the election, which cannot have jumped to a wrong wall clock time.
-    pub(super) fn settled_clock(&self) -> StampClock {
-        match self.lead {
-            Some(lead) if self.applied.index < lead.establish => lead.clock_before,
-            _ => self.clock,
-        }
+    /// Returns whether the replicated clock may still jump, because its time after a stop is in doubt.
+    #[doc(hidden)]
+    pub fn doubts_time(&self) -> bool {
+        self.wall_times.doubted_since_us.is_some()
+    }
+
+    /// Sets the clock of a leader that has applied its first entry. Only then does it know the clock's offset
+    /// from real time, which any earlier entry may have changed.
+    pub(super) fn take_over_clock(&mut self, lead: Leadership) {
+        let elapsed_ms = (self.now_us - lead.elected_at_us) / 1000;
+        let by_now = |ms: u64| if ms == 0 { 0 } else { ms.saturating_add(elapsed_ms) };
+        let wall_ms = self.on_replicated_clock_ms(by_now(lead.electors_wall_ms));
+        self.clock.lead(wall_ms, by_now(lead.electors_time_ms), self.now_us);
+    }
+
+    fn on_replicated_clock_ms(&self, wall_ms: u64) -> u64 {
+        wall_ms.min(WALL_MS_MAX).saturating_add_signed(self.applied.ahead_ms)
     }
 
     pub(super) fn stamp_ms(&self) -> u64 {
@@ -42,15 +62,18 @@ impl Driver {
         self.clock.exact_us(self.now_us).max(self.applied.stamp_ms.saturating_mul(1000))
     }
 
-    /// Returns the time that the replicated clock should show: this node's wall clock plus the
-    /// known offsets from it.
+    /// Returns the time that the replicated clock should show by the voters' wall clocks.
     fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
-        let ahead_ms = self.applied.ahead_ms.saturating_add(self.wall_clocks.own_behind_ms);
-        environment.wall_ms().saturating_add_signed(ahead_ms)
+        let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
+        let voters = self.replica.members().voters().len();
+        let ahead_ms = self.wall_clocks.followed_ms(own_ms, known_ms, voters, self.now_us);
+        self.on_replicated_clock_ms(
+            self.stamp_ms().saturating_add_signed(ahead_ms.saturating_neg()),
+        )
     }
 
-    /// Returns the time to which a new leader sets the replicated clock if no elector knows it.
-    pub(super) fn time_after_stop_ms(&self, environment: &dyn Environment) -> u64 {
+    /// Returns what the wall clock of each voter shows, as far as it has reported that since a stop.
+    fn wall_times_ms(&self, environment: &dyn Environment) -> Vec<Option<u64>> {
         let own_ms = environment.wall_ms();
         let clock_ms = |node| match environment.peer_version(node) {
             _ if node == self.node() || plants(Bug::JumpTrustsOneClock) => Some(own_ms),
@@ -58,19 +81,63 @@ impl Driver {
             Some(..V5) => Some(own_ms),
             _ => self.wall_times.of(node, self.now_us),
         };
-        let wall_ms = reached_by_majority(self.replica.members().voters().iter().map(clock_ms));
-        wall_ms.min(WALL_MS_MAX).saturating_add_signed(self.applied.ahead_ms)
+        self.replica.members().voters().iter().map(clock_ms).collect()
     }
 
-    /// Tells `to` this node's wall clock, unless this node knows the replicated clock.
+    pub(super) fn wall_time_of_majority_ms(&self, environment: &dyn Environment) -> u64 {
+        reached_by_majority(self.wall_times_ms(environment).into_iter())
+    }
+
+    /// Decides whether the time after a stop is in doubt. A node that keeps the time can only lose its
+    /// doubt, so wall clocks that go wrong later cause no jump.
+    pub(super) fn weigh_wall_times(&mut self, environment: &dyn Environment) {
+        if self.keeps_time() {
+            return;
+        }
+        let reached_ms = self.wall_time_of_majority_ms(environment);
+        let possible_ms = possibly_reached(&self.wall_times_ms(environment));
+        let is_in_doubt = reached_ms > 0
+            && is_far_ahead(possible_ms, reached_ms)
+            && !has_fault(Fault::SlowClockNotDoubted);
+        let since_us = self.wall_times.doubted_since_us.unwrap_or(self.now_us);
+        self.wall_times.doubted_since_us = is_in_doubt.then_some(since_us);
+    }
+
+    /// While the time is in doubt, tells the other nodes this node's wall clock, which a time daemon may have
+    /// set meanwhile. The doubt ends once no majority can be ahead of the replicated clock.
+    fn review_doubt(&mut self, environment: &mut dyn Environment) {
+        if !self.doubts_time() {
+            return;
+        }
+        self.others().for_each(|node| self.report_wall_time(node, environment));
+        let possible_ms = possibly_reached(&self.wall_times_ms(environment));
+        if !is_far_ahead(self.on_replicated_clock_ms(possible_ms), self.stamp_ms()) {
+            self.wall_times.doubted_since_us = None;
+        }
+    }
+
+    /// Sets the master's clock forward if a majority now shows that a slow clock has held it back.
+    fn complete_jump(&mut self, environment: &dyn Environment) {
+        let reached_ms = self.on_replicated_clock_ms(self.wall_time_of_majority_ms(environment));
+        if is_far_ahead(reached_ms, self.stamp_ms()) {
+            tracing::warn!(
+                "a slow system clock has held the cluster's time back by {} ms since all nodes were stopped; the time now jumps forward, and keys expire accordingly",
+                reached_ms - self.stamp_ms()
+            );
+            self.clock.at_least(reached_ms, self.now_us);
+            self.wall_clocks = WallClockReports::default();
+        }
+    }
+
+    /// Tells `to` this node's wall clock, unless this node is sure of the replicated clock.
     pub(super) fn report_wall_time(&self, to: NodeId, environment: &mut dyn Environment) {
-        if !self.keeps_time() && environment.peer_version(to) >= Some(V5) {
+        if (!self.keeps_time() || self.doubts_time()) && environment.peer_version(to) >= Some(V5) {
             environment.send(to, NodeMessage::WallTime { wall_ms: environment.wall_ms() });
         }
     }
 
-    /// Returns whether `message` is a promise that has overtaken its sender's wall clock. An election
-    /// needs the clocks of a majority, so the promise counts only when it is sent again.
+    /// Returns whether `message` is a promise that has overtaken its sender's wall clock, or that of the
+    /// deciding voter. An election needs those clocks, so the promise counts only when it is sent again.
     pub(super) fn lacks_wall_time(
         &self,
         from: NodeId,
@@ -80,7 +147,14 @@ impl Driver {
         matches!(message, Message::Promise { time_ms: 0, .. })
             && !self.keeps_time()
             && environment.peer_version(from).is_none_or(|version| version >= V5)
-            && self.wall_times.of(from, self.now_us).is_none()
+            && (self.wall_times.of(from, self.now_us).is_none()
+                || self.awaits_deciding_voter(environment))
+    }
+
+    fn awaits_deciding_voter(&self, environment: &dyn Environment) -> bool {
+        let since_us = self.wall_times.doubted_since_us;
+        since_us.is_some_and(|since_us| self.now_us < since_us + DECIDING_VOTER_WAIT_US)
+            && self.wall_times_ms(environment).contains(&None)
     }
 
     /// Returns how far the replicated clock, by which keys expire, is ahead of this node's wall
@@ -92,14 +166,19 @@ impl Driver {
     pub(super) fn report_wall_clock(&mut self, master: NodeId, environment: &mut dyn Environment) {
         let ahead_ms = self.ahead_of_wall_ms(environment);
         let off_ms = ahead_ms.abs_diff(self.applied.ahead_ms);
-        if self.applied.cluster.is_some() && off_ms > SLEW_OFFSET_MS_MAX.unsigned_abs() {
+        // A witness does not know the offset, so it cannot tell whether its clock agrees.
+        if self.is_witness || self.applied.cluster.is_some() && off_ms > UNREPORTED_MS_MAX {
             environment.send(master, NodeMessage::WallClock { ahead_ms });
         }
+        self.review_doubt(environment);
     }
 
     pub(super) fn advance_replicated_clock(&mut self, environment: &mut dyn Environment) {
-        if self.lead.is_none() {
+        if self.lead.is_none_or(|lead| self.applied.index < lead.establish) {
             return;
+        }
+        if self.doubts_time() {
+            self.complete_jump(environment);
         }
         self.clock.slew(self.replicated_clock_target_ms(environment), self.now_us);
         if self.established() && self.now_us >= self.stamp_sent_at_us + self.settings.heartbeat_us()
@@ -122,6 +201,7 @@ impl Driver {
             for node in self.others() {
                 environment.send(node, stamp.clone());
             }
+            self.review_doubt(environment);
             self.announce_users_to_learners(environment);
         }
     }
