@@ -30,3 +30,30 @@ fn a_replica_without_a_master_refuses_to_read_unless_stale_reads_are_asked_for()
         (cluster.call(replica, &["GET", "key"]).ok()? == Reply::bulk("value")).then_some(())
     });
 }
+
+#[test]
+fn the_time_rises_from_node_to_node() {
+    let cluster = Cluster::start_with(&format!("{CONSISTENT}\nlease = \"5s\""));
+    cluster.wait_until_healthy();
+    for id in 0..3 {
+        eventually("the node reads", || {
+            (cluster.call(id, &["GET", "k"]).ok()? == Reply::Null).then_some(())
+        });
+    }
+    let mut clients = [0, 1, 2].map(|id| cluster.connect(id).expect("connect"));
+    let forms = [
+        vec![vec!["TIME"]],
+        vec![vec!["EVAL_RO", "return redis.call('time')", "0"]],
+        vec![vec!["MULTI"], vec!["TIME"], vec!["EXEC"]],
+    ];
+    let mut latest = Vec::new();
+    for turn in 0..180 {
+        let form = &forms[turn / 60];
+        clients[turn % 3].set_timeout(test_support::WAIT_TIMEOUT);
+        let replies = clients[turn % 3].pipeline(form).expect("replies");
+        let text = test_support::text::of(replies.last().expect("a reply"));
+        let time: Vec<u64> = text.split('"').filter_map(|it| it.parse().ok()).collect();
+        assert!(time > latest, "{form:?}: {text} after {latest:?}");
+        latest = time;
+    }
+}

@@ -25,6 +25,11 @@ pub const REPORTED_OFFSET_MS: u64 = 1000;
 pub struct StampFloor(pub(in crate::node) i64);
 
 impl StampFloor {
+    /// Returns the bound of a clock that has reached `stamp_us` at the boot clock time `now_us`.
+    pub(in crate::node) fn at(stamp_us: u64, now_us: u64) -> StampFloor {
+        StampFloor((stamp_us as i64).saturating_sub(slowest_us(now_us)))
+    }
+
     /// Returns the lower bound of the replicated clock, in ms, at the boot clock time `now_us`.
     pub fn stamp_ms(self, now_us: u64) -> u64 {
         self.stamp_us(now_us) / 1000
@@ -68,7 +73,7 @@ impl StampClock {
 
     /// Returns a lower bound on the replicated clock that holds from `now_us` on.
     pub fn floor(&self, now_us: u64) -> StampFloor {
-        StampFloor(self.exact_us(now_us) as i64 - slowest_us(now_us))
+        StampFloor::at(self.exact_us(now_us), now_us)
     }
 
     pub(in crate::node) fn exact_us(&self, now_us: u64) -> u64 {

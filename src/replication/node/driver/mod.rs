@@ -388,6 +388,7 @@ impl Driver {
         self.update_log_pins(environment);
         self.stop_if_asked(environment);
         self.publish(environment);
+        self.finish_rounds();
     }
 
     /// Returns how often the driver must run when there are no inputs, in microseconds.

@@ -183,7 +183,7 @@ impl Driver {
             serving_from,
             refusal,
             write_refusal: self.write_refusal(),
-            stamp_floor: self.clock.floor(self.now_us),
+            stamp_floor: self.masters_time().unwrap_or_else(|| self.clock.floor(self.now_us)),
             master: self.master(),
             leader_silent_us: self.replica.leader_silent_us(),
             has_caught_up: (self.replica.chosen_at_contact())

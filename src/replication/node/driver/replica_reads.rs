@@ -8,6 +8,9 @@
 //! A replica must also not show a write that a later read on the master would miss. The master
 //! therefore reports an entry as chosen only after it has applied that entry itself.
 //!
+//! The reply also has the master's time. While a replica serves such reads, its sessions continue that time at
+//! the slowest rate of the clock. They are thus neither behind an earlier read on the master, nor ahead of a later one.
+//!
 //! [`barriers`] uses the read index whether or not the cluster offers such reads.
 
 mod barriers;
@@ -16,7 +19,8 @@ use std::collections::VecDeque;
 
 use self::barriers::Barriers;
 use super::{Driver, write_timeout_us};
-use crate::keyspace::V2;
+use crate::keyspace::{V2, V6};
+use crate::node::clock::StampFloor;
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
 use crate::node::read_index::{ReadIndex, ReadIndexUser, ReadWaiter};
@@ -27,6 +31,10 @@ use crate::planted::{Bug, plants};
 /// The most requests of replicas that wait for the read lease, or for the master to apply their read
 /// index.
 const UNSENT_MAX: usize = 1024;
+/// Marks a time in a reply as microseconds. Only nodes that support cluster version 6 get those.
+const IN_MICROSECONDS: u64 = 1 << 63;
+/// How long after their last read index the sessions use the master's time. It loses a tenth meanwhile.
+const MASTERS_TIME_VALID_US: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub(super) struct ReplicaReads {
@@ -41,6 +49,8 @@ pub(super) struct ReplicaReads {
     unsent: VecDeque<(NodeId, u64, ReadIndex)>,
     /// It is `None` until the first barrier arrives.
     barriers: Option<Barriers>,
+    /// The master's time from the latest reply, and until when the sessions use it.
+    masters_time: Option<(StampFloor, u64)>,
 }
 
 /// The reads that share one read index.
@@ -97,9 +107,27 @@ impl Driver {
         let Some(round) = self.replica_reads.asked.take_if(|round| round.id == id) else {
             return self.on_barrier_reply(id, granted.map(|(ballot, it)| (ballot, it.index)));
         };
-        let Some((ballot, read_index)) = granted else { return round.finish(&Err(self.refusal())) };
+        let Some((ballot, mut read_index)) = granted else {
+            return round.finish(&Err(self.refusal()));
+        };
+        let stamp_us = match read_index.stamp_ms.checked_sub(IN_MICROSECONDS) {
+            Some(stamp_us) => stamp_us,
+            None => read_index.stamp_ms.saturating_mul(1000),
+        };
+        read_index.stamp_ms = stamp_us / 1000;
+        // A delayed reply must not turn back the time of the reads that are running.
+        let shown_us = self.masters_time().map_or(0, |floor| floor.stamp_us(self.now_us));
+        let floor = StampFloor::at(stamp_us.max(shown_us), self.now_us);
+        self.replica_reads.masters_time = Some((floor, self.now_us + MASTERS_TIME_VALID_US));
         self.replica.note_chosen(ballot, read_index.index);
         self.replica_reads.granted.push_back((round, read_index));
+    }
+
+    /// Returns the time for the sessions of a replica that is serving consistent reads.
+    pub(super) fn masters_time(&self) -> Option<StampFloor> {
+        let (floor, until_us) = self.replica_reads.masters_time?;
+        let is_in_use = self.now_us < until_us || !self.replica_reads.granted.is_empty();
+        (is_in_use && self.lead.is_none()).then_some(floor)
     }
 
     /// Keeps the followers from applying entries that this node has not applied.
@@ -114,7 +142,6 @@ impl Driver {
     pub(super) fn advance_replica_reads(&mut self, environment: &mut dyn Environment) {
         self.reply_to_replicas(environment);
         self.advance_barriers(environment);
-        self.finish_rounds();
         let reads = &mut self.replica_reads;
         if reads.asked.is_none() {
             reads.asked = reads.queued.take();
@@ -142,12 +169,16 @@ impl Driver {
         }
     }
 
-    fn finish_rounds(&mut self) {
+    /// Lets the reads run whose index is applied. The status with the master's time must be published first.
+    pub(super) fn finish_rounds(&mut self) {
         let (reads, applied, now_us) = (&mut self.replica_reads, self.applied.index, self.now_us);
         let is_due = |(round, it): &mut (Round, ReadIndex)| {
             it.index <= applied || now_us >= round.deadline_us
         };
         while let Some((round, read_index)) = reads.granted.pop_front_if(is_due) {
+            if let Some((_, until_us)) = &mut reads.masters_time {
+                *until_us = now_us + MASTERS_TIME_VALID_US;
+            }
             round.finish(&match read_index.index <= applied {
                 true => Ok(read_index),
                 false => Err(Refusal::TryAgain("this replica is too far behind the master")),
@@ -170,7 +201,10 @@ impl Driver {
         for (from, id) in requests {
             let read_index = ReadIndex {
                 index: self.replica.chosen(),
-                stamp_ms: self.stamp_ms(),
+                stamp_ms: match environment.peer_version(from) {
+                    Some(V6..) => IN_MICROSECONDS | self.stamp_us(),
+                    _ => self.stamp_ms(),
+                },
                 expires_keys: self.status.write_refusal.is_none(),
             };
             if !self.serves_replica_reads {

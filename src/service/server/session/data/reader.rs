@@ -323,6 +323,15 @@ impl Reader {
         result
     }
 
+    /// Makes TIME on a consistent replica wait for the master's time. Without a master, it gets the node's own.
+    pub fn await_masters_time(&mut self, cx: Context) -> Result<(), Wait> {
+        let is_consistent = cx.backend.offers_replica_reads() && !cx.is_read_only();
+        match is_consistent.then(|| self.replica.index(cx)) {
+            Some(Err(NoResult::Retry(wait))) => Err(wait),
+            _ => Ok(()),
+        }
+    }
+
     fn view_on_replica<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         let required = self.replica.index(cx)?;
         let result =

@@ -157,6 +157,11 @@ fn run(
             Ok(transaction::exec::publish_through_log(data, call))
         }
         Action::Connection(Connection::Watch) => transaction.watch(data, &call.args()[1..]),
+        Action::Connection(Connection::Time)
+            if let Err(wait) = data.reader.await_masters_time(cx) =>
+        {
+            Err(wait)
+        }
         Action::Connection(command) => batch_tentatively(data)
             .unwrap_or_else(|| connection::run(cx, state, call, command, lookahead)),
     }
