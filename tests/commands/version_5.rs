@@ -1,7 +1,7 @@
 //! The results that cluster version 5 corrects. An entry of version 4 keeps its result, because nodes of
 //! 0.4.0 apply it too.
 
-use arakoon::keyspace::{CLUSTER_VERSION, V4};
+use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
 use arakoon::server::ClientRefusal;
 use resp::Reply;
 use test_support::text;
@@ -33,7 +33,7 @@ fn scripts_in_the_log_get_the_results_of_their_version() {
         ("redis.pcall('ak.top', 1).err:find('Unknown') and 1 or 0", ":1", ":0"),
     ] {
         let script = format!("redis.call('set', 'written', 1) return {expression}");
-        for (version, expected) in [(V4, old), (CLUSTER_VERSION, new)] {
+        for (version, expected) in [(V4, old), (V5, new), (CLUSTER_VERSION, new)] {
             let reply = at_version(version).run_with("EVAL", &[&script[..], "0"]);
             assert_eq!(text::of(&reply), expected, "{expression} at version {version}");
         }
@@ -54,7 +54,7 @@ fn new_commands_and_options_wait_for_the_upgrade() {
         "ACL SETUSER oncall +hotkeys|get",
         "ACL SETUSER oncall +ak.top",
     ] {
-        for version in [V4, CLUSTER_VERSION] {
+        for version in [V4, V5, CLUSTER_VERSION] {
             let mut client = at_version(version);
             client.run("XGROUP CREATE stream group 0 MKSTREAM");
             let (submissions, replies) = client.send(vec![request(line)]);
@@ -83,7 +83,7 @@ fn each_item_of_an_entry_has_a_later_time() {
 
 #[test]
 fn a_scan_returns_a_key_that_a_transaction_replaces() {
-    let mut client = at_version(CLUSTER_VERSION);
+    let mut client = at_version(V5);
     let Reply::Array(page) = client.run("SCAN 0 COUNT 1") else { panic!("no page") };
     client.send(["MULTI", "DEL key:9", "HSET key:9 a b", "EXEC"].map(request).into());
     let cursor = text::of(&page[0]).replace('"', "");

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{label, number};
+use crate::command::connection::Connection;
 use crate::command::outcome::Failure;
 use crate::command::parse::integer;
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
@@ -87,7 +88,11 @@ pub fn importable(args: &[Bytes], rules: &Rules) -> Result<&'static Spec, &'stat
     const UNKNOWN: &str = "ERR unknown command";
     // A command that is newer than the cluster version is unknown to some nodes, so it must be
     // unknown to all.
-    let spec = table::find_call(args).filter(|spec| rules.supports(spec.min_version(&args[..1])));
+    let spec = table::find_call(args).filter(|spec| match spec.kind {
+        // Its spec states the newest version, not the one that introduced it.
+        Kind::Connection(Connection::Upgrade) => rules.knows_upgrade,
+        _ => rules.supports(spec.min_version(&args[..1])),
+    });
     let spec = spec.ok_or(UNKNOWN)?;
     if spec.check_arity(args).is_err() {
         return Err("ERR unknown subcommand or wrong number of arguments");
