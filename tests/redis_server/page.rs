@@ -11,11 +11,11 @@ fn the_page_leads_from_redis_to_three_nodes() {
     if ["redis-server", "redis-cli"].iter().any(|it| Command::new(it).arg("-v").output().is_err()) {
         return test_support::report_skipped("the page needs redis-server and redis-cli");
     }
-    let (site, first) = (Site::new(), free_ports(6));
+    let (site, first) = (Site::new(), free_ports(9));
     let mut page =
         include_str!("../../docs/replace-redis.md").replace("6379", &site.port.to_string());
-    for at in 0..6 {
-        let address = format!("10.0.0.{}:{}", 1 + at / 2, 4000 + at % 2 * 500);
+    for at in 0..9 {
+        let address = format!("10.0.0.{}:{}", 1 + at / 3, [4000, 4500, 8000][usize::from(at % 3)]);
         page = page.replace(&address, &format!("127.0.0.1:{}", first + at));
     }
     let page =
@@ -55,7 +55,7 @@ fn the_page_leads_from_redis_to_three_nodes() {
         spawn("arakoon member list --config cluster.toml").succeeds();
         (site.read("output").matches(" active").count() == 3).then_some(())
     });
-    for port in [first + 2, first + 4] {
+    for port in [first + 3, first + 6] {
         let line =
             format!("redis-cli --tls --cacert tls/ca.crt -p {port} config get slowlog-max-len");
         eventually(&line, || {
