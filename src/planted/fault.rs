@@ -5,6 +5,16 @@
 /// fault is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
+    /// A script gets the idle time that a key had before a write that precedes the script.
+    IdleTimeIgnoresLaterWrite,
+    /// A change of a subscription is confirmed before the log has it.
+    SubscriptionConfirmedEarly,
+    /// A client stops getting messages as soon as it sends UNSUBSCRIBE, while it is still counted.
+    UnsubscribedBeforeLog,
+    /// A new master deletes the subscriptions of proxies' clients, and still lets them continue.
+    ReturningSubscriberNotCounted,
+    /// A replica drops the messages of an entry whose announcement was lost.
+    UnannouncedMessagesDropped,
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,
     /// The replicated clock follows the master's wall clock against those of the majority.

@@ -19,7 +19,7 @@ mod reports;
 mod scan;
 mod usage;
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -76,6 +76,7 @@ pub struct Eviction {
     is_on: AtomicBool,
     is_out_of_memory: AtomicBool,
     holds_writes: AtomicBool,
+    recorded_index: AtomicU64,
     /// It is locked after `state`.
     usage: RwLock<Option<Usage>>,
     state: Mutex<State>,
@@ -178,6 +179,12 @@ impl Eviction {
         })
     }
 
+    /// Returns the log index up to which later calls of [`Eviction::idle_ms`] include the writes.
+    #[doc(hidden)]
+    pub fn recorded_index(&self) -> u64 {
+        self.recorded_index.load(Ordering::SeqCst)
+    }
+
     /// Returns the logarithmic counter of a key's uses, on the scale of Redis.
     pub fn frequency(&self, space: u32, key: &[u8], now_ms: u64) -> u64 {
         let of_key = |usage: &Usage| usage.frequency(id_of(space, key), now_ms);
@@ -210,6 +217,7 @@ impl Eviction {
         self.is_on.store(meta.maxmemory != Maxmemory::default(), Ordering::SeqCst);
         self.is_out_of_memory.store(meta.maxmemory.is_out_of_memory, Ordering::SeqCst);
         self.update_usage(index, &meta, effects);
+        self.recorded_index.store(index, Ordering::SeqCst);
         state.is_strict = rules.evicts_only_by_policy;
         state.overshoot.update(&meta);
         state.choice.take_if(|it| !meta.maxmemory.needs_victims() || !it.has_policy_of(&meta));

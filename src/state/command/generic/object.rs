@@ -14,6 +14,7 @@ use crate::command::scripting::questions;
 use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Behaviour, Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{EvictionOrder, HEADER_BYTES, ReadError, Stored, Type, View};
+use crate::planted::{Fault, has_fault};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
@@ -156,11 +157,18 @@ fn reference_count(view: &View, args: &[Bytes]) -> Outcome {
 
 /// Returns the node's answer about the use of a key, or null if the key does not exist.
 fn ask_about_use(view: &View, name: &'static str, key: &Bytes) -> Outcome {
-    if view.find(key)?.is_none() {
-        return Ok(Reply::Null);
-    }
+    let Some(stored) = view.find(key)? else { return Ok(Reply::Null) };
     let ask = || questions::ask(&[name.into(), view.space().to_string().into(), key.clone()]);
-    Ok(view.rules().has_more_questions.then(ask).flatten().unwrap_or(Reply::Integer(0)))
+    let answer = view.rules().has_more_questions.then(ask).flatten().unwrap_or(Reply::Integer(0));
+    if view.rules().checks_idle_times
+        && let Reply::Array(parts) = &answer
+        && let [Reply::Integer(idle_s), Reply::Integer(index)] = parts[..]
+    {
+        let is_outdated = stored.header.version.index > index as u64;
+        let is_outdated = is_outdated && !has_fault(Fault::IdleTimeIgnoresLaterWrite);
+        return Ok(Reply::Integer(if is_outdated { 0 } else { idle_s }));
+    }
+    Ok(answer)
 }
 
 fn idle_time(view: &View, args: &[Bytes]) -> Outcome {
