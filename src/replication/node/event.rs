@@ -28,8 +28,7 @@ pub enum NodeEvent {
     /// An entry has been applied. An index is left out if a snapshot has covered it, or if the node
     /// cannot vouch for its effects.
     Published(Publication),
-    /// This node has proposed the entry of the next [`NodeEvent::Published`] under this ballot. It is
-    /// left out if that entry has published nothing.
+    /// This node has proposed the entry of the next [`NodeEvent::Published`] under this ballot.
     #[doc(hidden)]
     ProposedUnder(Ballot),
     /// The leader has logged these scripts repeatedly.

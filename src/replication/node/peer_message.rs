@@ -10,6 +10,8 @@ use super::message::NodeMessage;
 
 /// The first byte of [`PeerMessage::Parameters`].
 const PARAMETERS: u8 = 127;
+/// The first byte of [`PeerMessage::Subscriptions`].
+const SUBSCRIPTIONS: u8 = 120;
 
 /// A message that has arrived from another node.
 #[derive(Debug)]
@@ -18,6 +20,8 @@ pub enum PeerMessage {
     Consensus(NodeMessage),
     /// A message for the pub/sub broker.
     Subscribers(NodeMessage),
+    /// An encoded report for the subscription table, which the master logs. It needs cluster version 6.
+    Subscriptions(Bytes),
     /// See [`NodeMessage::HasUsers`].
     HasUsers,
     /// The number and the keys of a [`NodeMessage::KeysUsed`].
@@ -37,10 +41,18 @@ impl PeerMessage {
         postcard::to_stdvec(&(PARAMETERS, changes)).expect("writing to memory cannot fail").into()
     }
 
+    /// Returns the frame of a [`PeerMessage::Subscriptions`].
+    pub fn encode_subscriptions(report: &[u8]) -> Bytes {
+        [&[SUBSCRIPTIONS][..], report].concat().into()
+    }
+
     /// Decodes a frame. Returns `None` if the message is unknown or malformed.
     pub fn decode(frame: &[u8]) -> Option<PeerMessage> {
         if let [PARAMETERS, changes @ ..] = frame {
             return postcard::from_bytes(changes).ok().map(PeerMessage::Parameters);
+        }
+        if let [SUBSCRIPTIONS, report @ ..] = frame {
+            return Some(PeerMessage::Subscriptions(Bytes::copy_from_slice(report)));
         }
         Some(match NodeMessage::decode(frame)? {
             NodeMessage::HasUsers => PeerMessage::HasUsers,

@@ -34,6 +34,7 @@
 //!  17 close round:   a round; from cluster version 3 on
 //!  20 jobs:          keys_max u16, flags u8: 1 hurries, 2 only deletes; from cluster version 5 on
 //!  21 returnable:    as kind 13, for an item that has its full quota; from cluster version 5 on
+//!  22 subscriptions: string, an update of the subscription table; from cluster version 6 on
 //! round:       session 16 bytes, number u64, since u64
 //! arguments:   number, then that many strings; the first is the command name
 //! reference:   the bytes 0x80 and 0, slot u8, SHA-1 string. From cluster version 4 on, it may stand
@@ -55,6 +56,7 @@ use std::ops::Range;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use super::scripting::questions::Answers;
+use crate::keyspace::subscribers::Update;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, JobOrder, OnceId, Round, UserRow, Version};
 
 const VERSION: u8 = 1;
@@ -82,6 +84,7 @@ const VICTIMS: u8 = 18;
 const SCRIPTS: u8 = 19;
 const JOBS: u8 = 20;
 const RETURNABLE: u8 = 21;
+const SUBSCRIPTIONS: u8 = 22;
 /// No string begins like this, because a length is written in its shortest form.
 const REFERENCE: [u8; 2] = [0x80, 0];
 
@@ -295,6 +298,13 @@ pub fn encode_round(out: &mut BytesMut, mark: &RoundMark) {
 pub fn encode_close_round(out: &mut BytesMut, round: &Round) {
     out.put_u8(CLOSE_ROUND);
     put_round(out, round);
+}
+
+/// Appends an encoded update of the subscription table, which needs cluster version 6. [`Item`] cannot
+/// gain a variant, so it is decoded as a clock item that deletes no key.
+pub fn encode_subscriptions(out: &mut BytesMut, update: &[u8]) {
+    out.put_u8(SUBSCRIPTIONS);
+    put_string(out, update);
 }
 
 fn put_round(out: &mut BytesMut, round: &Round) {
@@ -579,6 +589,11 @@ impl Batch {
         self.items.round.take()
     }
 
+    /// Takes the update that the most recently decoded operation stands for; see [`encode_subscriptions`].
+    pub(super) fn take_subscriptions(&mut self) -> Option<Box<Update>> {
+        self.items.subscriptions.take()
+    }
+
     /// Takes the answers of the most recently decoded operation; see [`encode_answers`].
     pub fn take_answers(&mut self) -> Option<Answers> {
         self.items.answers.take()
@@ -601,6 +616,7 @@ pub struct Items {
     once: Option<OnceMark>,
     answers: Option<Answers>,
     round: Option<RoundMark>,
+    subscriptions: Option<Box<Update>>,
     references: Vec<ScriptReference>,
 }
 
@@ -619,6 +635,7 @@ impl Items {
             once,
             answers: None,
             round: None,
+            subscriptions: None,
             references: Vec::new(),
         }
     }
@@ -710,6 +727,12 @@ impl Items {
                     hurries: flags & 1 != 0,
                     only_deletes: flags & 2 != 0,
                 })
+            }
+            SUBSCRIPTIONS => {
+                let update = Update::decode(&self.string()?).map(Box::new);
+                self.subscriptions =
+                    Some(update.ok_or(BatchError::Damaged("invalid subscriptions"))?);
+                Item::Clock { expired_keys_max: 0 }
             }
             SNAPSHOT => Item::Snapshot,
             CLUSTER => {

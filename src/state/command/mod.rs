@@ -55,6 +55,7 @@ pub mod spec;
 pub mod stored_reply;
 pub mod stream;
 pub mod string;
+pub mod subscribers;
 pub mod table;
 pub mod users;
 

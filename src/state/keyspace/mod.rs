@@ -54,6 +54,7 @@
 //! | 0 | `K` | `T` and an id | a session with the replies of its latest [`Round`] |
 //! | 0 | `Z` | none, or a number | the SCAN cursors of scripts by age (`scripting/cursors.rs`) |
 //! | 0 | `H` | cursor | the position of such a cursor |
+//! | 0 | `p` | none, a subscription or a name | the subscription table (`subscribers.rs`) |
 //! | 0 | `R` | version | [`RangeDeletion`]: a range of deleted keys whose rows still exist |
 //! | 0 | `F` | version | the key count of a finished range deletion |
 //! | 1.. | `K` | key | [`Header`], then a string's bytes or a collection's roots |
@@ -102,6 +103,7 @@ mod sessions;
 mod skipped;
 mod streams;
 mod strings;
+pub mod subscribers;
 pub mod tree;
 mod users;
 mod verify;

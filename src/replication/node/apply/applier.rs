@@ -13,10 +13,11 @@ use super::users::UsersNeeded;
 use crate::command::apply::{
     ApplyError, Effects, Mode, Observer, Progress, Replies, apply_batch_with_debts,
 };
+use crate::command::subscribers::insert_counts;
 use crate::command::users::UserTable;
 use crate::keyspace::{
-    Changed, ClusterRecord, Debts, EventClasses, Identity, Meta, OWED_ENTRIES_MAX, Rules, Skipped,
-    index_once_ids,
+    Changed, ClusterRecord, Debts, EventClasses, Identity, Meta, OWED_ENTRIES_MAX, Published,
+    Rules, Skipped, index_once_ids,
 };
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::event::{AppliedUsers, EventListener, NodeEvent, Publication};
@@ -307,7 +308,8 @@ impl Applier {
                     &mut effects.repeated_scripts,
                 )));
             }
-            if wanted == Replies::Wanted && !effects.published.is_empty() {
+            if wanted == Replies::Wanted {
+                self.count_receivers(&entry, &mut effects)?;
                 self.emit(NodeEvent::ProposedUnder(entry.ballot));
             }
             self.emit(NodeEvent::Published(Publication {
@@ -338,6 +340,17 @@ impl Applier {
     }
 
     /// Returns the effects, and the debts of each item if the entry began with a high debt.
+    /// Gives the entry's PUBLISH commands their counts. A session cannot count when it replies, because
+    /// a subscriber may have left by then in response to that very message.
+    fn count_receivers(&self, entry: &Entry, effects: &mut Effects) -> Result<(), ApplyError> {
+        if let (Value::Batch(batch), Some(counter)) = (&entry.value, self.counts.receivers.get())
+            && effects.published.iter().any(|it| matches!(it, Published::Message(_)))
+        {
+            insert_counts(batch, &mut effects.outcomes, &*counter.0)?;
+        }
+        Ok(())
+    }
+
     fn apply_entry(
         &mut self,
         entry: &Entry,

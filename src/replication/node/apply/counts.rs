@@ -1,12 +1,23 @@
 //! Counters and flags that the applier shares with other threads.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
-use crate::keyspace::EventClasses;
+use crate::keyspace::{ChannelMessage, EventClasses};
 use crate::node::eviction::Eviction;
+
+type CountReceivers = dyn Fn(&ChannelMessage) -> Option<u64> + Send + Sync;
+
+/// See [`AppliedCounts::count_receivers_with`].
+pub(super) struct ReceiverCounter(pub Box<CountReceivers>);
+
+impl std::fmt::Debug for ReceiverCounter {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("ReceiverCounter")
+    }
+}
 
 /// Totals since the process started. They are updated for each entry before its clients get their
 /// replies.
@@ -19,9 +30,20 @@ pub struct AppliedCounts {
     pub(super) changes: AtomicU64,
     pub(super) events: Mutex<EventClasses>,
     pub(super) is_unconfirmed: AtomicBool,
+    pub(super) receivers: OnceLock<ReceiverCounter>,
 }
 
 impl AppliedCounts {
+    /// Sets the function that gives a logged PUBLISH its count just before the delivery. It returns `None`
+    /// if the entry has the count already. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn count_receivers_with(
+        &self,
+        count: impl Fn(&ChannelMessage) -> Option<u64> + Send + Sync + 'static,
+    ) {
+        self.receivers.get_or_init(|| ReceiverCounter(Box::new(count)));
+    }
+
     /// Returns the number of keys that were deleted because they had expired.
     pub fn expired_keys(&self) -> u64 {
         self.expired_keys.load(Ordering::Relaxed)

@@ -14,6 +14,7 @@ use crate::command::limits::over_budget;
 use crate::command::outcome::{FAILED_AFTER_CHANGE, Failure, NOT_COUNTED, Outcome, settle};
 use crate::command::scripting::LuaCall;
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::subscribers;
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{Limit, Quota};
 use crate::planted::panic_if_planted;
@@ -89,7 +90,11 @@ impl Applying<'_> {
         keyspace.begin_command(is_script);
         let disabled = v4_options::disabled(&call.args, keyspace.rules());
         let args = disabled.as_deref().unwrap_or(&call.args);
-        let mut outcome = match admitted.action() {
+        let action = match subscribers::is_query(admitted) {
+            true => subscribers::action_of_query(&keyspace.view())?,
+            false => admitted.action(),
+        };
+        let mut outcome = match action {
             Action::Write { apply, .. } => {
                 WriteContext::new(keyspace, caller.as_ref(), &self.scripts).run(apply, args)
             }
@@ -112,8 +117,10 @@ impl Applying<'_> {
                 Ok(self.scripts.time(keyspace.clock()))
             }
             Action::Connection(_) => {
-                keyspace.publish(admitted.message().ok_or_else(|| unknown(call))?);
-                Ok(NOT_COUNTED)
+                let message = admitted.message().ok_or_else(|| unknown(call))?;
+                let count = subscribers::count_receivers(&keyspace.view(), &message)?;
+                keyspace.publish(message);
+                Ok(count.unwrap_or(NOT_COUNTED))
             }
         };
         if is_script {

@@ -52,6 +52,7 @@ use super::scripting::{self, LuaCall};
 use super::spec::Spec;
 use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
+use crate::keyspace::subscribers::Update;
 use crate::keyspace::{
     Changed, ClusterRecord, Debts, EntryEffects, EventClasses, JobReport, JobStatus, KeyMove,
     KeySize, Keyspace, Maxmemory, Published, ReadyKey, Victims,
@@ -366,6 +367,8 @@ struct Applying<'a> {
     /// counts against the entry's memory limit.
     held_bytes: u64,
     tentative: Tentative,
+    /// The updates of the subscription table, which take effect after the last item.
+    subscriptions: Vec<Update>,
     stopwatch: Option<Stopwatch>,
     /// The reads that a planted fault has postponed, with their positions.
     #[cfg(feature = "planted-bugs")]
@@ -400,6 +403,7 @@ impl<'a> Applying<'a> {
             details: Details::default(),
             held_bytes: 0,
             tentative: Tentative::default(),
+            subscriptions: Vec::new(),
             stopwatch: observer.progress.is_timed.then(Stopwatch::start),
             #[cfg(feature = "planted-bugs")]
             late_reads: Vec::new(),
@@ -475,6 +479,9 @@ impl<'a> Applying<'a> {
     /// Ends the entry, and collects the effects that the keyspace does not record.
     fn finish(mut self, outcomes: Vec<ItemOutcome>) -> Result<Effects, ApplyError> {
         self.keyspace.sessions().leave_round()?;
+        for update in std::mem::take(&mut self.subscriptions) {
+            self.keyspace.update_subscriptions(update)?;
+        }
         self.keyspace.eviction().evict_remaining_victims()?;
         self.keyspace.feed_writer().append_events()?;
         // An eviction here would cause more events, so a clock entry makes room for the streams.

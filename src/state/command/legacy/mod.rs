@@ -8,3 +8,4 @@ pub(super) mod v1_commands;
 pub(super) mod v1_texts;
 pub(super) mod v3_search;
 pub(super) mod v4_options;
+mod v5_counts;

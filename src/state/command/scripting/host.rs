@@ -25,6 +25,7 @@ use crate::command::parse::{
     NOT_AN_INTEGER, check_command, command_bytes, integer, parse_db_below, wrong_arity,
 };
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::subscribers;
 use crate::command::users::Caller;
 use crate::keyspace::{ChannelMessage, Meter, Quota, ReplicatedClock, Rules, ScriptLimits, View};
 use crate::lua::{Host, KillCheck, Stopped};
@@ -134,10 +135,18 @@ fn ask(
     Some((answer, steps))
 }
 
-/// Returns the reply to a script's PUBLISH. The node is asked only if the script `reads` that reply.
-fn count_receivers(message: &ChannelMessage, reads: bool, rules: &Rules) -> Reply {
+/// Returns the reply to a PUBLISH whose script reads it. Without a subscription table, the node is asked.
+fn count_receivers(
+    view: &View,
+    scripts: &ScriptState,
+    message: &ChannelMessage,
+) -> Result<Reply, StoreError> {
+    if let Some(count) = subscribers::count_receivers(view, message)? {
+        scripts.note_count();
+        return Ok(count);
+    }
     let ask = || questions::ask(&questions::of_count(message.sharded, message.channel.clone()));
-    (reads && rules.has_more_questions).then(ask).flatten().unwrap_or(NOT_COUNTED)
+    Ok(view.rules().has_more_questions.then(ask).flatten().unwrap_or(NOT_COUNTED))
 }
 
 /// Runs a command that does not use the keyspace, such as PING or TIME, for a script. Only commands
@@ -284,7 +293,11 @@ impl<'k, 'a> FromLog<'k, 'a> {
         update_streams_for(&mut self.context, spec, args)?;
         self.context.scripts().note_use(Some(self.context.selected()), call);
         let rules = self.context.rules();
-        let outcome = match call.action() {
+        let action = match subscribers::is_query(call) {
+            true => subscribers::action_of_query(&self.context.view())?,
+            false => call.action(),
+        };
+        let outcome = match action {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             _ if self.refuses_additions && needs_memory(spec, rules) => Ok(OUT_OF_MEMORY),
             Action::Write { .. }
@@ -329,7 +342,12 @@ impl<'k, 'a> FromLog<'k, 'a> {
             Action::Connection(command) => Ok(match call.message() {
                 Some(_) if self.read_only => Reply::error(READ_ONLY),
                 Some(message) => {
-                    let count = count_receivers(&message, reads_reply, rules);
+                    let count = match reads_reply {
+                        true => {
+                            count_receivers(&self.context.view(), self.context.scripts(), &message)?
+                        }
+                        false => NOT_COUNTED,
+                    };
                     self.context.publish(message);
                     count
                 }
@@ -529,7 +547,11 @@ impl Admitting for OnView<'_, '_> {
                 };
             }
         }
-        match call.action() {
+        let action = match subscribers::is_query(call) {
+            true => subscribers::action_of_query(self.context),
+            false => Ok(call.action()),
+        };
+        match action.map_err(|it| self.stop(StopReason::Failed(it.into())))? {
             Action::Write { .. } if self.read_only => Ok(Reply::error(READ_ONLY)),
             Action::Write { check, .. } => {
                 if let Err(failure) = check(args) {
@@ -573,9 +595,12 @@ impl Admitting for OnView<'_, '_> {
                     return Err(self.stop(StopReason::Failed(Failure::Limit(reply))));
                 }
                 charge_written(&self.written, args)?;
-                let count = count_receivers(&message, reads_reply, self.context.rules());
+                let count = match reads_reply {
+                    true => count_receivers(self.context, self.context.scripts(), &message),
+                    false => Ok(NOT_COUNTED),
+                };
                 self.context.scripts().publish(message);
-                Ok(count)
+                count.map_err(|it| self.stop(StopReason::Failed(it.into())))
             }
         }
     }

@@ -7,7 +7,10 @@
 //! | `PUBLISH channel`, `SPUBLISH channel` | The number of receivers |
 //! | `RECEIVERS prefix` | Each pattern and its subscribers, or null if there are too many subscriptions. Unless it is null, the counts of all subscribed channels with the prefix are answered too. |
 //! | `SCAN cursor` | The position of a cursor of the node, or null |
-//! | `IDLETIME space key`, `FREQ space key` | The reply of that subcommand of `OBJECT` |
+//! | `IDLETIME space key`, `FREQ space key` | The reply of that subcommand of `OBJECT`. From cluster version 6 on, an idle time comes with the log index up to which it includes the writes. |
+//!
+//! From cluster version 6 on, the master answers no question about subscribers. It opens the subscription
+//! table instead (`command/subscribers.rs`), and scripts no longer ask.
 //!
 //! A question without an answer gets an empty reply, and the script continues, so that one attempt
 //! finds as many questions as possible. That attempt is discarded. The session adds the answers and
@@ -21,9 +24,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::glob::matches_channel;
-use crate::command::parse::{command_bytes, is};
+use crate::command::parse::{command_bytes, integer, is};
 use crate::command::stored_reply::{of_calls, put_reply, take_reply, to_calls};
+use crate::command::subscribers::Query;
 
 /// The most questions that one attempt reports, and the size at which it reports no further one.
 /// The next attempt reports the rest.
@@ -41,68 +44,55 @@ pub fn of_count(is_sharded: bool, channel: Bytes) -> Question {
     vec![if is_sharded { "SPUBLISH" } else { "PUBLISH" }.into(), channel]
 }
 
-/// Returns the channel or prefix that a question is about.
-fn channel_of(question: &[Bytes]) -> Option<&Bytes> {
-    match question {
-        [name, channel] if ["PUBLISH", "SPUBLISH", RECEIVERS].iter().any(|it| name == it) => {
-            Some(channel)
-        }
-        _ => None,
+/// A parsed [`Question`].
+pub enum Topic<'a> {
+    /// INFO with these sections.
+    Info(&'a [Bytes]),
+    /// A call of WAIT.
+    Wait,
+    /// A call of PUBSUB. HELP and invalid calls have no query.
+    PubSub(Option<Query<'a>>),
+    /// The receivers of a message: whether its channel is sharded, and that channel.
+    Receivers(bool, &'a Bytes),
+    /// The receivers of all channels with this prefix.
+    ReceiversByPrefix(&'a Bytes),
+    /// The position of this cursor of SCAN.
+    Cursor(u64),
+    /// The idle time of a key, with the space of its database.
+    IdleTime(u32, &'a Bytes),
+    /// Likewise, its frequency of use.
+    Frequency(u32, &'a Bytes),
+}
+
+impl<'a> Topic<'a> {
+    /// Parses a question. Returns `None` if no script asks it.
+    pub fn of(question: &'a [Bytes]) -> Option<Topic<'a>> {
+        let number = |word: &Bytes| integer(word).unwrap_or(0) as u64;
+        Some(match question {
+            [name, sections @ ..] if is(name, "INFO") => Topic::Info(sections),
+            [name, ..] if is(name, "WAIT") => Topic::Wait,
+            [name, ..] if is(name, "PUBSUB") => Topic::PubSub(Query::of(question)),
+            [name, channel] if is(name, "PUBLISH") => Topic::Receivers(false, channel),
+            [name, channel] if is(name, "SPUBLISH") => Topic::Receivers(true, channel),
+            [name, prefix] if name == RECEIVERS => Topic::ReceiversByPrefix(prefix),
+            [name, cursor] if is(name, "SCAN") => Topic::Cursor(number(cursor)),
+            [name, space, key] if is(name, "IDLETIME") => {
+                Topic::IdleTime(number(space) as u32, key)
+            }
+            [name, space, key] if is(name, "FREQ") => Topic::Frequency(number(space) as u32, key),
+            _ => return None,
+        })
     }
 }
 
 /// The replies to some questions. A clone is cheap.
 #[derive(Clone, Debug, Default)]
-pub struct Answers(Arc<BTreeMap<Question, Reply>>);
+pub struct Answers(pub(in crate::command) Arc<BTreeMap<Question, Reply>>);
 
 impl Answers {
     /// Adds an answer.
     pub fn insert(&mut self, question: Question, answer: Reply) {
         Arc::make_mut(&mut self.0).insert(question, answer);
-    }
-
-    /// Replaces questions about single channels by one about their common prefix, if they are many or
-    /// follow earlier ones. A script that derives its channel from an id would otherwise ask about a new
-    /// one in each attempt.
-    pub fn widen(&self, mut questions: Vec<Question>) -> Vec<Question> {
-        const SINGLE_MAX: usize = 64;
-        let asked: Vec<&Bytes> = questions.iter().filter_map(|it| channel_of(it)).collect();
-        let mut earlier = self.0.keys().filter_map(|it| channel_of(it)).peekable();
-        let Some(first) =
-            asked.first().filter(|_| earlier.peek().is_some() || asked.len() > SINGLE_MAX)
-        else {
-            return questions;
-        };
-        let shared =
-            |other: &Bytes| first.iter().zip(other).take_while(|(one, other)| one == other).count();
-        // A channel with a fixed name, which the script uses too, must not shorten the prefix.
-        let with_earlier = earlier.map(shared).max();
-        let length = asked.iter().copied().map(shared).chain(with_earlier).min().unwrap_or(0);
-        let end = first[..length].iter().rposition(|byte| !byte.is_ascii_digit() && *byte != b'-');
-        let wide = vec![RECEIVERS.into(), first.slice(..end.map_or(0, |at| at + 1))];
-        if !self.0.contains_key(&wide) {
-            questions.retain(|it| channel_of(it).is_none());
-            questions.push(wide);
-        }
-        questions
-    }
-
-    /// Derives the count of a channel without subscribers of its own from an answer about its prefix.
-    fn implied_count(&self, question: &[Bytes]) -> Option<Reply> {
-        let channel = channel_of(question)?;
-        let wide = self.0.range(vec![RECEIVERS.into()]..).take_while(|(it, _)| it[0] == RECEIVERS);
-        let mut covering =
-            wide.filter(|(it, _)| it.get(1).is_some_and(|it| channel.starts_with(it)));
-        let patterns = covering
-            .find_map(|(_, it)| if let Reply::Array(all) = it { Some(all) } else { None })?;
-        let count = |pair: &[Reply]| match pair {
-            [Reply::Bulk(pattern), Reply::Integer(count)] if matches_channel(pattern, channel) => {
-                *count
-            }
-            _ => 0,
-        };
-        let patterns = patterns.chunks(2).filter(|_| question[0] == "PUBLISH");
-        Some(Reply::Integer(patterns.map(count).fold(0, i64::saturating_add)))
     }
 
     /// Returns each question followed by its answer, as in `stored_reply.rs`.
@@ -179,18 +169,14 @@ pub(in crate::command) fn ask(question: &[Bytes]) -> Option<Reply> {
 
 /// Returns a reply that has the shape of the real one.
 fn empty_answer(question: &[Bytes]) -> Reply {
-    match question {
-        [command, ..] if is(command, "INFO") => Reply::bulk(""),
+    match Topic::of(question) {
+        Some(Topic::Info(_)) => Reply::bulk(""),
         // A script that stops publishing when nobody listens would hide its further channels.
-        [name, _] if is(name, "PUBLISH") || is(name, "SPUBLISH") => Reply::Integer(1),
-        [name, _] if is(name, "SCAN") => Reply::Null,
-        [name, ..] if ["IDLETIME", "FREQ", "WAIT"].iter().any(|it| is(name, it)) => {
-            Reply::Integer(0)
-        }
-        [_, subcommand] if is(subcommand, "NUMPAT") => Reply::Integer(0),
-        [_, subcommand, names @ ..]
-            if is(subcommand, "NUMSUB") || is(subcommand, "SHARDNUMSUB") =>
-        {
+        Some(Topic::Receivers(..)) => Reply::Integer(1),
+        Some(Topic::Cursor(_)) => Reply::Null,
+        Some(Topic::IdleTime(..) | Topic::Frequency(..) | Topic::Wait) => Reply::Integer(0),
+        Some(Topic::PubSub(Some(Query::Patterns))) => Reply::Integer(0),
+        Some(Topic::PubSub(Some(Query::Counts(_, names)))) => {
             let count = |name: &Bytes| [Reply::Bulk(name.clone()), Reply::Integer(0)];
             Reply::Array(names.iter().flat_map(count).collect())
         }

@@ -33,6 +33,8 @@ pub struct ScriptState {
     ignores_use: bool,
     kill_flag: Cell<Option<Arc<AtomicBool>>>,
     tried_write: Cell<bool>,
+    has_published: Cell<bool>,
+    has_counted: Cell<bool>,
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
     used_keys: RefCell<Collector>,
@@ -119,7 +121,20 @@ impl ScriptState {
     /// Buffers a message from a script on a view, until it is certain that the script will not be
     /// run again.
     pub(super) fn publish(&self, message: ChannelMessage) {
+        self.has_published.set(true);
         self.published.borrow_mut().push(message);
+    }
+
+    /// Records that the request has read the subscription table.
+    pub(in crate::command) fn note_count(&self) {
+        self.has_counted.set(true);
+    }
+
+    /// Returns whether a request on a view has both published and read the subscription table. It must
+    /// then go through the log, because only a logged message reaches exactly the counted subscribers.
+    #[doc(hidden)]
+    pub fn must_log_messages(&self) -> bool {
+        self.has_published.get() && self.has_counted.get()
     }
 
     /// Takes the buffered messages, in order.
