@@ -227,9 +227,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 Action::Close => {
                     if let Upstream::Open(Socket { stream, .. }, controlled) =
                         std::mem::replace(&mut self.node, Upstream::None)
-                        && self.relay.is_node_idle()
                     {
-                        nodes.give_back(self.thread, Opened { stream, controlled });
+                        if self.relay.is_node_idle() {
+                            nodes.give_back(self.thread, Opened { stream, controlled });
+                        } else if controlled.is_some()
+                            && self.relay.is_subscriber()
+                            && self.relay.to_node().is_empty()
+                        {
+                            super::spares::release_subscriber(stream);
+                        }
                     }
                     return action;
                 }

@@ -86,6 +86,12 @@ impl Spares {
     }
 }
 
+/// Tells the master that a subscriber has gone for good, so that it stops counting it at once. Messages may
+/// still arrive, so the connection is not kept.
+pub fn release_subscriber(stream: AnyStream) {
+    tasks::spawn(async move { drop(timeout(KEPT_FOR, release(stream)).await) });
+}
+
 async fn release(mut stream: AnyStream) -> Option<AnyStream> {
     let (mut request, mut reply) = (BytesMut::new(), [0; RELEASED.len()]);
     Control::Release.encode(&mut request);

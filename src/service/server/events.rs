@@ -8,7 +8,18 @@ use super::discovery::sentinel_events::Event;
 use super::logins;
 use crate::command::scripting::trace;
 use crate::keyspace::Published;
-use crate::node::NodeEvent;
+use crate::node::{Handle, NodeEvent};
+use crate::paxos::NodeId;
+
+/// Connects the broker to the log of the member `own_id`. It must precede the first client.
+pub fn attach_broker(shared: &Arc<Shared>, node: &Handle, own_id: NodeId) {
+    shared.pubsub.attach(node.clone(), own_id);
+    let shared = Arc::downgrade(shared);
+    node.counts().count_receivers_with(move |message| {
+        let shared = shared.upgrade()?;
+        (!shared.pubsub.is_counting()).then(|| shared.pubsub.count_receivers(message))
+    });
+}
 
 /// Passes an event of the node to the part of the server that handles it. The node must call this
 /// function for every event.
@@ -44,7 +55,10 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
             let for_relay = shared.clone();
             shared.relay.run(move || for_relay.pubsub.send_to_all_again());
         }
-        NodeEvent::Swapped => shared.blocked.swapped(),
+        NodeEvent::Swapped => {
+            shared.pubsub.check_for_snapshot();
+            shared.blocked.swapped();
+        }
         NodeEvent::ProposedUnder(ballot) => shared.pubsub.note_ballot(ballot),
         NodeEvent::Published(publication) => {
             if publication.items.contains(&Published::ScriptsFlushed) {

@@ -4,7 +4,7 @@
 //! fills.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -13,6 +13,7 @@ use resp::Reply;
 
 use crate::client_memory::PIECE_BYTES;
 use crate::command::acl::User;
+pub(in crate::server) use crate::keyspace::subscribers::Kind;
 use crate::proxy::resumption::Position;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::{Client, Counts};
@@ -54,17 +55,13 @@ impl Drop for Push {
     }
 }
 
-/// The kinds of subscription.
+/// The change of a client's subscriptions that waits for the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::server) enum Kind {
-    Channel,
-    /// A PSUBSCRIBE pattern. It matches ordinary channels, but not shard channels.
-    Pattern,
-    ShardChannel,
-}
-
-impl Kind {
-    pub const COUNT: usize = 3;
+pub(in crate::server) enum Changing {
+    /// Its replies precede the pending messages.
+    Subscribing = 1,
+    /// It ends at least one subscription, so its replies follow the pending messages.
+    Unsubscribing = 2,
 }
 
 /// The subscriptions and pending messages of one client.
@@ -75,14 +72,20 @@ pub(in crate::server) struct Mailbox {
     /// The limits on the total size of pending messages. A single message may exceed them. They are
     /// unset if the client has no connection, and the default limits then apply.
     limits: OnceLock<Arc<SharedOutputLimits>>,
-    /// The subscribed channels and patterns, by kind. They change only while the node's
-    /// subscription index is locked.
+    /// The subscribed channels and patterns, by kind, including a change that waits for the log.
     names: Mutex<[BTreeSet<Bytes>; Kind::COUNT]>,
     /// The number of subscriptions. It is read without a lock before every command.
     count: AtomicUsize,
     waiting: Mutex<Waiting>,
     /// Whether the client's proxy can continue it on another connection; see `pubsub/sequence.rs`.
     is_resumable: AtomicBool,
+    /// Whether the client stays out of the subscription table, because it is on the `sentinel` port or its
+    /// proxy is still restoring it.
+    is_exempt: AtomicBool,
+    /// A [`Changing`], or 0. Only the client's session uses this field and the next.
+    changing: AtomicU8,
+    /// Whether the messages wait for a SUBSCRIBE that the proxy must repeat.
+    is_withheld: AtomicBool,
     /// The user whose key permissions decide which key names a message may reveal; `None` while the
     /// client is not logged in.
     user: Mutex<Option<Arc<User>>>,
@@ -163,6 +166,54 @@ impl Mailbox {
         self.waiting.lock().position = None;
     }
 
+    /// Ends the connection of a subscriber that this node cannot serve exactly. A proxy may still continue
+    /// it on another.
+    pub fn cut_off(&self) {
+        if self.is_resumable() {
+            self.interrupt();
+            self.connection().into_iter().for_each(|connection| connection.notify());
+        } else {
+            *self.waiting.lock() = Waiting { lost: true, ..Waiting::default() };
+            self.connection().into_iter().for_each(|connection| connection.kill());
+        }
+    }
+
+    /// Returns whether the client gets no further messages on this connection.
+    pub fn is_cut_off(&self) -> bool {
+        let waiting = self.waiting.lock();
+        waiting.lost || self.is_resumable() && waiting.position.is_none()
+    }
+
+    pub fn is_exempt(&self) -> bool {
+        self.is_exempt.load(Ordering::Relaxed)
+    }
+
+    pub fn set_exempt(&self, is_exempt: bool) {
+        self.is_exempt.store(is_exempt, Ordering::Relaxed);
+    }
+
+    pub fn changing(&self) -> Option<Changing> {
+        let number = self.changing.load(Ordering::Relaxed);
+        [Changing::Subscribing, Changing::Unsubscribing].into_iter().find(|it| *it as u8 == number)
+    }
+
+    pub fn begin_change(&self, change: Changing) {
+        self.changing.fetch_max(change as u8, Ordering::Relaxed);
+    }
+
+    pub fn end_change(&self) {
+        self.changing.store(0, Ordering::Relaxed);
+    }
+
+    pub fn withhold(&self, is_withheld: bool) {
+        self.is_withheld.store(is_withheld, Ordering::Relaxed);
+    }
+
+    /// Returns whether the messages wait for the reply to a change of the subscriptions.
+    pub fn holds_messages(&self) -> bool {
+        self.changing().is_some() || self.is_withheld.load(Ordering::Relaxed)
+    }
+
     /// Sets the client's user.
     pub fn set_user(&self, user: Option<Arc<User>>) {
         *self.user.lock() = user;
@@ -192,6 +243,12 @@ impl Mailbox {
     /// patterns.
     pub fn names(&self, kind: Kind) -> Vec<Bytes> {
         self.names.lock()[kind as usize].iter().cloned().collect()
+    }
+
+    /// Returns the client's subscriptions of all kinds.
+    pub fn all_names(&self) -> Vec<(Kind, Bytes)> {
+        let of_kind = |kind| self.names(kind).into_iter().map(move |name| (kind, name));
+        Kind::ALL.into_iter().flat_map(of_kind).collect()
     }
 
     /// Returns whether the client has this subscription.

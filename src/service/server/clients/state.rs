@@ -146,11 +146,12 @@ impl ClientState {
     pub(super) fn set_proxied(&self, id: u64) {
         self.id.store(id, Ordering::Relaxed);
         self.is_proxied.store(true, Ordering::Relaxed);
+        self.mailbox.set_exempt(true);
     }
 
     /// Returns whether the node has decided to disconnect the client of a proxy, and not just its
     /// connection. Invalidations would not follow the target of a REDIRECT to a new one.
-    pub(super) fn is_dismissed(&self) -> bool {
+    pub fn is_dismissed(&self) -> bool {
         // A proxy also leaves output unread while it waits for memory, and closes stalled clients itself.
         let is_killed = self.is_killed()
             || self.connection().is_some_and(|it| it.is_killed() && !it.has_stalled_on_output());
@@ -230,6 +231,7 @@ impl ClientState {
 
     pub fn set_on_sentinel_port(&self) {
         self.is_on_sentinel_port.store(true, Ordering::Relaxed);
+        self.mailbox.set_exempt(true);
     }
 
     pub fn mailbox(&self) -> &Arc<Mailbox> {
@@ -298,6 +300,17 @@ impl ClientState {
 
     pub fn is_subscribed(&self) -> bool {
         self.may_be_subscribed.load(Ordering::Relaxed) && self.mailbox.has_subscriptions()
+    }
+
+    /// Returns whether the client may ever have had a subscription.
+    pub fn has_subscribed(&self) -> bool {
+        self.may_be_subscribed.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether a change of the client's subscriptions waits for the log.
+    #[inline]
+    pub fn is_changing_subscriptions(&self) -> bool {
+        self.has_subscribed() && self.mailbox.changing().is_some()
     }
 
     /// Returns whether the client is a RESP2 subscriber. Such a client may only use pub/sub

@@ -1,202 +1,53 @@
-//! Delivers published messages to the subscribers of all nodes.
+//! Connects publishers, subscribers, the log and the other nodes.
 //!
-//! The master delivers a message to its own clients and sends it to the other nodes. They deliver
-//! it to theirs and acknowledge it with the number of receivers. A node that is unreachable or too
-//! slow counts as having none. Until it responds again, publishers wait for it only if it is needed
-//! for a majority. With neither a majority nor the read lease, this node may no longer be the
-//! master, and the publisher gets UNCERTAIN.
-//!
-//! The messages of one pipeline travel in batches, each with one frame and at most one acknowledgement.
-//! Those of a log entry travel in the log, and the master only announces their place in its order
-//! (`forwarded.rs`). A node without subscribers gets only the batches that it must acknowledge
-//! (`interest.rs`).
-//!
-//! Publishers wait while the window of unacknowledged messages is full, which limits them to the
-//! speed of the links between nodes.
+//! The broker has two halves with one lock each. `Outgoing` is the master's side, and `Incoming` serves
+//! this node's subscribers. Neither can reach the other, so only this file takes both, in that order.
+//! Messages are sent under the first lock, so every node receives them in the master's order.
 //!
 //! Keyspace notifications are not sent between nodes. Each node gets them from the log and delivers
 //! them to its own clients.
 //!
 //! A client's message on one of Sentinel's channels reaches nobody. Admission refuses it where it
 //! can, but an import, a script below cluster version 3 or an older master may still bring one.
-//!
-//! Delivery between nodes is at most once. Messages are sent under one lock, so every node receives
-//! them in the master's order. The subscribers of proxies do not depend on it; see `sequence.rs`.
 
-use std::collections::{BTreeMap, HashSet, VecDeque};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 
-use crate::keyspace::{ChannelMessage, Published, V5};
-use crate::node::{NodeMessage, Publication, Role, Status};
-use crate::paxos::{Ballot, Index, NodeId};
-use crate::server::clients::mailbox::Kind;
+use super::history::messages_in;
+use super::incoming::Incoming;
+use super::legacy;
+use super::links::Links;
+pub use super::links::SendFrame;
+use super::outgoing::{InFlight, Outgoing, Received};
+use super::registrar::{Local, Registrar};
+use super::sequence::{NotResumed, Sequence};
+use super::subscriptions::Subscriptions;
+use crate::keyspace::subscribers::{Group, Update};
+use crate::keyspace::{ChannelMessage, V5};
+use crate::node::{Handle, NodeMessage, Publication, Role, Status};
+use crate::paxos::{Ballot, NodeId};
+use crate::proxy::resumption::Position;
 use crate::server::clients::registry::Client;
-use crate::server::pubsub::census::{Census, Reporter};
-use crate::server::pubsub::forwarded::{Batch, Forwarded};
-use crate::server::pubsub::history::{History, messages_in};
-use crate::server::pubsub::interest::Interest;
-use crate::server::pubsub::receivers::{AwaitedCount, AwaitedCounts};
-use crate::server::pubsub::sequence::Sequence;
-use crate::server::pubsub::subscriptions::{Audience, Subscriptions};
-
-/// How long a publisher waits for acknowledgements, in microseconds.
-const REPLY_TIMEOUT_US: u64 = 1_000_000;
-/// The assumed minimum speed of the links between nodes (4 MB/s). The acknowledgement timeout is
-/// extended by the time needed to send the unacknowledged bytes at this speed.
-const BYTES_PER_US: u64 = 4;
-/// No pub/sub message is sent to other nodes while this many bytes are unacknowledged. A peer's
-/// send queue can hold this many bytes plus one message of the maximum size.
-const WINDOW_BYTES: usize = 8 << 20;
-/// The size of a batch, unless it has only one message.
-const BATCH_BYTES_MAX: usize = 64 << 10;
-/// What a message adds to the size of a batch besides its channel and its content.
-const MESSAGE_OVERHEAD_BYTES: usize = 8;
-
-/// Sends a frame to another node, and returns false if that node is unreachable. It must not block.
-pub type SendFrame = Box<dyn Fn(NodeId, Bytes) -> bool + Send + Sync>;
-
-struct OtherNodes {
-    /// The other members, and the number of members with a vote.
-    members: RwLock<(Vec<NodeId>, usize)>,
-    send: SendFrame,
-}
+use crate::server::clients::state::ClientState;
 
 /// Routes messages between publishers, local subscribers and other nodes.
 #[derive(Default)]
 pub struct Broker {
     sequence: Sequence,
-    /// The other nodes; unset before [`Broker::connect`].
-    others: OnceLock<OtherNodes>,
-    sent: Mutex<Sent>,
-    /// It is locked before the subscriptions.
-    reporter: Mutex<Reporter>,
-    census: RwLock<Census>,
-    interest: Mutex<Interest>,
-    /// It is locked before the sequence, and never together with `sent`.
-    forwarded: Mutex<Forwarded>,
-    /// It is locked before the subscriptions and the census.
-    awaited: AwaitedCounts,
-}
-
-/// The state of the messages sent to other nodes, including the subscriber counts that their
-/// publishers are waiting for.
-#[derive(Default)]
-struct Sent {
-    next: u64,
-    receipts: BTreeMap<u64, Receipt>,
-    /// The nodes whose last acknowledgement did not arrive in time.
-    silent: HashSet<NodeId>,
-    /// The nodes that want only the messages that they must acknowledge.
-    uninterested: HashSet<NodeId>,
-    /// Whether all nodes know batches of several messages, and announcements of entries.
-    has_batches: bool,
-    /// The ballot of the entry whose messages are about to be published.
-    ballot: Option<Ballot>,
-    /// The sent batches, starting with the oldest that is unacknowledged.
-    window: VecDeque<InFlight>,
-    window_bytes: usize,
-    /// The publishers that wait until fewer bytes are unacknowledged, in order of arrival.
-    held: Vec<Arc<Client>>,
-}
-
-/// A batch of messages that was sent to the other nodes.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::server) struct InFlight {
-    pub number: u64,
-    /// The number of its messages.
-    pub count: usize,
-    /// The deadline for other nodes to acknowledge the message, in microseconds on the monotonic
-    /// clock that client sessions use.
-    pub until_us: u64,
-    bytes: usize,
-}
-
-fn size_bytes(message: &ChannelMessage) -> usize {
-    MESSAGE_OVERHEAD_BYTES + message.channel.len() + message.payload.len()
-}
-
-fn parts(message: &ChannelMessage) -> (bool, Bytes, Bytes) {
-    (message.sharded, message.channel.clone(), message.payload.clone())
-}
-
-fn from_parts(messages: Vec<(bool, Bytes, Bytes)>) -> Vec<ChannelMessage> {
-    let join = |(sharded, channel, payload)| ChannelMessage { sharded, channel, payload };
-    messages.into_iter().map(join).collect()
-}
-
-/// Encodes a batch. One message has the form that all releases know.
-fn encode(number: Option<u64>, batch: &[ChannelMessage]) -> Bytes {
-    if let [message] = batch {
-        let (sharded, channel, payload) = parts(message);
-        return NodeMessage::Publish { number, sharded, channel, payload }.encode();
-    }
-    NodeMessage::PublishBatch { number, messages: batch.iter().map(parts).collect() }.encode()
-}
-
-impl Sent {
-    /// Returns the first batch of `messages`, which must not be empty.
-    fn first_batch<'m>(&self, messages: &'m [ChannelMessage]) -> &'m [ChannelMessage] {
-        let mut bytes = 0;
-        let fitting = messages.iter().take_while(|message| {
-            bytes += size_bytes(message);
-            self.has_batches && bytes <= BATCH_BYTES_MAX
-        });
-        &messages[..fitting.count().max(1)]
-    }
-
-    /// Drops the oldest messages from the window of in-flight messages if they are acknowledged or
-    /// overdue, and wakes publishers if that frees space.
-    fn advance_window(&mut self, now_us: u64) {
-        let is_awaited = |message: &InFlight| {
-            let unanswered = self.receipts.get(&message.number).map(|it| &it.unanswered[..]);
-            now_us < message.until_us
-                && unanswered.unwrap_or_default().iter().any(|node| !self.silent.contains(node))
-        };
-        while let Some(message) = self.window.pop_front_if(|message| !is_awaited(message)) {
-            self.window_bytes -= message.bytes;
-        }
-        if self.window_bytes < WINDOW_BYTES {
-            self.held.drain(..).for_each(|publisher| publisher.notify());
-        }
-    }
-}
-
-struct Receipt {
-    /// The number of deliveries reported so far, for each message.
-    receivers: Vec<u64>,
-    /// The number of nodes that have the message, including this one.
-    nodes: usize,
-    unanswered: Vec<NodeId>,
-    publisher: Option<Arc<Client>>,
-}
-
-impl Receipt {
-    fn is_complete(&self, majority: usize, silent: &HashSet<NodeId>) -> bool {
-        self.nodes >= majority && self.unanswered.iter().all(|node| silent.contains(node))
-    }
-}
-
-/// The delivery status of a published batch.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::server) enum Received {
-    /// Delivery is complete. The values are the numbers of subscribers that received each message.
-    By(Vec<u64>),
-    /// More acknowledgements may arrive.
-    Pending,
-    /// The batch did not reach a majority of the nodes in time. The values count the subscribers that
-    /// are known to have received each message.
-    Unconfirmed(Vec<u64>),
+    pub(super) links: Links,
+    pub(super) outgoing: Mutex<Outgoing>,
+    incoming: Mutex<Incoming>,
+    is_counting: AtomicBool,
 }
 
 impl Broker {
     /// Creates a broker. `seed` should differ between starts, so that acknowledgements meant for an
     /// earlier process are ignored.
     pub fn new(seed: u64) -> Broker {
-        let sent = Mutex::new(Sent { next: seed, ..Sent::default() });
-        Broker { sent, ..Broker::default() }
+        let (outgoing, incoming) = (Outgoing::new(seed).into(), Incoming::new(seed).into());
+        Broker { outgoing, incoming, ..Broker::default() }
     }
 
     pub(in crate::server) fn subscriptions(&self) -> &Subscriptions {
@@ -228,50 +79,94 @@ impl Broker {
     /// Sets the other nodes and the function that sends to them. It must be called at most once.
     pub fn connect(&self, nodes: Vec<NodeId>, send: SendFrame) {
         let voters = nodes.len() + 1;
-        let others = self.others.set(OtherNodes { members: RwLock::new((nodes, voters)), send });
-        assert!(others.is_ok(), "the other nodes are already set");
+        assert!(self.links.peers.set(send).is_ok(), "the other nodes are already set");
+        self.set_members(nodes, voters);
     }
 
     /// Replaces the other nodes. `voters` is the number of members with a vote.
     pub fn set_members(&self, nodes: Vec<NodeId>, voters: usize) {
-        if let Some(others) = self.others.get() {
-            *others.members.write() = (nodes, voters);
+        if self.links.peers.get().is_some() {
+            self.outgoing.lock().members = (nodes, voters);
         }
+    }
+
+    /// Gives the broker its node, before any client connects.
+    pub(in crate::server) fn attach(&self, node: Handle, own_id: NodeId) {
+        self.with_incoming(|incoming, local| {
+            self.links.node.get_or_init(|| node);
+            incoming.attach(local, own_id);
+        });
+    }
+
+    /// Returns whether the broker has a node, through which it can keep a subscription table.
+    pub(in crate::server) fn is_attached(&self) -> bool {
+        self.links.node.get().is_some()
+    }
+
+    /// Returns whether all further entries take their counts from the subscription table.
+    pub(in crate::server) fn is_counting(&self) -> bool {
+        self.is_counting.load(Ordering::SeqCst)
+    }
+
+    /// Runs `work` under the second lock, and then delivers what has become ready.
+    fn with_incoming<T>(&self, work: impl FnOnce(&mut Incoming, Local) -> T) -> T {
+        let local = Local { links: &self.links, sequence: &self.sequence };
+        let mut incoming = self.incoming.lock();
+        let result = work(&mut incoming, local);
+        incoming.deliver_ready(local);
+        self.is_counting.store(incoming.registrar.is_counting(), Ordering::SeqCst);
+        result
+    }
+
+    /// Lets a session use the registrar, through which all subscriptions change.
+    pub(in crate::server) fn with_registrar<T>(
+        &self,
+        work: impl FnOnce(&mut Registrar, Local) -> T,
+    ) -> T {
+        self.with_incoming(|incoming, local| {
+            let result = work(&mut incoming.registrar, local);
+            incoming.report_counts(local, false);
+            result
+        })
+    }
+
+    /// Continues a proxy's client, whose subscriptions have been restored, after the position `from`.
+    pub(in crate::server) fn resume(
+        &self,
+        client: &ClientState,
+        from: Option<Position>,
+    ) -> Result<(), NotResumed> {
+        let user = client.login().name();
+        self.with_incoming(|incoming, local| {
+            incoming.deliver_all_entries(local);
+            incoming.registrar.resume(local, client, &user, from)
+        })
     }
 
     /// Does the periodic work for a node with this status. `now_us` is the time on the monotonic clock.
     #[doc(hidden)]
     pub fn tick(&self, status: &Status, now_us: u64) {
-        // A node that lags may get announcements before it has applied the change of the version.
-        self.check_forwarded(now_us);
-        if status.cluster.is_some_and(|(_, version)| version >= V5) {
-            let leads = matches!(status.role, Role::Master | Role::Leader);
-            self.tick_in_version_5(status.master.filter(|_| !leads), now_us);
-        }
-    }
-
-    fn check_forwarded(&self, now_us: u64) {
-        self.deliver_forwarded(|it| it.check(self.sequence.position().entry, now_us));
+        let leads = matches!(status.role, Role::Master | Role::Leader);
+        let version = status.cluster.map_or(0, |(_, version)| version);
+        self.tick_as(version, status.master.filter(|_| !leads), now_us);
     }
 
     /// `master` is the other node that takes this one's reports.
-    fn tick_in_version_5(&self, master: Option<NodeId>, now_us: u64) {
-        self.sent.lock().has_batches = true;
+    fn tick_as(&self, version: u16, master: Option<NodeId>, now_us: u64) {
+        let mut outgoing = self.outgoing.lock();
+        outgoing.version = outgoing.version.max(version);
+        outgoing.census.tick(now_us);
         if master.is_some() {
-            self.send_to_all_again();
+            outgoing.uninterested.clear();
         }
-        let has_subscribers = self.subscriptions().awaits_clients();
-        self.interest
-            .lock()
-            .tick(master, has_subscribers, now_us, &|to, it| self.send(to, it.encode()));
-        self.census.write().tick(now_us);
-        let is_due = self.reporter.lock().tick(self.subscriptions(), master, now_us);
-        self.report_subscribers(is_due);
+        drop(outgoing);
+        let master = master.filter(|_| version >= V5);
+        self.with_incoming(|incoming, local| incoming.tick(local, master, now_us));
     }
 
     /// Forgets which nodes have declined messages, because a later report may have been lost.
     pub(in crate::server) fn send_to_all_again(&self) {
-        self.sent.lock().uninterested.clear();
+        self.outgoing.lock().uninterested.clear();
     }
 
     /// Makes sure that the master sends its messages to this node.
@@ -283,52 +178,13 @@ impl Broker {
         subscriber: Option<&Arc<Client>>,
         now_us: u64,
     ) -> Result<(), u64> {
-        self.interest.lock().ask(subscriber, now_us, &|to, it| self.send(to, it.encode()))
+        self.incoming.lock().interest.ask(subscriber, now_us, &|to, it| self.links.send(to, it))
     }
 
-    /// Tells the master which counts of subscribers have changed. With `is_due`, it also hears of none.
-    pub(in crate::server) fn report_subscribers(&self, is_due: bool) {
-        self.reporter.lock().report(self.subscriptions(), is_due, |to, frame| {
-            self.send(to, frame);
-        });
-    }
-
-    /// Sends a frame whose loss the receiver can handle. Returns false if the node is unreachable.
-    fn send(&self, to: NodeId, frame: Bytes) -> bool {
-        self.others.get().is_some_and(|others| (others.send)(to, frame))
-    }
-
-    /// Returns the number of deliveries that a message of the master would get on all nodes.
+    /// Returns the number of deliveries that a message would get, by the nodes' latest reports.
     pub(in crate::server) fn count_receivers(&self, message: &ChannelMessage) -> u64 {
-        self.subscriptions().count_receivers(message) + self.census.read().count_receivers(message)
-    }
-
-    /// Asks for the number of deliveries of a message that is about to enter the log.
-    pub(in crate::server) fn await_count(&self, message: &ChannelMessage) -> AwaitedCount {
-        self.awaited.insert(message)
-    }
-
-    /// Returns all patterns and the channels that begin with `prefix`, with their subscribers on one node
-    /// each. Returns `None` if they are too many for a log entry.
-    pub(in crate::server) fn subscriptions_for(
-        &self,
-        prefix: &Bytes,
-    ) -> Option<Vec<(Kind, Bytes, u64)>> {
-        const LISTED_MAX: usize = 2048;
-        const LISTED_BYTES_MAX: usize = 128 << 10;
-        let mut listed = Vec::new();
-        for kind in [Kind::Channel, Kind::Pattern, Kind::ShardChannel] {
-            let prefix = if kind == Kind::Pattern { &Bytes::new() } else { prefix };
-            let mut add = |name: &Bytes, count| {
-                let is_wanted = name.starts_with(prefix) && listed.len() <= LISTED_MAX;
-                listed.extend(is_wanted.then(|| (kind, name.clone(), count)));
-                is_wanted
-            };
-            self.subscriptions().visit_counts(kind, prefix, &mut add);
-            self.census.read().visit_counts(kind, prefix, &mut add);
-        }
-        let bytes: usize = listed.iter().map(|(_, name, _)| name.len()).sum();
-        (listed.len() <= LISTED_MAX && bytes <= LISTED_BYTES_MAX).then_some(listed)
+        let elsewhere = self.outgoing.lock().census.count_receivers(message);
+        self.subscriptions().count_receivers(message) + elsewhere
     }
 
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of deliveries.
@@ -336,46 +192,44 @@ impl Broker {
         if messages.is_empty() {
             return 0;
         }
-        let sent = self.sent.lock();
-        self.send_to_interested(&sent, messages.iter());
-        let elsewhere = messages.iter().map(|it| self.census.read().count_receivers(it));
+        let outgoing = self.outgoing.lock();
+        outgoing.send_to_interested(&self.links, messages.iter());
+        let elsewhere = messages.iter().map(|it| outgoing.census.count_receivers(it));
         self.sequence.add_direct(messages).into_iter().chain(elsewhere).sum()
     }
 
     /// Records the ballot of this node's entry that [`Broker::publish_applied`] gets next.
     pub(in crate::server) fn note_ballot(&self, ballot: Ballot) {
-        self.sent.lock().ballot = Some(ballot);
+        self.incoming.lock().ballot = Some(ballot);
     }
 
-    /// Publishes the messages and keyspace notifications of an applied entry, in order.
+    /// Closes the subscribers if a snapshot has just replaced entries that this node never applied.
+    pub(in crate::server) fn check_for_snapshot(&self) {
+        self.with_incoming(Incoming::check_for_snapshot);
+    }
+
+    /// Publishes the messages and keyspace notifications of an applied entry, in order. The store must
+    /// still be at that entry.
     pub(in crate::server) fn publish_applied(&self, publication: Publication) {
-        if self.sequence.pass(&publication) {
-            return;
-        }
-        let mut sent = self.sent.lock();
-        if publication.is_proposer {
-            for message in messages_in(&publication.items) {
-                self.awaited.record(message, || self.count_receivers(message));
+        let (links, index) = (&self.links, publication.index);
+        let sends = publication.is_proposer && messages_in(&publication.items).next().is_some();
+        let mut outgoing = sends.then(|| self.outgoing.lock());
+        let changed_table = self.with_incoming(|incoming, local| {
+            let (ballot, version) = (incoming.ballot.take(), incoming.read_version(links));
+            if let Some(outgoing) = &mut outgoing {
+                outgoing.version = outgoing.version.max(version);
+                match ballot.filter(|_| !legacy::sends_content(version, &publication.items)) {
+                    Some(ballot) => outgoing.announce(links, ballot, index, false),
+                    None => outgoing.send_to_interested(links, messages_in(&publication.items)),
+                }
             }
-            self.announce(&mut sent, &publication);
-        }
-        self.sequence.add_entry(publication);
-        drop(sent);
-        self.deliver_forwarded(|_| ());
-    }
-
-    /// Tells the nodes with subscribers that the messages of an entry are the next ones.
-    fn announce(&self, sent: &mut Sent, publication: &Publication) {
-        let (index, items) = (Index(publication.index), &publication.items);
-        let Some(ballot) =
-            sent.ballot.take().filter(|_| sent.has_batches && History::can_keep(items))
-        else {
-            return self.send_to_interested(sent, messages_in(items));
-        };
-        if messages_in(items).next().is_some() {
-            for node in self.interested_nodes(sent) {
-                self.send(node, NodeMessage::PublishLogged { ballot, index }.encode());
-            }
+            let has_changed = incoming.add_entry(local, publication);
+            ballot.filter(|_| has_changed)
+        });
+        // A subscription on a replica would otherwise wait for the next heartbeat.
+        if let Some(ballot) = changed_table {
+            let mut outgoing = outgoing.unwrap_or_else(|| self.outgoing.lock());
+            outgoing.announce(links, ballot, index, !self.is_counting());
         }
     }
 
@@ -391,179 +245,46 @@ impl Broker {
         publisher: Option<Arc<Client>>,
         now_us: u64,
     ) -> Result<InFlight, u64> {
-        let sent = &mut *self.sent.lock();
-        sent.advance_window(now_us);
-        if let Some(oldest) = sent.window.front().filter(|_| sent.window_bytes >= WINDOW_BYTES) {
-            sent.held.extend(publisher);
-            return Err(oldest.until_us);
-        }
-        let (number, batch) = (sent.next, sent.first_batch(messages));
-        let bytes = batch.iter().map(size_bytes).sum();
-        sent.next = number.wrapping_add(1);
-        let receivers = self.sequence.add_direct(batch);
-        let (mut unanswered, frame) = (self.other_nodes(), encode(Some(number), batch));
-        unanswered.retain(|node| self.send(*node, frame.clone()));
-        sent.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
-        sent.window_bytes += bytes;
-        let until_us = now_us + REPLY_TIMEOUT_US + sent.window_bytes as u64 / BYTES_PER_US;
-        let in_flight = InFlight { number, count: batch.len(), until_us, bytes };
-        sent.window.push_back(in_flight);
-        Ok(in_flight)
+        self.outgoing.lock().publish((&self.links, &self.sequence), messages, publisher, now_us)
     }
 
-    fn other_nodes(&self) -> Vec<NodeId> {
-        self.others.get().map(|others| others.members.read().0.clone()).unwrap_or_default()
-    }
-
-    fn interested_nodes(&self, sent: &Sent) -> Vec<NodeId> {
-        let mut nodes = self.other_nodes();
-        nodes.retain(|node| !sent.uninterested.contains(node));
-        nodes
-    }
-
-    /// Sends messages that need no acknowledgement to the nodes that want them.
-    fn send_to_interested<'m>(
-        &self,
-        sent: &Sent,
-        messages: impl Iterator<Item = &'m ChannelMessage>,
-    ) {
-        let nodes = self.interested_nodes(sent);
-        if nodes.is_empty() {
-            return;
-        }
-        let messages: Vec<_> = messages.filter(|it| !it.imitates_sentinel()).cloned().collect();
-        let mut rest = &messages[..];
-        while !rest.is_empty() {
-            let batch = sent.first_batch(rest);
-            let frame = encode(None, batch);
-            for node in &nodes {
-                self.send(*node, frame.clone());
-            }
-            rest = &rest[batch.len()..];
-        }
-    }
-
-    /// Returns the delivery status of the published batch `number`. `is_over` is true if the
-    /// deadline for other nodes to acknowledge it has passed.
+    /// See [`Outgoing::received`].
     pub(in crate::server) fn received(&self, number: u64, is_over: bool) -> Received {
-        let sent = &mut *self.sent.lock();
-        let Some(receipt) = sent.receipts.get(&number) else {
-            return Received::Unconfirmed(Vec::new());
-        };
-        if is_over {
-            sent.silent.extend(&receipt.unanswered);
-        }
-        match receipt.is_complete(self.majority(), &sent.silent) {
-            true => Received::By(receipt.receivers.clone()),
-            false if is_over => Received::Unconfirmed(receipt.receivers.clone()),
-            false => Received::Pending,
-        }
+        self.outgoing.lock().received(number, is_over)
     }
 
     /// Stops counting the receivers of a batch.
     pub(in crate::server) fn forget(&self, number: u64) {
-        self.sent.lock().receipts.remove(&number);
-    }
-
-    fn majority(&self) -> usize {
-        self.others.get().map_or(1, |others| others.members.read().1) / 2 + 1
+        self.outgoing.lock().forget(number);
     }
 
     /// Handles a message or an acknowledgement from another node.
     pub fn receive(&self, from: NodeId, message: NodeMessage) {
         match message {
-            NodeMessage::Publish { number, sharded, channel, payload } => {
-                let messages = vec![ChannelMessage { sharded, channel, payload }];
-                self.deliver_forwarded(|it| it.add_batch(Batch { from, number, messages }));
+            NodeMessage::LoggedRequest { index } => self.resend_logged(from, index),
+            NodeMessage::WantsMessages { .. } => {
+                self.incoming.lock().registrar.note_alive(from);
+                self.outgoing.lock().receive(&self.links, from, message);
             }
-            NodeMessage::PublishBatch { number, messages } => {
-                let messages = from_parts(messages);
-                self.deliver_forwarded(|it| it.add_batch(Batch { from, number, messages }));
+            NodeMessage::Received { .. }
+            | NodeMessage::ReceivedBatch { .. }
+            | NodeMessage::Subscribers { .. } => {
+                self.outgoing.lock().receive(&self.links, from, message);
             }
-            NodeMessage::PublishLogged { index, .. } if self.subscriptions().awaits_clients() => {
-                self.deliver_forwarded(|it| it.add_entry(from, index.0));
-            }
-            NodeMessage::LoggedRequest { index } => {
-                // An entry is announced and then added to the history under this lock.
-                drop(self.sent.lock());
-                if let Some(messages) = self.sequence.messages_of(index.0) {
-                    let messages = messages.iter().map(parts).collect();
-                    self.send(from, NodeMessage::LoggedReply { index, messages }.encode());
-                }
-            }
-            NodeMessage::LoggedReply { index, messages } => {
-                self.deliver_forwarded(|it| it.supply(index.0, from_parts(messages)));
-            }
-            NodeMessage::Received { number, receivers } => self.count(from, number, &[receivers]),
-            NodeMessage::ReceivedBatch { number, receivers } => {
-                self.count(from, number, &receivers)
-            }
-            NodeMessage::WantsMessages { is_wanted: false, .. } => {
-                self.sent.lock().uninterested.insert(from);
-            }
-            NodeMessage::WantsMessages { number, is_wanted: true } => {
-                self.sent.lock().uninterested.remove(&from);
-                self.send(from, NodeMessage::SendsMessages { number }.encode());
-            }
-            NodeMessage::SendsMessages { number } => self.interest.lock().confirm(from, number),
-            NodeMessage::Subscribers { number, counts } => {
-                let is_complete = self.census.write().add(from, number, counts);
-                if !is_complete {
-                    self.send(from, NodeMessage::SubscribersMissed.encode());
-                }
-            }
-            NodeMessage::SubscribersMissed => {
-                self.reporter.lock().restart(self.subscriptions(), from);
-            }
-            _ => (),
+            _ => self.with_incoming(|incoming, local| incoming.receive(local, from, message)),
         }
     }
 
-    /// Applies `change` to the queue of the master's messages, and delivers those that are ready.
-    fn deliver_forwarded(&self, change: impl FnOnce(&mut Forwarded)) {
-        let mut forwarded = self.forwarded.lock();
-        change(&mut forwarded);
-        while let Some(batch) = forwarded.pop(|index| self.sequence.messages_of(index)) {
-            self.deliver_batch(batch);
-        }
-        forwarded.request_missing(|to, index| {
-            self.send(to, NodeMessage::LoggedRequest { index: Index(index) }.encode());
-        });
-    }
-
-    fn deliver_batch(&self, Batch { from, number, messages }: Batch) {
-        let mut delivery = self.subscriptions().begin_delivery();
-        let post = |it| delivery.post_item(&Published::Message(it), Audience::NotResumable);
-        let receivers: Vec<_> = messages.into_iter().map(post).collect();
-        delivery.finish(Default::default());
-        let Some(number) = number else { return };
-        // One message gets the form that all releases know.
-        let acknowledgement = match receivers[..] {
-            [receivers] => NodeMessage::Received { number, receivers },
-            _ => NodeMessage::ReceivedBatch { number, receivers },
-        };
-        // If it is lost, the publisher waits until its timeout.
-        self.send(from, acknowledgement.encode());
-    }
-
-    fn count(&self, from: NodeId, number: u64, receivers: &[u64]) {
-        let sent = &mut *self.sent.lock();
-        sent.silent.remove(&from);
-        let Some(receipt) = sent.receipts.get_mut(&number) else { return };
-        let Some(position) = receipt.unanswered.iter().position(|node| *node == from) else {
-            return;
-        };
-        receipt.unanswered.swap_remove(position);
-        for (total, more) in receipt.receivers.iter_mut().zip(receivers) {
-            *total = total.saturating_add(*more);
-        }
-        receipt.nodes += 1;
-        if receipt.is_complete(self.majority(), &sent.silent)
-            && let Some(publisher) = &receipt.publisher
+    /// Proposes another node's report for the subscription table.
+    #[doc(hidden)]
+    pub fn receive_report(&self, from: NodeId, report: &[u8]) {
+        // A malformed item would stop every node.
+        if let Some(Update::Report { group, .. }) = Update::decode(report)
+            && group == Group::Node(from.0)
         {
-            publisher.notify();
+            self.incoming.lock().registrar.note_alive(from);
+            self.links.propose(report);
         }
-        sent.advance_window(0);
     }
 }
 

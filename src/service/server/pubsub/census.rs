@@ -1,6 +1,6 @@
 //! Tells the master about the subscribers of the other nodes.
 //!
-//! A script or transaction needs the count of its PUBLISH without a round trip to them. So each node
+//! Until the subscription table counts, a logged PUBLISH gets its count from here. Each node
 //! reports the counts that have changed, in numbered messages. A master that misses one asks for all
 //! counts again, and it forgets a node that stays silent.
 

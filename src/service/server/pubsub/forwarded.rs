@@ -1,24 +1,22 @@
-//! Keeps the master's messages in order on another node.
+//! Merges this node's applied entries and the master's unlogged messages in the master's order.
 //!
-//! The master sends the content of unlogged messages, but only the index of an entry with logged ones.
-//! This node takes those from its own history once it has applied the entry, and later messages wait
-//! behind them. A node that lags, or has passed over the entry with a snapshot, requests the content from
-//! the sender instead, so that its subscribers do not depend on its disk.
-//!
-//! Invariant: batches leave in the order of their arrival, and at most once.
+//! The master announces the index of each entry with messages among its unlogged ones. Those wait for the
+//! entries that were announced before them, and an entry waits for its announcement. An announcement only
+//! orders: an entry is also delivered after a later one, or after a short time without any.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use crate::keyspace::ChannelMessage;
+use crate::keyspace::subscribers::Summary;
+use crate::node::Publication;
 use crate::paxos::NodeId;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, Fault, has_fault, plants};
 
-/// A node lags if it lacks an entry that was announced before its previous check. The checks are at
-/// least this far apart.
-const CHECK_EVERY_US: u64 = 50_000;
-/// Messages are lost if neither the log nor their sender supplies any for this long.
-const STALL_US_MAX: u64 = 3_000_000;
-/// They are also lost if this much waits behind them.
+/// The checks are at least this far apart. An entry waits for its announcement until the second one.
+const CHECK_EVERY_US: u64 = 200_000;
+/// The queue is stuck if it lacks an announced entry, and this node applies nothing for this many checks.
+const STALLED_CHECKS_MAX: u32 = 50;
+/// It is also stuck if this much waits for an entry.
 const BYTES_MAX: usize = 256 << 20;
 
 /// Messages that the master has sent together.
@@ -29,28 +27,36 @@ pub(super) struct Batch {
     pub messages: Vec<ChannelMessage>,
 }
 
-enum Waiting {
-    Batch(Batch),
-    Entry { from: NodeId, index: u64 },
+/// What an applied entry means for subscribers.
+pub(super) struct Entry {
+    pub publication: Publication,
+    /// Whether it has messages that all nodes take from their logs.
+    pub is_from_log: bool,
+    /// The subscription table's summary, if the entry has changed it.
+    pub summary: Option<Summary>,
 }
 
-/// The master's messages that this node has yet to deliver.
+pub(super) enum Ready {
+    Batch(Batch),
+    Entry(Entry),
+}
+
+/// What this node has yet to deliver.
 #[derive(Default)]
 pub(super) struct Forwarded {
-    queue: VecDeque<Waiting>,
-    /// The queued entries whose messages were requested, with those messages once they have arrived.
-    requested: BTreeMap<u64, Option<Vec<ChannelMessage>>>,
-    /// The number of elements at the back of the queue that [`Forwarded::request_missing`] has not seen.
-    unexamined: usize,
-    /// The size of the messages in `queue` and `requested`.
+    /// The index of the last applied entry.
+    pub applied: u64,
+    entries: VecDeque<Entry>,
+    /// Each batch with the index that was last announced before it.
+    batches: VecDeque<(u64, Batch)>,
+    /// The size of the messages in `batches`.
     bytes: usize,
-    /// The index of the last announced entry.
     announced: u64,
-    /// The time of the previous check, and the value of `announced` then.
+    /// The entries up to this index need no announcement.
+    released: u64,
+    /// The time of the previous check, and the value of `applied` then.
     checked: (u64, u64),
-    /// The same for the first check since which the queue has not moved.
-    stalled: Option<(u64, u64)>,
-    is_lagging: bool,
+    stalled_checks: u32,
 }
 
 fn memory_bytes(messages: &[ChannelMessage]) -> usize {
@@ -59,91 +65,58 @@ fn memory_bytes(messages: &[ChannelMessage]) -> usize {
 }
 
 impl Forwarded {
-    /// Queues messages that have come with their content.
     pub fn add_batch(&mut self, batch: Batch) {
         self.bytes += memory_bytes(&batch.messages);
-        if plants(Bug::MessageOvertakesLoggedOne) {
-            return self.queue.push_front(Waiting::Batch(batch));
-        }
-        self.queue.push_back(Waiting::Batch(batch));
-        self.unexamined += 1;
+        let after = if plants(Bug::MessageOvertakesLoggedOne) { 0 } else { self.announced };
+        self.batches.push_back((after, batch));
     }
 
-    /// Queues the messages of the entry at `index`.
-    pub fn add_entry(&mut self, from: NodeId, index: u64) {
-        self.announced = index;
-        self.queue.push_back(Waiting::Entry { from, index });
-        self.unexamined += 1;
+    pub fn add_entry(&mut self, entry: Entry) {
+        self.applied = entry.publication.index;
+        self.entries.push_back(entry);
     }
 
-    /// Takes the requested messages of an entry, unless the log has supplied them meanwhile.
-    pub fn supply(&mut self, index: u64, messages: Vec<ChannelMessage>) {
-        if let Some(slot @ None) = self.requested.get_mut(&index) {
-            self.bytes += memory_bytes(&messages);
-            *slot = Some(messages);
+    pub fn announce(&mut self, index: u64) {
+        self.announced = self.announced.max(index);
+    }
+
+    /// Lets the applied entries pass without their announcements.
+    pub fn release_entries(&mut self) {
+        self.released = self.applied;
+    }
+
+    /// Does the periodic work. It counts checks instead of time, so a pause of this process is no stall.
+    pub fn check(&mut self, now_us: u64) {
+        let (checked_us, applied) = self.checked;
+        if now_us >= checked_us + CHECK_EVERY_US {
+            (self.checked, self.released) = ((now_us, self.applied), self.released.max(applied));
+            let is_stalled = applied == self.applied && applied < self.announced;
+            self.stalled_checks =
+                if is_stalled { self.stalled_checks.saturating_add(1) } else { 0 };
         }
     }
 
-    /// Finds out whether this node lags. It has applied the entries up to `applied`.
-    pub fn check(&mut self, applied: u64, now_us: u64) {
-        let (checked_us, due) = self.checked;
-        if now_us < checked_us + CHECK_EVERY_US {
-            return;
-        }
-        self.checked = (now_us, self.announced);
-        self.is_lagging = applied < due || self.stalled.is_some();
-        // The wait counts only from the request, because this process may have been paused before it.
-        self.stalled = match self.queue.front() {
-            Some(Waiting::Entry { index, .. }) => {
-                let earlier = self.stalled.filter(|(_, last)| index <= last);
-                earlier.filter(|_| self.requested.contains_key(index)).or(Some(self.checked))
-            }
-            _ => None,
-        };
+    /// Returns whether the subscribers should no longer wait for this node's log.
+    pub fn is_stuck(&self) -> bool {
+        self.stalled_checks >= STALLED_CHECKS_MAX || self.bytes > BYTES_MAX
     }
 
-    /// Removes the next batch, unless its messages are still missing. `applied` returns those of an entry
-    /// from this node's history.
-    pub fn pop(&mut self, applied: impl Fn(u64) -> Option<Vec<ChannelMessage>>) -> Option<Batch> {
-        let (from, index) = match self.queue.pop_front()? {
-            Waiting::Entry { from, index } => (from, index),
-            Waiting::Batch(batch) => {
-                self.bytes -= memory_bytes(&batch.messages);
-                return Some(batch);
-            }
-        };
-        let supplied = self.requested.get_mut(&index).and_then(Option::take);
-        self.bytes -= supplied.as_deref().map_or(0, memory_bytes);
-        let messages = supplied.or_else(|| applied(index));
-        if messages.is_some() {
-            self.stalled = None;
-        } else if !self.is_lost(index) {
-            self.queue.push_front(Waiting::Entry { from, index });
-            return None;
+    /// Removes what is next, unless it must wait. Nothing waits on a node without subscribers.
+    pub fn pop(&mut self, has_subscribers: impl Fn() -> bool) -> Option<Ready> {
+        let next = self.entries.front().map_or(self.applied + 1, |it| it.publication.index);
+        // A stuck queue does not close the subscribers of the `sentinel` port.
+        let overflows = self.bytes > 2 * BYTES_MAX;
+        let batch = self.batches.pop_front_if(|it| it.0 < next || overflows || !has_subscribers());
+        if let Some((_, batch)) = batch {
+            self.bytes -= memory_bytes(&batch.messages);
+            return Some(Ready::Batch(batch));
         }
-        self.requested.remove(&index);
-        Some(Batch { from, number: None, messages: messages.unwrap_or_default() })
-    }
-
-    fn is_lost(&self, index: u64) -> bool {
-        let is_overdue =
-            |(since_us, last)| index <= last && self.checked.0 >= since_us + STALL_US_MAX;
-        self.stalled.is_some_and(is_overdue)
-            || self.bytes + self.queue.len() * size_of::<Waiting>() > BYTES_MAX
-    }
-
-    /// If this node lags, calls `request` once for each queued entry, with its sender.
-    pub fn request_missing(&mut self, mut request: impl FnMut(NodeId, u64)) {
-        self.unexamined = self.unexamined.min(self.queue.len());
-        if !self.is_lagging {
-            return;
-        }
-        for waiting in self.queue.range(self.queue.len() - std::mem::take(&mut self.unexamined)..) {
-            if let Waiting::Entry { from, index } = *waiting {
-                self.requested.entry(index).or_default();
-                request(from, index);
-            }
-        }
+        let is_due = next <= self.announced.max(self.released);
+        let mut entry =
+            self.entries.pop_front_if(|it| is_due || !it.is_from_log || !has_subscribers())?;
+        entry.is_from_log &=
+            next <= self.announced || !has_fault(Fault::UnannouncedMessagesDropped);
+        Some(Ready::Entry(entry))
     }
 }
 
@@ -151,56 +124,48 @@ impl Forwarded {
 mod tests {
     use super::*;
 
-    const MASTER: NodeId = NodeId(0);
-
-    fn messages(number: u64) -> Vec<ChannelMessage> {
-        vec![ChannelMessage::new(false, b"news", &[number as u8])]
+    fn apply(queue: &mut Forwarded, index: u64) {
+        let publication =
+            Publication { index, items: Vec::new(), is_proposer: false, is_replayed: false };
+        queue.add_entry(Entry { publication, is_from_log: true, summary: None });
     }
 
-    /// Returns a queue with the entries 1 and 2, and an unlogged message 9 between them.
-    fn queue() -> Forwarded {
-        let mut queue = Forwarded::default();
-        queue.add_entry(MASTER, 1);
-        queue.add_batch(Batch { from: MASTER, number: None, messages: messages(9) });
-        queue.add_entry(MASTER, 2);
-        queue
+    fn send(queue: &mut Forwarded, number: u64) {
+        queue.add_batch(Batch { from: NodeId(0), number: Some(number), messages: Vec::new() });
     }
 
-    /// Makes the check with this number. Returns the delivered messages and the requested entries.
-    fn step(queue: &mut Forwarded, check: u64, applied: u64) -> (Vec<u8>, Vec<u64>) {
-        queue.check(applied, check * CHECK_EVERY_US);
-        let (mut delivered, mut requested) = (Vec::new(), Vec::new());
-        while let Some(batch) = queue.pop(|index| (index <= applied).then(|| messages(index))) {
-            delivered.extend(batch.messages.iter().map(|it| it.payload[0]));
+    fn delivered(queue: &mut Forwarded) -> Vec<u64> {
+        let number = |ready| match ready {
+            Ready::Batch(batch) => batch.number,
+            Ready::Entry(entry) => Some(entry.publication.index),
+        };
+        std::iter::from_fn(|| queue.pop(|| true)).filter_map(number).collect()
+    }
+
+    #[test]
+    fn entries_and_batches_keep_the_order_of_the_master_whichever_arrives_first() {
+        let queue = &mut Forwarded::default();
+        apply(queue, 1);
+        send(queue, 80);
+        assert_eq!(delivered(queue), [80]);
+        queue.announce(2);
+        send(queue, 90);
+        queue.announce(3);
+        assert_eq!(delivered(queue), [1]);
+        (2..=4).for_each(|index| apply(queue, index));
+        assert_eq!(delivered(queue), [2, 90, 3]);
+        (1..=2).for_each(|check| queue.check(check * CHECK_EVERY_US));
+        assert_eq!(delivered(queue), [4], "a lost announcement loses no message");
+    }
+
+    #[test]
+    fn a_stalled_log_makes_the_queue_stuck_but_a_pause_does_not() {
+        let queue = &mut Forwarded::default();
+        queue.announce(1);
+        for check in 0..u64::from(STALLED_CHECKS_MAX) {
+            assert!(!queue.is_stuck());
+            queue.check((1_000 + check) * CHECK_EVERY_US);
         }
-        queue.request_missing(|_, index| requested.push(index));
-        (delivered, requested)
-    }
-
-    #[test]
-    fn a_node_requests_messages_only_while_it_lags_and_delivers_them_once() {
-        let queue = &mut queue();
-        assert_eq!(step(queue, 1, 0), (vec![], vec![]));
-        assert_eq!(step(queue, 2, 0), (vec![], vec![1, 2]));
-        queue.supply(2, messages(2));
-        assert_eq!(step(queue, 3, 1), (vec![1, 9, 2], vec![]));
-        queue.supply(1, messages(1));
-        queue.add_entry(MASTER, 3);
-        assert_eq!(step(queue, 3, 1), (vec![], vec![3]));
-        assert_eq!(step(queue, 4, 3), (vec![3], vec![]));
-        queue.add_entry(MASTER, 4);
-        assert_eq!(step(queue, 5, 3), (vec![], vec![]));
-        assert_eq!((queue.bytes, queue.requested.len()), (0, 0));
-    }
-
-    #[test]
-    fn missing_entries_are_skipped_together_once_their_requests_are_overdue() {
-        let (queue, overdue) = (&mut queue(), 1_000 + STALL_US_MAX / CHECK_EVERY_US);
-        step(queue, 1, 0);
-        assert_eq!(step(queue, 1_000, 0), (vec![], vec![1, 2]), "a pause loses nothing");
-        queue.add_entry(MASTER, 3);
-        assert_eq!(step(queue, overdue - 1, 0), (vec![], vec![3]));
-        assert_eq!(step(queue, overdue, 0), (vec![9], vec![]));
-        assert_eq!(step(queue, overdue + 1, 3), (vec![3], vec![]));
+        assert!(queue.is_stuck());
     }
 }

@@ -10,6 +10,7 @@ use std::ops::{Bound, Range};
 use bytes::Bytes;
 
 use crate::command::glob::matches_channel;
+use crate::keyspace::subscribers::literal_prefix;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::server::clients::mailbox::Kind;
 
@@ -32,11 +33,6 @@ struct Channel {
     sharded: bool,
     /// In ascending order.
     items: VecDeque<ItemNumber>,
-}
-
-/// Returns the part of a pattern with which every matching channel begins.
-pub(super) fn literal_prefix(pattern: &[u8]) -> &[u8] {
-    &pattern[..pattern.iter().take_while(|byte| !b"*?[\\".contains(byte)).count()]
 }
 
 impl Lookup {

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::history::{History, messages_in};
-use super::lookup::literal_prefix;
 use super::subscriptions::{Audience, Subscriptions};
 use crate::command::users::UserTable;
+use crate::keyspace::subscribers::{Name, literal_prefix};
 use crate::keyspace::{ChannelMessage, EventClasses, Published};
 use crate::node::Publication;
 use crate::proxy::resumption::{Place, Position};
@@ -76,8 +76,9 @@ impl Sequence {
         passes
     }
 
-    /// Delivers the messages and events of an applied entry.
-    pub(super) fn add_entry(&self, publication: Publication) {
+    /// Delivers the messages and events of an applied entry. Unless `is_from_log` is set, the subscribers
+    /// that are not resumable get the messages from the proposer.
+    pub(super) fn add_entry(&self, publication: Publication, is_from_log: bool) {
         let Publication { index, items, is_proposer, is_replayed } = publication;
         let recent = &mut *self.recent.lock();
         if index != self.position().entry + 1 {
@@ -86,9 +87,8 @@ impl Sequence {
         }
         let mut delivery = self.subscriptions.begin_delivery();
         for item in &items {
-            // The other subscribers get a message in the order of its proposer (`forwarded.rs`).
-            let is_for_all =
-                if let Published::Message(_) = item { is_proposer } else { !is_replayed };
+            let is_sent = matches!(item, Published::Message(_)) && !is_from_log;
+            let is_for_all = if is_sent { is_proposer } else { !is_replayed };
             delivery.post_item(item, if is_for_all { Audience::All } else { Audience::Resumable });
         }
         delivery.finish(Position { entry: index, ..Position::default() });
@@ -158,22 +158,21 @@ impl Sequence {
     }
 
     /// Makes a client resumable whose subscriptions have just been restored. Its mailbox then has exactly the
-    /// messages that follow `from`.
-    pub(in crate::server) fn resume(
+    /// messages that follow `from`. `toggled` has the subscriptions that have begun or ended without the
+    /// proxy's knowledge, in order, each with the index of the entry at whose end that happened.
+    pub(super) fn resume(
         &self,
         (client, mailbox): (u64, &Arc<Mailbox>),
         user: &[u8],
         from: Position,
+        toggled: &[(u64, Name)],
     ) -> Result<(), NotResumed> {
         let own = Subscriptions::default();
-        let (mut hears_events, mut names) = (false, Vec::new());
-        for kind in [Kind::Channel, Kind::Pattern, Kind::ShardChannel] {
-            for name in mailbox.names(kind) {
-                hears_events |= may_match_events(kind, &name);
-                own.subscribe(kind, &name, client, mailbox);
-                names.push((kind, name));
-            }
-        }
+        let mut names = mailbox.all_names();
+        names.iter().for_each(|name| own.set_listening(name, client, mailbox, true));
+        names.extend(toggled.iter().map(|(_, name)| name.clone()));
+        let hears_events = names.iter().any(|(kind, name)| may_match_events(*kind, name));
+        let begins = |(kind, name): &Name| !mailbox.has(*kind, name);
         let history = &mut self.recent.lock().history;
         let start = self.start();
         if from.entry > start.entry {
@@ -187,8 +186,14 @@ impl Sequence {
             "this node has started or installed a snapshot since then, or too much has been published",
         ))?;
         self.subscriptions.make_resumable(client, mailbox, start);
-        let mut delivery = own.begin_delivery();
+        for (_, name) in toggled {
+            self.subscriptions.set_listening(name, client, mailbox, begins(name));
+        }
+        let (mut delivery, mut toggled) = (own.begin_delivery(), toggled.iter().peekable());
         for (place, item) in items {
+            while let Some((_, name)) = toggled.next_if(|it| Place::of_entry(it.0) < place) {
+                delivery.set_listening(name, client, mailbox, begins(name));
+            }
             delivery.post_item(item, Audience::Resumable);
             if place.index < rules_since && delivery.has_matched() {
                 return Err(NotResumed::Inexact(

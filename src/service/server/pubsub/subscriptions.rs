@@ -15,6 +15,7 @@ use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
 use crate::command::glob::matches_channel;
+use crate::keyspace::subscribers::Name;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::proxy::resumption::Position;
 use crate::server::clients::mailbox::{Kind, Mailbox, Posted, Push};
@@ -64,6 +65,37 @@ struct Posting<'a> {
     has_matched: bool,
 }
 
+/// Returns whether a subscription can match a client's message, and not only Sentinel's events.
+pub(super) fn is_for_clients(kind: Kind, name: &[u8]) -> bool {
+    kind != Kind::Channel || !ChannelMessage::is_reserved(name)
+}
+
+impl Index {
+    fn set_listening(&mut self, name: &Name, client: u64, mailbox: &Arc<Mailbox>, listens: bool) {
+        let (kind, name) = name;
+        if let Some(changed) = &mut self.changed {
+            changed.insert((*kind as u8, name.clone()));
+        }
+        let names = &mut self.names[*kind as usize];
+        if listens {
+            names.entry(name.clone()).or_default().insert(client, mailbox.clone());
+            if mailbox.is_resumable() {
+                self.resumable.insert(client, mailbox.clone());
+            }
+            return;
+        }
+        if !mailbox.has_subscriptions() {
+            self.resumable.remove(&client);
+        }
+        if let Some(subscribers) = names.get_mut(name) {
+            subscribers.remove(&client);
+            if subscribers.is_empty() {
+                names.remove(name);
+            }
+        }
+    }
+}
+
 impl Subscriptions {
     pub fn wake_queue(&self) -> &WakeQueue {
         &self.wake_queue
@@ -73,45 +105,54 @@ impl Subscriptions {
     pub fn subscribe(&self, kind: Kind, name: &[u8], client: u64, mailbox: &Arc<Mailbox>) {
         // The copy avoids keeping the connection's input buffer alive.
         let name = Bytes::copy_from_slice(name);
-        let mut index = self.index.lock();
         mailbox.add(kind, name.clone());
-        if let Some(changed) = &mut index.changed {
-            changed.insert((kind as u8, name.clone()));
-        }
-        index.names[kind as usize].entry(name).or_default().insert(client, mailbox.clone());
-        if mailbox.is_resumable() {
-            index.resumable.insert(client, mailbox.clone());
-        }
+        self.set_listening(&(kind, name), client, mailbox, true);
     }
 
     /// Ends one subscription of a client, if it exists.
-    pub fn unsubscribe(&self, kind: Kind, name: &[u8], client: u64, mailbox: &Mailbox) {
-        let mut index = self.index.lock();
-        if !mailbox.remove(kind, name) {
-            return;
-        }
-        if let Some(changed) = &mut index.changed {
-            changed.insert((kind as u8, Bytes::copy_from_slice(name)));
-        }
-        if !mailbox.has_subscriptions() {
-            index.resumable.remove(&client);
-        }
-        let names = &mut index.names[kind as usize];
-        if let Some(subscribers) = names.get_mut(name) {
-            subscribers.remove(&client);
-            if subscribers.is_empty() {
-                names.remove(name);
-            }
+    pub fn unsubscribe(&self, kind: Kind, name: &[u8], client: u64, mailbox: &Arc<Mailbox>) {
+        if mailbox.remove(kind, name) {
+            self.set_listening(&(kind, Bytes::copy_from_slice(name)), client, mailbox, false);
         }
     }
 
     /// Ends all subscriptions of a client.
-    pub fn unsubscribe_all(&self, client: u64, mailbox: &Mailbox) {
-        for kind in [Kind::Channel, Kind::Pattern, Kind::ShardChannel] {
-            for name in mailbox.names(kind) {
-                self.unsubscribe(kind, &name, client, mailbox);
-            }
+    pub fn unsubscribe_all(&self, client: u64, mailbox: &Arc<Mailbox>) {
+        for (kind, name) in mailbox.all_names() {
+            self.unsubscribe(kind, &name, client, mailbox);
         }
+    }
+
+    /// Starts or stops the delivery for one name, whatever the client has asked for.
+    pub(super) fn set_listening(
+        &self,
+        name: &Name,
+        client: u64,
+        mailbox: &Arc<Mailbox>,
+        listens: bool,
+    ) {
+        self.index.lock().set_listening(name, client, mailbox, listens);
+    }
+
+    /// Ends the connection of a subscriber, and the delivery for these names.
+    pub(super) fn cut_off(
+        &self,
+        client: u64,
+        mailbox: &Arc<Mailbox>,
+        names: impl IntoIterator<Item = Name>,
+    ) {
+        mailbox.cut_off();
+        names.into_iter().for_each(|name| self.set_listening(&name, client, mailbox, false));
+    }
+
+    /// Returns the subscribers that can get a client's message, except for exempt ones.
+    pub(super) fn subscribers_of_clients(&self) -> Subscribers {
+        let (index, mut found) = (self.index.lock(), Subscribers::new());
+        for (kind, names) in Kind::ALL.into_iter().zip(&index.names) {
+            let all = names.iter().filter(|it| is_for_clients(kind, it.0)).flat_map(|it| it.1);
+            found.extend(all.filter(|it| !it.1.is_exempt()).map(|(id, it)| (*id, it.clone())));
+        }
+        found
     }
 
     /// Begins or ceases to record which counts change. At the beginning, all count as changed.
@@ -240,6 +281,17 @@ impl Subscriptions {
 }
 
 impl Delivery<'_> {
+    /// Works like [`Subscriptions::set_listening`] for the further messages.
+    pub fn set_listening(
+        &mut self,
+        name: &Name,
+        client: u64,
+        mailbox: &Arc<Mailbox>,
+        listens: bool,
+    ) {
+        self.index.set_listening(name, client, mailbox, listens);
+    }
+
     /// Delivers a client's message or a keyspace event. Returns the number of deliveries.
     pub fn post_item(&mut self, item: &Published, audience: Audience) -> u64 {
         let [channels, patterns, _] = &self.index.names;

@@ -35,6 +35,8 @@ pub struct Attachment {
     /// Whether a write has been applied whose reply is in no frame yet.
     pub has_unsent_write: bool,
     pub is_irreplaceable: bool,
+    /// Whether the node has ended the connection so that the proxy opens another.
+    pub is_refused: bool,
     /// What the proxy knows of the connection's state.
     pub mirror: Mirror,
     /// When the round of a blocked command is next confirmed, on the monotonic clock. It is `None` until
@@ -112,6 +114,7 @@ impl Attachment {
     /// Ends the connection with a last note, unless it has ended already.
     pub fn end_with(&mut self, note: Note) {
         if self.phase != Phase::Ended {
+            self.is_refused = matches!(note, Note::Refused { .. });
             self.notes.push(note);
             self.phase = Phase::Ended;
         }

@@ -13,7 +13,7 @@ use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
 use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
-use crate::keyspace::{ChannelMessage, V3};
+use crate::keyspace::{ChannelMessage, V3, V6};
 use crate::node::ReplySlot;
 use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
@@ -27,6 +27,9 @@ use crate::status::{NodeInfo, NodeRole};
 /// How long a request sleeps for the read lease before it checks again. The end of the lease must
 /// refuse it even if the driver does not run.
 const READ_LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// How often a request checks whether the subscription table has begun to count.
+const COUNTS_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The result of a command handler. After `Err`, the request stays at the front of the queue and is
 /// handled again once the wait is over.
@@ -132,6 +135,31 @@ impl Context<'_> {
     /// log can tell a proxy whether a message has been sent, and keep it for a proxy's subscriber.
     pub fn must_log(&self, message: &ChannelMessage) -> bool {
         self.client.is_proxied() || self.shared.pubsub.subscriptions().reaches_resumable(message)
+    }
+
+    /// Returns whether the connection is about to close, so that the session must not wait.
+    pub fn is_closing(&self) -> bool {
+        self.client.connection().is_some_and(|it| it.must_finish() || it.is_killed())
+    }
+
+    /// Returns whether logged scripts get their counts of subscribers only from the subscription table.
+    pub fn counts_by_table(&self) -> bool {
+        self.shared.pubsub.is_attached() && self.has_cluster_version(V6)
+    }
+
+    /// Opens the subscription table, and makes a request wait until it counts. The request passes if this
+    /// node cannot open the table.
+    pub fn await_counts(&self) -> Result<(), Wait> {
+        let broker = &self.shared.pubsub;
+        if broker.is_counting()
+            || !self.counts_by_table()
+            || self.is_closing()
+            || self.check_writable().is_err()
+        {
+            return Ok(());
+        }
+        broker.with_registrar(|it, local| it.open_table(local));
+        Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL)))
     }
 
     /// Returns a slot for a reply of the consensus loop, which wakes the client's connection.

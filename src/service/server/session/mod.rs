@@ -49,6 +49,7 @@ mod rights;
 mod round;
 mod sampling;
 mod state;
+mod subscribing;
 mod transaction;
 mod turn;
 
@@ -73,6 +74,7 @@ use super::{Backend, ClientRefusal, Shared};
 use crate::command::users::DeniedIn;
 use crate::node::SubmissionReplies;
 use crate::planted::{Bug, plants};
+use crate::server::pubsub::registrar::Departure;
 use crate::server::statistics::acl_log::Denied;
 
 /// The server's side of one client connection.
@@ -135,6 +137,12 @@ impl Session {
     /// Returns whether the client of a proxy has a newer connection, so that this one must end.
     pub fn is_replaced(&self) -> bool {
         self.client.is_replaced()
+    }
+
+    /// Returns whether the node has decided to close this subscriber's connection.
+    #[doc(hidden)]
+    pub fn is_cut_off(&self) -> bool {
+        self.client.mailbox().is_cut_off()
     }
 
     /// Returns whether the client is a subscriber or a monitor.
@@ -278,7 +286,16 @@ impl Drop for Session {
             state.parking.unpark(shared, client);
         }
         state.publisher.forget_all(&shared.pubsub);
-        commands::subscribe::unsubscribe_all(&shared.pubsub, client);
+        if client.has_subscribed() {
+            let departure = match &state.attachment {
+                _ if client.is_dismissed() || client.forwarded().is_released() => Departure::Final,
+                Some(it) if it.is_refused || client.is_replaced() => Departure::Temporary,
+                Some(it) if it.phase != attachment::Phase::Ended => Departure::Unexplained,
+                _ => Departure::Final,
+            };
+            shared.pubsub.with_registrar(|it, local| it.leave(local, client, departure));
+        }
+        client.mailbox().take();
         shared.clients.remove(client.id());
     }
 }

@@ -6,7 +6,8 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::context::{Context, Wait};
-use super::data::questions::{Inquiry, SharedCounts};
+use super::data::legacy::PredictedCounts;
+use super::data::questions::{Asking, Inquiry, is_about_subscribers};
 use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
 use super::round::CurrentRound;
@@ -23,7 +24,7 @@ use crate::server::blocking::phases::Access;
 use crate::server::parameters::NewSettings;
 use crate::server::scripts::questions::FunctionLoad;
 use crate::server::users::logged_name;
-use crate::server::{ClientRefusal, ClientSubmission};
+use crate::server::{ClientRefusal, ClientSubmission, Shared};
 
 /// A batch of writes is submitted to the log once it has this many bytes. Its last command may take
 /// it over the limit.
@@ -57,6 +58,7 @@ pub enum Pending {
 #[derive(Default)]
 pub struct TransactionItem<'a> {
     pub level: u8,
+    pub asking: Asking,
     /// The random seed for the transaction's scripts, if it has any.
     pub seed: Option<u64>,
     pub once: Option<OnceMark>,
@@ -89,11 +91,7 @@ pub struct Pipeline {
     pub may_be_audited: bool,
     pub rewind: Rewind,
     pub round: CurrentRound,
-    /// The inquiry that the current request gets if it enters the log.
-    pub next_inquiry: Option<Inquiry>,
-    /// The hash of the current request's first script, if the log may return it for answers.
-    pub returnable_script: Option<u64>,
-    counts: Option<Box<SharedCounts>>,
+    pub counts: PredictedCounts,
     /// It is set if the batch has a WAIT or WAITAOF.
     pub waits: Option<Box<BatchedWaits>>,
     /// The inquiry of the batch's only item.
@@ -225,36 +223,56 @@ impl Pipeline {
     pub fn mark_tentative(
         &mut self,
         cx: Context,
+        asking: Asking,
         seed: Option<u64>,
         caching: Option<bool>,
         may_write: bool,
     ) {
-        self.add_checkpoint(cx, seed, caching, may_write);
+        let script = if let Asking::Returnable(script) = asking { Some(script) } else { None };
+        self.add_checkpoint(cx, script, seed, caching, may_write);
         batch::encode_tentative(&mut self.items);
-        self.supply_counts(cx);
+        if let Some(script) = script {
+            self.counts.supply(cx, script, &mut self.items);
+        }
     }
 
-    /// Lets the log return the next command or transaction if it has scripts, which then have a `seed`,
-    /// and they lack an answer. [`Inquiry::prepare`] has checked that this is possible.
+    /// Lets the log return the next command or transaction for answers, if `asking` says so.
     #[inline]
-    pub fn mark_returnable(&mut self, cx: Context, seed: Option<u64>, caching: Option<bool>) {
-        if seed.is_some() && self.returnable_script.is_some() && self.next_inquiry.is_none() {
-            self.add_checkpoint(cx, seed, caching, true);
+    pub fn mark_returnable(
+        &mut self,
+        cx: Context,
+        asking: Asking,
+        seed: Option<u64>,
+        caching: Option<bool>,
+    ) {
+        if let Asking::Returnable(script) = asking {
+            self.add_checkpoint(cx, Some(script), seed, caching, true);
             batch::encode_returnable(&mut self.items);
-            self.supply_counts(cx);
+            self.counts.supply(cx, script, &mut self.items);
         }
     }
 
-    fn supply_counts(&mut self, cx: Context) {
-        if let Some(script) = self.returnable_script {
-            let returns = self.rewind.count_rejoins();
-            self.counts.get_or_insert_default().supply(cx, script, returns, &mut self.items);
+    /// Records that the log has returned `script` because of these questions. It is alone in its next
+    /// submission, unless the prediction of counts lets it share one.
+    pub fn note_returned(&mut self, shared: &Shared, script: u64, asked: &[Question]) {
+        match self.counts.is_used() {
+            true if self.counts.learn(shared, script, asked) => self.rewind.rejoin(),
+            // Once the subscription table counts, the script no longer asks.
+            false if asked.iter().all(is_about_subscribers) => (),
+            _ => shared.scripts.questions.mark_asking(script, shared.clock.now_us()),
         }
+    }
+
+    /// Records that all requests have their replies.
+    pub fn end(&mut self) {
+        self.rewind.end_pipeline();
+        self.counts = PredictedCounts::default();
     }
 
     fn add_checkpoint(
         &mut self,
         cx: Context,
+        script: Option<u64>,
         seed: Option<u64>,
         caching: Option<bool>,
         may_write: bool,
@@ -265,7 +283,7 @@ impl Pipeline {
             pending: self.pending.len(),
             db: cx.client.db(),
             seed,
-            script: self.returnable_script,
+            script,
             caching,
             may_write,
             transaction: None,
@@ -278,6 +296,7 @@ impl Pipeline {
         &mut self,
         cx: Context,
         call: Admitted,
+        asking: Asking,
         seed: Option<u64>,
         once: Option<OnceMark>,
         estimate: usize,
@@ -286,7 +305,7 @@ impl Pipeline {
             self.function_load = Some(cx.shared.scripts.questions.begin_load());
         }
         self.has_scripts |= call.spec().does(Behaviour::FlushesScripts);
-        self.begin_item(cx, call.spec().level(call.args()), seed, estimate);
+        self.begin_item(cx, asking, call.spec().level(call.args()), seed, estimate);
         self.mark_round(|| None);
         once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
         batch::encode_command(&mut self.items, cx.client.db(), call.args());
@@ -307,7 +326,7 @@ impl Pipeline {
         if item.loads_functions {
             self.function_load = Some(cx.shared.scripts.questions.begin_load());
         }
-        self.begin_item(cx, item.level, item.seed, item.estimate);
+        self.begin_item(cx, item.asking, item.level, item.seed, item.estimate);
         self.mark_round(|| Some(layout.describe(cx.client.db())));
         item.once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
         let calls = calls.inspect(|(_, args)| self.has_scripts |= is(&args[0], "SCRIPT"));
@@ -326,12 +345,18 @@ impl Pipeline {
         std::mem::take(&mut self.settings)
     }
 
-    fn begin_item(&mut self, cx: Context, level: u8, seed: Option<u64>, estimate: usize) {
-        // A request that was refused can have left its inquiry behind.
-        let inquiry = self.next_inquiry.take().filter(|it| it.has_scripts() == seed.is_some());
-        if let Some(mut inquiry) = inquiry.filter(|_| cx.has_cluster_version(V3)) {
-            inquiry.begin(cx, &mut self.items);
-            self.inquiry = Some(inquiry);
+    fn begin_item(
+        &mut self,
+        cx: Context,
+        asking: Asking,
+        level: u8,
+        seed: Option<u64>,
+        estimate: usize,
+    ) {
+        if let Asking::Alone(script) = asking
+            && cx.has_cluster_version(V3)
+        {
+            self.inquiry = Some(Inquiry::begin(cx, script, &mut self.items));
         }
         batch::encode_level(&mut self.items, level);
         if let Some(seed) = seed {
@@ -386,6 +411,12 @@ impl Pipeline {
         inquiry.unanswered = Some(questions);
     }
 
+    /// Returns whether the batch in flight has asked about subscribers in vain.
+    pub fn lacks_counts(&self) -> bool {
+        let unanswered = self.inquiry.as_ref().and_then(|it| it.unanswered.as_ref());
+        unanswered.is_some_and(|questions| questions.iter().any(is_about_subscribers))
+    }
+
     /// If the in-flight batch lacks answers, returns it with them, or the error that is its reply.
     pub fn resubmit(&mut self, cx: Context) -> Option<Result<ClientSubmission, Reply>> {
         let (inquiry, submission) = (self.inquiry.as_mut()?, self.in_flight.as_mut()?);
@@ -399,7 +430,8 @@ impl Pipeline {
     /// Marks the in-flight batch as finished, and returns it with the replies that waited for it.
     pub fn complete(&mut self) -> (ClientSubmission, Vec<Pending>) {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
-        (self.inquiry, self.function_load, self.counts, self.waits) = (None, None, None, None);
+        (self.inquiry, self.function_load, self.waits) = (None, None, None);
+        self.counts.end_submission();
         (submission, std::mem::take(&mut self.pending))
     }
 

@@ -10,7 +10,6 @@ use super::attachment::Phase;
 use super::audit::Reporter;
 use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
-use super::data::questions::SharedCounts;
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
 use super::resolution::{Resolution, RoundState, resolve};
@@ -58,6 +57,9 @@ impl Responder<'_> {
                 replies.into_iter().for_each(|reply| self.reply(reply));
             }
             Response::RepliesAmongMessages { earlier, mut replies } => {
+                if earlier > 0 && self.client.is_changing_subscriptions() {
+                    self.deliver_oldest(earlier);
+                }
                 self.deliver_around(earlier, &mut replies);
                 replies.into_iter().for_each(|reply| self.reply(reply));
             }
@@ -98,7 +100,9 @@ impl Responder<'_> {
     /// Encodes a reply, unless CLIENT REPLY suppresses it. Pushed messages are never suppressed.
     pub fn send(&mut self, reply: &Reply) {
         if self.state.reply_mode.is_on() || matches!(reply, Reply::Push(_)) {
-            reply.encode(self.client.protocol(), self.out);
+            let is_held = self.client.is_changing_subscriptions();
+            let out = if is_held { &mut self.state.unconfirmed } else { &mut *self.out };
+            reply.encode(self.client.protocol(), out);
         }
     }
 
@@ -124,7 +128,10 @@ impl Responder<'_> {
     }
 
     fn holds_output(&self) -> bool {
-        self.state.applied.is_some() || self.state.pipeline.holds_outcome() || self.is_restoring()
+        self.state.applied.is_some()
+            || self.state.pipeline.holds_outcome()
+            || self.is_restoring()
+            || self.client.mailbox().holds_messages()
     }
 
     fn may_push(&self) -> bool {
@@ -139,6 +146,10 @@ impl Responder<'_> {
     /// to the caller if it delivers nothing.
     fn deliver_around(&mut self, earlier: usize, replies: &mut Vec<Reply>) {
         if self.holds_output() {
+            // No later delivery may come to report that the held messages are incomplete.
+            if self.client.mailbox().holds_messages() && self.client.mailbox().is_cut_off() {
+                self.state.attachment.iter_mut().for_each(|it| it.note_served(None));
+            }
             return;
         }
         let may_push = self.may_push();
@@ -208,11 +219,9 @@ impl Responder<'_> {
     pub fn resume_waits(&mut self, cx: Context) -> Result<(), Wait> {
         let SessionState { pipeline, parking, attachment, .. } = &mut *self.state;
         let Some(waits) = &pipeline.waits else { return Ok(()) };
-        let is_closing =
-            || cx.client.connection().is_some_and(|it| it.must_finish() || it.is_killed());
         match waits.poll(cx, parking) {
             Ok(copies) => pipeline.report_copies(copies),
-            Err(wait) if !is_closing() => return Err(wait),
+            Err(wait) if !cx.is_closing() => return Err(wait),
             Err(_) => {
                 pipeline.report_copies(waits.without_local_copy());
                 attachment.iter_mut().for_each(|it| it.refuse(ClientRefusal::Uncertain));
@@ -342,11 +351,8 @@ impl Responder<'_> {
 
     /// Prepares to handle the request of a returned item again. `retry` is what the log has asked for.
     fn restore(&mut self, checkpoint: Checkpoint, retry: Option<Retry>) {
-        if let (Some(script), Some(Retry::WithAnswers(asked))) = (checkpoint.script, retry)
-            && !(SharedCounts::learn(self.shared, script, asked)
-                && self.state.pipeline.rewind.rejoin())
-        {
-            self.shared.scripts.questions.mark_asking(script, self.shared.clock.now_us());
+        if let (Some(script), Some(Retry::WithAnswers(asked))) = (checkpoint.script, retry) {
+            self.state.pipeline.note_returned(self.shared, script, asked);
         }
         self.state.reply_mode.repeat_request();
         self.state.tracking.repeat_request(checkpoint.caching);
@@ -363,7 +369,7 @@ impl Responder<'_> {
     fn send_messages(&mut self, messages: impl IntoIterator<Item = Arc<Push>>) {
         self.rights.renew(self.shared, self.client, None);
         if !self.client.is_killed() {
-            messages.into_iter().for_each(|message| self.send(&message.reply));
+            messages.into_iter().for_each(|it| it.reply.encode(self.client.protocol(), self.out));
         }
     }
 

@@ -20,8 +20,6 @@ use crate::command::table;
 const TENTATIVE_MAX: usize = 1024;
 /// The most items of one submission that can be returned.
 const ITEMS_MAX: usize = 16 * TENTATIVE_MAX;
-/// How often the returned items of one pipeline may join a batch again.
-const REJOINS_MAX: u8 = 4;
 
 /// The state of a session just before it added a tentative item to its batch.
 pub struct Checkpoint {
@@ -65,7 +63,6 @@ pub struct Rewind {
     /// How many tentative items the next submission may have. Each return halves it, so the work
     /// for a pipeline is linear in its length even if all its reads are long.
     items_max: usize,
-    rejoins_left: u8,
     /// The number of queued requests behind the last write, once it is known in this turn.
     behind_last_write: Option<usize>,
 }
@@ -79,7 +76,6 @@ impl Default for Rewind {
             repeated: VecDeque::new(),
             is_at_returned_item: false,
             items_max: ITEMS_MAX,
-            rejoins_left: REJOINS_MAX,
             behind_last_write: None,
         }
     }
@@ -99,20 +95,12 @@ impl Rewind {
 
     /// Records that all requests have their replies, so that their returns do not limit later ones.
     pub fn end_pipeline(&mut self) {
-        (self.items_max, self.rejoins_left) = (ITEMS_MAX, REJOINS_MAX);
+        self.items_max = ITEMS_MAX;
     }
 
     /// Lets the item that has just been returned join the next batch, because the cause is gone.
-    /// Returns false if that has happened too often.
-    pub fn rejoin(&mut self) -> bool {
-        let Some(left) = self.rejoins_left.checked_sub(1) else { return false };
-        (self.is_at_returned_item, self.items_max, self.rejoins_left) = (false, ITEMS_MAX, left);
-        true
-    }
-
-    /// Returns how often [`Rewind::rejoin`] has succeeded in this pipeline.
-    pub fn count_rejoins(&self) -> u8 {
-        REJOINS_MAX - self.rejoins_left
+    pub fn rejoin(&mut self) {
+        (self.is_at_returned_item, self.items_max) = (false, ITEMS_MAX);
     }
 
     /// Returns how many of the queued requests have never been handled.

@@ -1,5 +1,6 @@
 //! The state that only a session's own thread uses.
 
+use bytes::BytesMut;
 use resp::Reply;
 
 use super::accounting::Accounting;
@@ -36,6 +37,8 @@ pub struct SessionState {
     pub is_known_backup: bool,
     pub deletion_slots: DeletionSlots,
     pub publisher: Publisher,
+    /// The encoded replies to a change of subscriptions that waits for the log.
+    pub unconfirmed: BytesMut,
     pub exporting: Exporting,
     pub reply_mode: ReplyMode,
     pub accounting: Accounting,
@@ -60,6 +63,7 @@ impl SessionState {
             is_known_backup: false,
             deletion_slots: DeletionSlots::default(),
             publisher: Publisher::default(),
+            unconfirmed: BytesMut::new(),
             exporting: Exporting::default(),
             reply_mode: ReplyMode::default(),
             accounting: Accounting::default(),

@@ -13,7 +13,7 @@ use super::proxied::{self, Next};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
-use super::{key_use, monitor};
+use super::{key_use, monitor, subscribing};
 use crate::client_memory::PIECE_BYTES;
 use crate::command::apply::NotRun;
 use crate::proxy::protocol::Note;
@@ -61,6 +61,11 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
         requests.clear();
         return Step::Close;
     }
+    if responder.state.pipeline.lacks_counts()
+        && let Err(Wait::Park(_, longest)) = cx.await_counts()
+    {
+        return Step::Park(longest);
+    }
     match responder.state.pipeline.resubmit(cx) {
         Some(Ok(submission)) => return Step::Submit(submission),
         Some(Err(error)) => {
@@ -84,7 +89,7 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
         state.reader.release_room(cx, responder.out.len());
     }
     if requests.is_empty() && state.pipeline.is_empty() {
-        state.pipeline.rewind.end_pipeline();
+        state.pipeline.end();
     }
     state.reader.end_turn(cx.shared.stats.counters());
     state.accounting.end_turn(cx);
@@ -134,7 +139,13 @@ fn handle_requests(
         }
     }
     let began_us = if requests.len() > 1 { cx.now_us() } else { u64::MAX };
-    while !requests.is_empty() && !has_ended(responder.state) {
+    loop {
+        if let Some(step) = subscribing::settle(cx, responder, requests.front()) {
+            return step;
+        }
+        if requests.is_empty() || has_ended(responder.state) {
+            break;
+        }
         let state = &mut *responder.state;
         if cx.renew_rights() && cx.client.is_killed() {
             requests.clear();
@@ -224,6 +235,9 @@ fn handle_requests(
         {
             break;
         }
+    }
+    if let Some(step) = subscribing::settle(cx, responder, requests.front()) {
+        return step;
     }
     let state = &mut *responder.state;
     if state.pipeline.has_items() && !has_ended(state) {

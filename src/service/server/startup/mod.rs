@@ -196,6 +196,9 @@ impl Server {
             services,
         );
         let backend = Arc::new(backend.with_settings(settings.clone()));
+        if !options.membership.own().is_witness() {
+            super::events::attach_broker(&shared, node.handle(), options.membership.own_id());
+        }
         master_events.attach(backend.clone(), shared.clone());
         loaded.mode.apply(&shared, &backend).await?;
         let mut sockets = Vec::from_iter(loaded.clients.map(Socket::Tcp));

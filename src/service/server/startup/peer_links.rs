@@ -256,6 +256,11 @@ impl PeerLinks {
                     let deliver = move || receiver.pubsub.receive(from, message);
                     shared.relay.run_for_message(frame.len(), deliver);
                 }
+                Some(PeerMessage::Subscriptions(report)) => {
+                    let receiver = shared.clone();
+                    let propose = move || receiver.pubsub.receive_report(from, &report);
+                    shared.relay.run_for_message(frame.len(), propose);
+                }
                 Some(PeerMessage::HasUsers) => {
                     let receiver = shared.clone();
                     shared

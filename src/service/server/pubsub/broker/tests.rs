@@ -1,7 +1,11 @@
 //! Tests the exchange of messages between brokers.
 
+use bytes::Bytes;
+
 use super::*;
-use crate::server::clients::mailbox::Mailbox;
+use crate::keyspace::Published;
+use crate::server::clients::mailbox::{Kind, Mailbox};
+use crate::server::pubsub::outgoing::WINDOW_BYTES;
 
 /// Returns a broker in a three-node cluster that can reach only the nodes in `reached`, and a
 /// record of the messages that it sends.
@@ -52,7 +56,7 @@ fn subscribers_of_all_nodes_count_once() {
     answer(&broker, 2, number, 4);
     assert_eq!(broker.received(number, false), Received::By(vec![7]));
     broker.forget(number);
-    assert!(broker.sent.lock().receipts.is_empty());
+    assert_eq!(broker.received(number, false), Received::Unconfirmed(Vec::new()));
 }
 
 #[test]
@@ -114,8 +118,8 @@ impl Pair {
     }
 
     fn tick(&self, now_us: u64) {
-        self.master().tick_in_version_5(None, now_us);
-        self.replica().tick_in_version_5(Some(NodeId(0)), now_us);
+        self.master().tick_as(V5, None, now_us);
+        self.replica().tick_as(V5, Some(NodeId(0)), now_us);
         self.carry(1);
         self.carry(0);
     }

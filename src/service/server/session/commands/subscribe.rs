@@ -8,6 +8,8 @@ use resp::Reply;
 use super::help::{self, help, subcommand_syntax};
 use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
+use crate::command::parse::is;
+use crate::command::subscribers::Query;
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::broker::Broker;
@@ -25,8 +27,7 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
         Action::Connection(Connection::SUnsubscribe) => (Kind::ShardChannel, false),
         _ => unreachable!("{} does not change subscriptions", call.spec().name),
     };
-    let (subscriptions, mailbox, names) =
-        (broker.subscriptions(), client.mailbox_for_subscribing(), &call.args()[1..]);
+    let (mailbox, names) = (client.mailbox(), &call.args()[1..]);
     // UNSUBSCRIBE without names ends all subscriptions of its kind.
     let all = if names.is_empty() { mailbox.names(kind) } else { Vec::new() };
     let reply = |name: Reply| {
@@ -38,14 +39,12 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
         Reply::Push(vec![Reply::bulk(call.spec().name), name, Reply::Integer(count as i64)])
     };
     let mut replies = Vec::with_capacity(names.len().max(1));
-    for name in names.iter().chain(&all) {
-        match subscribes {
-            true => subscriptions.subscribe(kind, name, client.id(), mailbox),
-            false => subscriptions.unsubscribe(kind, name, client.id(), mailbox),
+    broker.with_registrar(|registrar, local| {
+        for name in names.iter().chain(&all) {
+            registrar.change(local, client, (kind, &name[..]), subscribes);
+            replies.push(reply(Reply::Bulk(name.clone())));
         }
-        replies.push(reply(Reply::Bulk(name.clone())));
-    }
-    broker.report_subscribers(false);
+    });
     if replies.is_empty() {
         replies.push(reply(Reply::Null));
     }
@@ -61,37 +60,33 @@ pub fn change_in_transaction(broker: &Broker, client: &ClientState, call: Admitt
     change(broker, client, call).swap_remove(0)
 }
 
-/// Ends all subscriptions of a client and drops its pending messages.
+/// Ends all subscriptions of a client, without replies.
 pub fn unsubscribe_all(broker: &Broker, client: &ClientState) {
     if client.is_subscribed() {
-        broker.subscriptions().unsubscribe_all(client.id(), client.mailbox());
+        broker.with_registrar(|registrar, local| {
+            for (kind, name) in client.mailbox().all_names() {
+                registrar.change(local, client, (kind, &name[..]), false);
+            }
+        });
     }
-    client.mailbox().take();
 }
 
-/// Implements PUBSUB.
+/// Implements PUBSUB for the subscribers of this node.
 pub fn pubsub(subscriptions: &Subscriptions, args: &[Bytes]) -> Reply {
-    let rest = &args[2..];
-    let names = |kind| match rest {
-        [] | [_] => {
-            let names = subscriptions.names(kind, rest.first().map(|pattern| &pattern[..]));
+    match Query::of(args) {
+        Some(Query::Names(kind, pattern)) => {
+            let names = subscriptions.names(kind, pattern.map(|pattern| &pattern[..]));
             Reply::Array(names.into_iter().map(Reply::Bulk).collect())
         }
-        _ => subcommand_syntax("PUBSUB", &args[1]),
-    };
-    let subscribers = |kind| {
-        let count = |name: &Bytes| {
-            let count = subscriptions.subscribers(kind, name) as i64;
-            [Reply::Bulk(name.clone()), Reply::Integer(count)]
-        };
-        Reply::Array(rest.iter().flat_map(count).collect())
-    };
-    match String::from_utf8_lossy(&args[1]).to_ascii_lowercase().as_str() {
-        "channels" => names(Kind::Channel),
-        "shardchannels" => names(Kind::ShardChannel),
-        "numsub" => subscribers(Kind::Channel),
-        "shardnumsub" => subscribers(Kind::ShardChannel),
-        "numpat" => Reply::Integer(subscriptions.count(Kind::Pattern) as i64),
-        _ => help(help::PUBSUB),
+        Some(Query::Counts(kind, names)) => {
+            let count = |name: &Bytes| {
+                let count = subscriptions.subscribers(kind, name) as i64;
+                [Reply::Bulk(name.clone()), Reply::Integer(count)]
+            };
+            Reply::Array(names.iter().flat_map(count).collect())
+        }
+        Some(Query::Patterns) => Reply::Integer(subscriptions.count(Kind::Pattern) as i64),
+        None if is(&args[1], "HELP") => help(help::PUBSUB),
+        None => subcommand_syntax("PUBSUB", &args[1]),
     }
 }

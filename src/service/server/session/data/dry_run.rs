@@ -61,7 +61,7 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
             let _running = scripts::register_running(cx, call, &scripts, budget);
             let outcome = on_view(call, &ReadContext::new(&view, caller.as_ref(), &scripts));
             denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
-            let reply = outcome.map(settle).transpose()?;
+            let reply = outcome.map(settle).transpose()?.filter(|_| !scripts.must_log_messages());
             script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
             if reply.is_some() {
                 key_use::record_of_scripts(cx, cx.client.db(), &scripts);

@@ -6,6 +6,7 @@
 
 mod ahead;
 pub mod dry_run;
+pub mod legacy;
 pub mod long_read;
 mod paging;
 pub mod questions;
@@ -29,6 +30,8 @@ pub struct DataContext<'a> {
     pub pipeline: &'a mut Pipeline,
     pub reader: &'a mut Reader,
     pub tracking: &'a mut ClientTracking,
+    /// How the request gets its answers if it enters the log.
+    pub asking: questions::Asking,
 }
 
 /// Sorts the memtables so that they can be scanned, unless they are already sorted. This can take a

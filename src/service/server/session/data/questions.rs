@@ -4,27 +4,21 @@
 //! other write of its client may overtake it. So it must be alone in its submission. A script that is
 //! not known to ask shares a submission, and the log returns it if it asks after all.
 //!
-//! The count of a PUBLISH does not depend on the client's earlier writes. So the scripts of a pipeline
-//! share the counts that they have needed recently ([`SharedCounts`]), and need not be alone. Where
-//! those do not predict their questions, they get the counts of all subscriptions.
-
-use std::collections::BTreeSet;
+//! A question about subscribers makes the request wait for the subscription table instead.
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
-use super::Reader;
 use super::reader::{NoResult, Observed, ReadAt};
+use super::{Reader, legacy};
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::batch;
 use crate::command::limits::limit_reply;
-use crate::command::parse::{command_bytes, integer, is};
+use crate::command::parse::command_bytes;
 use crate::command::scripting::code_of;
-use crate::command::scripting::questions::{Answers, Question, RECEIVERS, appear_in, of_count};
+use crate::command::scripting::questions::{Answers, Question, Topic, appear_in};
 use crate::command::spec::{Behaviour, Spec};
-use crate::keyspace::{ChannelMessage, V5, View};
-use crate::server::Shared;
-use crate::server::clients::mailbox::Kind;
+use crate::keyspace::{ChannelMessage, V5, V6, View};
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Wait};
@@ -32,24 +26,22 @@ use crate::server::session::parked::wait;
 use crate::server::session::pipeline::Pipeline;
 
 /// How often answers are added for one request.
-const ROUNDS_MAX: u32 = 16;
+pub(super) const ROUNDS_MAX: u32 = 16;
 /// The most memory of the questions and answers of a request that runs on a view.
 const ON_VIEW_BYTES_MAX: usize = 64 << 20;
 /// The same for a request in the log, which has no room for much more than the largest command.
-const IN_LOG_BYTES_MAX: usize = 1 << 20;
-/// The same for the counts of a pipeline.
-const SHARED_BYTES_MAX: usize = IN_LOG_BYTES_MAX / 2;
+pub(super) const IN_LOG_BYTES_MAX: usize = 1 << 20;
 
 /// The answers that the scripts of one request have needed so far.
 #[derive(Default)]
-struct Answered {
-    answers: Answers,
+pub(super) struct Answered {
+    pub answers: Answers,
     bytes: usize,
-    rounds: u32,
+    pub rounds: u32,
 }
 
 impl Answered {
-    fn add(
+    pub fn add(
         &mut self,
         cx: Context,
         questions: Vec<Question>,
@@ -62,7 +54,7 @@ impl Answered {
                  INFO, PUBSUB, OBJECT or the count of PUBLISH (do not derive them from the time, or each from the previous reply)"
             )));
         }
-        for (question, answer) in questions.into_iter().flat_map(|it| answers_to(cx, it)) {
+        for (question, answer) in questions.into_iter().flat_map(|it| legacy::answers_to(cx, it)) {
             self.bytes += command_bytes(&question) + answer.memory_bytes();
             if self.bytes > bytes_max {
                 return Err(limit_reply(format!(
@@ -76,51 +68,29 @@ impl Answered {
     }
 }
 
-/// Returns the answer to a question, and those that it implies.
-fn answers_to(cx: Context, question: Question) -> Vec<(Question, Reply)> {
-    let prefix = match &question[..] {
-        [name, prefix] if name == RECEIVERS => prefix,
-        _ => return vec![(question.clone(), answer(cx, &question))],
-    };
-    let Some(subscribed) = cx.shared.pubsub.subscriptions_for(prefix) else {
-        return vec![(question, Reply::Null)];
-    };
-    let (mut answers, mut patterns) = (Vec::new(), Vec::new());
-    for (kind, name, count) in subscribed {
-        if kind == Kind::Pattern {
-            patterns.extend([Reply::Bulk(name), Reply::Integer(count as i64)]);
-        } else {
-            let asked = of_count(kind == Kind::ShardChannel, name);
-            answers.push((asked.clone(), answer(cx, &asked)));
-        }
-    }
-    answers.push((question, Reply::Array(patterns)));
-    answers
-}
-
-fn answer(cx: Context, question: &Question) -> Reply {
-    let number = |word: &Bytes| integer(word).unwrap_or(0) as u64;
+pub(super) fn answer(cx: Context, question: &Question) -> Reply {
     let count = |count: u64| Reply::Integer(count as i64);
-    match &question[..] {
-        [name, sections @ ..] if is(name, "INFO") => commands::info(cx, sections),
-        [name, ..] if is(name, "WAIT") => {
-            wait::in_script(cx, question).unwrap_or_else(|error| error)
+    let (eviction, now_ms) = (cx.shared.eviction.get(), cx.backend.stamp_ms());
+    match Topic::of(question) {
+        Some(Topic::Info(sections)) => commands::info(cx, sections),
+        Some(Topic::Wait) => wait::in_script(cx, question).unwrap_or_else(|error| error),
+        Some(Topic::PubSub(_)) => subscribe::pubsub(cx.shared.pubsub.subscriptions(), question),
+        Some(Topic::Receivers(is_sharded, channel)) => {
+            count(cx.shared.pubsub.count_receivers(&ChannelMessage::new(is_sharded, channel, &[])))
         }
-        [name, channel] if is(name, "PUBLISH") || is(name, "SPUBLISH") => {
-            let message = ChannelMessage::new(is(name, "SPUBLISH"), channel, &[]);
-            count(cx.shared.pubsub.count_receivers(&message))
+        Some(Topic::Cursor(cursor)) => {
+            cx.shared.cursors.lock().find(cursor).map_or(Reply::Null, Reply::Bulk)
         }
-        [name, cursor] if is(name, "SCAN") => {
-            cx.shared.cursors.lock().find(number(cursor)).map_or(Reply::Null, Reply::Bulk)
+        Some(Topic::Frequency(space, key)) => {
+            count(eviction.map_or(0, |it| it.frequency(space, key, now_ms)))
         }
-        [name, space, key] if is(name, "IDLETIME") || is(name, "FREQ") => {
-            let (space, now_ms) = (number(space) as u32, cx.backend.stamp_ms());
-            count(cx.shared.eviction.get().map_or(0, |eviction| match is(name, "FREQ") {
-                true => eviction.frequency(space, key, now_ms),
-                false => eviction.idle_ms(space, key, now_ms) / 1000,
-            }))
+        Some(Topic::IdleTime(space, key)) => {
+            // The index is read first, so that the time includes every write up to it.
+            let index = count(eviction.map_or(0, |it| it.recorded_index()));
+            let idle_s = count(eviction.map_or(0, |it| it.idle_ms(space, key, now_ms) / 1000));
+            if cx.has_cluster_version(V6) { Reply::Array(vec![idle_s, index]) } else { idle_s }
         }
-        _ => subscribe::pubsub(cx.shared.pubsub.subscriptions(), question),
+        Some(Topic::ReceiversByPrefix(_)) | None => Reply::Null,
     }
 }
 
@@ -168,6 +138,9 @@ pub fn view<T>(
         match attempt {
             Ok(value) => return Ok(value),
             Err(questions) => {
+                if questions.iter().any(is_about_subscribers) {
+                    cx.await_counts().map_err(NoResult::Retry)?;
+                }
                 let questions = answered.answers.widen(questions);
                 answered.add(cx, questions, ON_VIEW_BYTES_MAX).map_err(NoResult::OverLimit)?;
             }
@@ -176,74 +149,66 @@ pub fn view<T>(
 }
 
 /// Returns whether a question is about the receivers of a message.
-fn is_about_receivers(question: &Question) -> bool {
-    ["PUBLISH", "SPUBLISH", RECEIVERS].iter().any(|name| question[0] == name)
+pub(super) fn is_about_receivers(question: &Question) -> bool {
+    matches!(Topic::of(question), Some(Topic::Receivers(..) | Topic::ReceiversByPrefix(_)))
 }
 
-/// Appends the counts of all subscriptions to `items`. Returns false instead if they are too many.
-fn supply_all_counts(cx: Context, items: &mut BytesMut) -> bool {
-    let all = answers_to(cx, vec![RECEIVERS.into(), Bytes::new()]);
-    if matches!(all[..], [(_, Reply::Null)]) {
-        return false;
-    }
-    let mut answers = Answers::default();
-    all.into_iter().for_each(|(question, answer)| answers.insert(question, answer));
-    batch::encode_answers(items, &answers);
-    true
+/// Returns whether the subscription table makes a question unnecessary.
+pub fn is_about_subscribers(question: &Question) -> bool {
+    is_about_receivers(question) || matches!(Topic::of(question), Some(Topic::PubSub(Some(_))))
 }
 
-/// The counts of receivers that the scripts of one submission share.
-#[derive(Default)]
-pub struct SharedCounts {
-    /// The hashes of the scripts whose recent questions are answered.
-    scripts: BTreeSet<u64>,
-    /// Those questions.
-    questions: BTreeSet<Question>,
-    answered: Answered,
-    /// Whether the submission has the counts of all subscriptions, once that has been tried.
-    has_all: Option<bool>,
+/// How a request gets its answers in the log. A script is named by the hash of the request's first one.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Asking {
+    /// It gets none.
+    #[default]
+    No,
+    /// It shares its submission, and the log returns it to its session if it asks.
+    Returnable(u64),
+    /// It is alone in its submission, which an [`Inquiry`] proposes again with the answers.
+    Alone(Option<u64>),
 }
 
-impl SharedCounts {
-    /// Appends all counts to `items`, if `script` is new in the submission and will probably ask. A
-    /// script whose counts find no room is returned. `returns` says how often the log has returned a
-    /// script of this pipeline for a count.
-    pub fn supply(&mut self, cx: Context, script: u64, returns: u8, items: &mut BytesMut) {
-        if self.has_all == Some(true)
-            || items.len() > IN_LOG_BYTES_MAX - SHARED_BYTES_MAX
-            || !self.scripts.insert(script)
-        {
-            return;
+impl Asking {
+    /// Decides for a transaction that is alone in its submission anyway.
+    pub fn when_alone<'a>(calls: impl Iterator<Item = Admitted<'a>>) -> Asking {
+        let mut askers = calls.filter(|call| Asker::of(call.spec()) != Asker::None).peekable();
+        if askers.peek().is_none() {
+            return Asking::No;
         }
-        let mut recent = cx.shared.scripts.questions.questions(script, cx.now_us());
-        recent.retain(is_about_receivers);
-        // All counts may be large, so a pipeline that repeats one script first tries that script's own.
-        let is_unpredictable = returns > 1 || returns == 1 && recent.is_empty();
-        if (is_unpredictable || self.answered.rounds >= ROUNDS_MAX)
-            && *self.has_all.get_or_insert_with(|| supply_all_counts(cx, items))
-        {
-            return;
-        }
-        recent.retain(|question| self.questions.insert(question.clone()));
-        if !recent.is_empty() && self.answered.add(cx, recent, SHARED_BYTES_MAX).is_ok() {
-            batch::encode_answers(items, &self.answered.answers);
-        }
+        Asking::Alone(askers.find(|call| call.spec().runs_lua()).map(|call| hash(&call.args()[1])))
     }
 
-    /// Remembers the questions for which `script` was returned, if a pipeline can share their answers.
-    /// Returns whether it can.
-    pub fn learn(shared: &Shared, script: u64, asked: &[Question]) -> bool {
-        if !asked.iter().all(is_about_receivers) {
-            return false;
+    /// Decides how the scripts among `calls` get their answers in the log. The request is alone,
+    /// after the client's earlier writes, if a script may ask, if it would be alone anyway, or if the
+    /// session could not handle it again.
+    #[inline]
+    pub fn decide<'a>(
+        cx: Context,
+        pipeline: &Pipeline,
+        calls: impl Iterator<Item = Admitted<'a>>,
+        is_last_request: bool,
+        can_rewind: impl Fn() -> bool,
+    ) -> Result<Asking, Wait> {
+        let (mut first, mut follows_load) = (None, false);
+        let mut is_needed = is_last_request && pipeline.is_empty();
+        for call in calls {
+            follows_load |= call.spec().does(Behaviour::LoadsFunctions);
+            if call.spec().runs_lua() {
+                let script = hash(&call.args()[1]);
+                first.get_or_insert(script);
+                is_needed = is_needed || follows_load || may_ask(cx, call, script);
+            }
         }
-        let (known, now_us) = (&shared.scripts.questions, shared.clock.now_us());
-        let (mut recent, mut earlier) = (known.questions(script, now_us), Answers::default());
-        recent.iter().for_each(|question| earlier.insert(question.clone(), Reply::Null));
-        // Another session may have asked the same meanwhile.
-        let new = asked.iter().filter(|it| !recent.contains(it)).cloned().collect();
-        recent.extend(earlier.widen(new));
-        known.remember(script, now_us, &recent);
-        true
+        match first {
+            None => Ok(Asking::No),
+            Some(_) if !is_needed && !cx.has_cluster_version(V5) => Ok(Asking::No),
+            Some(script) if !is_needed && pipeline.rewind.may_return() && can_rewind() => {
+                Ok(Asking::Returnable(script))
+            }
+            Some(_) => pipeline.require_empty().map(|()| Asking::Alone(first)),
+        }
     }
 }
 
@@ -259,62 +224,17 @@ pub struct Inquiry {
 }
 
 impl Inquiry {
-    /// Returns an inquiry if any of `calls` can ask.
-    pub fn of<'a>(calls: impl Iterator<Item = Admitted<'a>>) -> Option<Inquiry> {
-        let mut askers = calls.filter(|call| Asker::of(call.spec()) != Asker::None).peekable();
-        askers.peek()?;
-        let script = askers.find(|call| call.spec().runs_lua()).map(|call| hash(&call.args()[1]));
-        Some(Inquiry::new(script))
-    }
-
-    fn new(script: Option<u64>) -> Inquiry {
-        Inquiry { script, answered: Answered::default(), mark_bytes: 0, unanswered: None }
-    }
-
-    pub fn has_scripts(&self) -> bool {
-        self.script.is_some()
-    }
-
-    /// Decides how the scripts among `calls` get their answers in the log. The request gets an inquiry,
-    /// after the client's earlier writes, if a script may ask, if it would be alone anyway, or if the
-    /// session could not handle it again.
-    #[inline]
-    pub fn prepare<'a>(
-        cx: Context,
-        pipeline: &mut Pipeline,
-        calls: impl Iterator<Item = Admitted<'a>>,
-        is_last_request: bool,
-        can_rewind: impl Fn() -> bool,
-    ) -> Result<(), Wait> {
-        let (mut first, mut follows_load) = (None, false);
-        let mut is_needed = is_last_request && pipeline.is_empty();
-        for call in calls {
-            follows_load |= call.spec().does(Behaviour::LoadsFunctions);
-            if call.spec().runs_lua() {
-                let script = hash(&call.args()[1]);
-                first.get_or_insert(script);
-                is_needed = is_needed || follows_load || may_ask(cx, call, script);
-            }
-        }
-        pipeline.next_inquiry = None;
-        pipeline.returnable_script = first.filter(|_| !is_needed && cx.has_cluster_version(V5));
-        is_needed |=
-            pipeline.returnable_script.is_some() && !(pipeline.rewind.may_return() && can_rewind());
-        if first.is_some() && is_needed {
-            pipeline.require_empty()?;
-            pipeline.next_inquiry = Some(Inquiry::new(first));
-        }
-        Ok(())
-    }
-
     /// Begins the submission with the answers to the script's recent questions, which usually saves
     /// a round of consensus.
-    pub fn begin(&mut self, cx: Context, items: &mut BytesMut) {
-        let recent = self.script.map(|it| cx.shared.scripts.questions.questions(it, cx.now_us()));
-        if self.answered.add(cx, recent.unwrap_or_default(), IN_LOG_BYTES_MAX / 2).is_err() {
-            self.answered = Answered::default();
+    pub fn begin(cx: Context, script: Option<u64>, items: &mut BytesMut) -> Inquiry {
+        let recent = script.map(|it| cx.shared.scripts.questions.questions(it, cx.now_us()));
+        let (recent, mut answered) = (for_log(cx, recent.unwrap_or_default()), Answered::default());
+        if answered.add(cx, recent, IN_LOG_BYTES_MAX / 2).is_err() {
+            answered = Answered::default();
         }
-        self.encode(items);
+        let mut inquiry = Inquiry { script, answered, mark_bytes: 0, unanswered: None };
+        inquiry.encode(items);
+        inquiry
     }
 
     /// Returns the submission `items` with the answers to `questions` added, or the error for the
@@ -325,7 +245,7 @@ impl Inquiry {
         questions: Vec<Question>,
         items: &[u8],
     ) -> Result<Bytes, Reply> {
-        let questions = self.answered.answers.widen(questions);
+        let questions = self.answered.answers.widen(for_log(cx, questions));
         if let Some(script) = self.script {
             let (known, now_us) = (&cx.shared.scripts.questions, cx.now_us());
             known.remember(script, now_us, &questions);
@@ -345,6 +265,12 @@ impl Inquiry {
         batch::encode_answers(items, &self.answered.answers);
         self.mark_bytes = items.len();
     }
+}
+
+/// Returns the questions whose answers may be logged. A count would be outdated when it is applied.
+fn for_log(cx: Context, mut questions: Vec<Question>) -> Vec<Question> {
+    questions.retain(|it| !(is_about_subscribers(it) && cx.counts_by_table()));
+    questions
 }
 
 fn may_ask(cx: Context, call: Admitted, script: u64) -> bool {

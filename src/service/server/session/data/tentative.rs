@@ -7,6 +7,7 @@
 //! WAIT. An item that proves to be long or must block is returned, and its request is handled again
 //! ([`crate::server::session::rewind`]).
 
+use super::questions::Asking;
 use super::{DataContext, dry_run};
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::connection::Connection;
@@ -69,7 +70,7 @@ fn could_overtake_waiters(data: &DataContext, call: Admitted) -> bool {
 pub fn is_possible(data: &DataContext) -> bool {
     let cx = data.cx;
     data.pipeline.rewind.has_room()
-        && data.pipeline.next_inquiry.is_none()
+        && !matches!(data.asking, Asking::Alone(_))
         && cx.client.min_index() == 0
         && data.pipeline.check_writable(cx).is_ok()
         && cx.has_cluster_version(V2)
@@ -80,8 +81,7 @@ pub fn is_possible(data: &DataContext) -> bool {
 /// pipeline has lacked counts would need two rounds alone, if it writes and lacks one too.
 pub fn belongs_with_writes(data: &mut DataContext, has_script: bool, lookahead: Lookahead) -> bool {
     data.pipeline.has_items()
-        && (is_before_write(data, lookahead)
-            || has_script && data.pipeline.rewind.count_rejoins() > 0)
+        && (is_before_write(data, lookahead) || has_script && data.pipeline.counts.has_failed())
 }
 
 /// Returns whether a write is queued behind the current request.
@@ -132,12 +132,12 @@ fn join(data: &mut DataContext, call: Admitted) -> Option<Handled> {
     }
     let seed = spec.runs_lua().then(|| data.reader.seed());
     let may_write = spec.is_write() || spec.publishes();
-    data.pipeline.mark_tentative(cx, seed, data.tracking.caching(), may_write);
+    data.pipeline.mark_tentative(cx, data.asking, seed, data.tracking.caching(), may_write);
     if matches!(spec.kind, Kind::Connection(_)) {
         exec::push_single(data, call);
     } else {
         data.tracking.track_in_log(data.pipeline.count());
-        data.pipeline.push_command(cx, call, seed, None, 0);
+        data.pipeline.push_command(cx, call, data.asking, seed, None, 0);
     }
     Some(Ok(Response::Batched { is_last: false }))
 }

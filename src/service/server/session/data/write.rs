@@ -95,9 +95,9 @@ fn run_marked(
     if spec.is_bounded(args) {
         estimate = estimate.max(largest);
     }
-    data.pipeline.mark_returnable(cx, seed, data.tracking.caching());
+    data.pipeline.mark_returnable(cx, data.asking, seed, data.tracking.caching());
     data.tracking.track_in_log(data.pipeline.count());
-    data.pipeline.push_command(cx, call, seed, once, estimate);
+    data.pipeline.push_command(cx, call, data.asking, seed, once, estimate);
     // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.
     let is_last = spec.does(Behaviour::RepliesLater) || spec.does(Behaviour::FlushesScripts);
     Ok(Response::Batched { is_last })

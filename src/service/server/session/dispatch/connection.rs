@@ -1,5 +1,7 @@
 //! Chooses the handler of a command that concerns the connection or the node.
 
+use std::time::Duration;
+
 use resp::Reply;
 
 use crate::command::admission::Admitted;
@@ -8,7 +10,7 @@ use crate::command::parse::is;
 use crate::command::users::DeniedIn;
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::commands::{self, cluster, debug, member, subscribe};
-use crate::server::session::context::{Context, Handled, Lookahead, Response};
+use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
 use crate::server::session::export::Exporting;
 use crate::server::session::parked::{save, wait};
 use crate::server::session::reply_mode::ReplyMode;
@@ -58,7 +60,14 @@ pub fn run(
             state.transaction.unwatch();
             Reply::OK.into()
         }
-        Connection::Reset => reset(cx, state).into(),
+        Connection::Reset => {
+            // The client gets the messages for which it is counted before its protocol and its user change.
+            subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
+            if cx.client.is_changing_subscriptions() {
+                return Err(Wait::Park(None, Some(Duration::ZERO)));
+            }
+            reset(cx, state).into()
+        }
         Connection::Quit => Response::Close(Some(Reply::OK)),
         Connection::Client if args.len() == 3 && is(&args[1], "REPLY") => {
             state.reply_mode.set(&args[2]).map_or(Response::None, Response::Reply)
@@ -84,7 +93,8 @@ pub fn run(
             state.publisher.publish(cx, call, lookahead)?
         }
         Connection::Subscribe | Connection::PSubscribe | Connection::SSubscribe => {
-            let earlier = cx.client.mailbox().count_pending();
+            let mailbox = cx.client.mailbox();
+            let earlier = if mailbox.holds_messages() { 0 } else { mailbox.count_pending() };
             let replies = subscribe::change(&cx.shared.pubsub, cx.client, call);
             Response::RepliesAmongMessages { earlier, replies }
         }
@@ -113,6 +123,7 @@ pub fn reset(cx: Context, state: &mut SessionState) -> Reply {
     cx.client.reset();
     cx.rights.invalidate();
     subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
+    cx.client.mailbox().take();
     state.tracking.end(&cx.shared.tracking, cx.client);
     Reply::Simple("RESET".into())
 }

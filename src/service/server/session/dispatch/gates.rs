@@ -11,11 +11,13 @@ use crate::command::admission::{Admitted, Resolved};
 use crate::command::connection::Connection;
 use crate::command::scripting;
 use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::command::subscribers::is_query;
 use crate::keyspace::{ChannelMessage, View};
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::session::context::{Context, Wait};
 use crate::server::session::data::DataContext;
+use crate::server::session::data::questions::Asking;
 use crate::server::session::parked::blocked;
 use crate::server::session::raising::{self, NotRaised};
 use crate::server::session::state::SessionState;
@@ -105,7 +107,11 @@ pub fn resume_blocked(cx: Context, state: &mut SessionState, call: Admitted) -> 
     }
     state.accounting.begin_command(cx, *call);
     let SessionState { pipeline, reader, tracking, parking, .. } = state;
-    Err(Stop(blocked::run(&mut DataContext { cx, pipeline, reader, tracking }, parking, call)))
+    Err(Stop(blocked::run(
+        &mut DataContext { cx, pipeline, reader, tracking, asking: Asking::No },
+        parking,
+        call,
+    )))
 }
 
 /// Refuses a write while a script holds up the log.
@@ -187,6 +193,19 @@ pub fn wait_for_messages(cx: Context, state: &SessionState, call: Admitted) -> R
             None,
             Some(Duration::from_micros(until_us.saturating_sub(cx.now_us()))),
         ));
+    }
+    Ok(())
+}
+
+/// Makes a transaction that counts subscribers wait until the subscription table counts.
+#[inline]
+pub fn wait_for_counts(cx: Context, state: &SessionState, call: Admitted) -> Result<(), Wait> {
+    if matches!(call.spec().kind, Kind::Connection(Connection::Exec))
+        && state.transaction.calls(0).any(|(_, it)| it.spec().publishes() || is_query(it))
+        && let Err(wait) = cx.await_counts()
+    {
+        state.pipeline.require_empty()?;
+        return Err(wait);
     }
     Ok(())
 }

@@ -27,6 +27,7 @@ use self::admission::AdmittedRequest;
 pub use self::connection::reset;
 use super::audit::{Reporter, continues_backup};
 use super::context::{Context, Handled, Lookahead, Response, Wait};
+use super::data::questions::Asking;
 use super::data::{DataContext, read, scripts, tentative, write};
 use super::parked::blocked;
 use super::raising::Raised;
@@ -68,6 +69,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         gates::log_is_not_busy(cx, state, call)?;
         gates::memory_suffices(cx, state, call, once_id.is_some())?;
         gates::wait_for_messages(cx, state, call)?;
+        gates::wait_for_counts(cx, state, call)?;
         gates::wait_for_resources(cx, state, call)?;
         if !state.transaction.is_open() {
             key_use::note(cx, &mut state.used_keys, cx.client.db(), call);
@@ -82,8 +84,8 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         preparation::queue_in_transaction(cx, state, call)?;
         preparation::end_caching(state, call);
         preparation::use_replica_cache(cx, state, call, once_id.is_some())?;
-        preparation::join_submission(cx, state, call, requests.len() == 1)?;
-        Err(Stop(run(cx, state, call, once_id, Lookahead::new(requests, origin))))
+        let asking = preparation::join_submission(cx, state, call, requests.len() == 1)?;
+        Err(Stop(run(cx, state, call, once_id, asking, Lookahead::new(requests, origin))))
     };
     let Err(Stop(handled)) = stages();
     match (audited, &handled) {
@@ -108,6 +110,7 @@ fn run(
     state: &mut SessionState,
     call: Admitted,
     once_id: Option<&[u8]>,
+    asking: Asking,
     lookahead: Lookahead,
 ) -> Handled {
     let SessionState {
@@ -120,7 +123,7 @@ fn run(
         used_keys,
         ..
     } = state;
-    let data = &mut DataContext { cx, pipeline, reader, tracking };
+    let data = &mut DataContext { cx, pipeline, reader, tracking, asking };
     let spec = call.spec();
     let batch_tentatively = |data: &mut DataContext| {
         transaction.has_no_watches().then(|| tentative::batch(data, call, lookahead))?

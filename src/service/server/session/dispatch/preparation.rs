@@ -17,7 +17,7 @@ use crate::server::blocking::phases::Access;
 use crate::server::session::commands::cluster;
 use crate::server::session::commands::user_changes::{self, Prepared};
 use crate::server::session::context::{Context, Response, Wait};
-use crate::server::session::data::questions::Inquiry;
+use crate::server::session::data::questions::Asking;
 use crate::server::session::data::{DataContext, scripts, write};
 use crate::server::session::maxmemory;
 use crate::server::session::raising::Raised;
@@ -92,7 +92,11 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
     };
     let SessionState { pipeline, reader, tracking, .. } = state;
     pipeline.join_phase(None)?;
-    match write::run(&mut DataContext { cx, pipeline, reader, tracking }, logged, check)? {
+    match write::run(
+        &mut DataContext { cx, pipeline, reader, tracking, asking: Asking::No },
+        logged,
+        check,
+    )? {
         Response::Batched { .. } => {
             pipeline.change_on_success(settings);
             answer(Response::Batched { is_last: true })
@@ -153,14 +157,14 @@ pub fn use_replica_cache(
 }
 
 /// Makes a request wait unless it may join the submission that is being collected. `is_last` says that
-/// no request is queued behind it.
+/// no request is queued behind it. Returns how its scripts get their answers.
 #[inline]
 pub fn join_submission(
     cx: Context,
     state: &mut SessionState,
     call: Admitted,
     is_last: bool,
-) -> Result<(), Wait> {
+) -> Result<Asking, Wait> {
     if cluster::scans_all_keys(call) {
         cx.require_long_step()?;
     }
@@ -175,11 +179,10 @@ pub fn join_submission(
     match call.spec().kind {
         Kind::Connection(Connection::Exec) => {
             let calls = transaction.calls(0).map(|(_, call)| call);
-            Inquiry::prepare(cx, pipeline, calls, is_last, can_rewind)?;
+            Asking::decide(cx, pipeline, calls, is_last, can_rewind)
         }
-        _ => Inquiry::prepare(cx, pipeline, std::iter::once(call), is_last, can_rewind)?,
+        _ => Asking::decide(cx, pipeline, std::iter::once(call), is_last, can_rewind),
     }
-    Ok(())
 }
 
 fn flushes_scripts(transaction: &TransactionState, spec: &Spec) -> bool {

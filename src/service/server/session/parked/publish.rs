@@ -13,7 +13,8 @@ use crate::command::admission::Admitted;
 use crate::command::parse::{check_command, command_bytes};
 use crate::keyspace::ChannelMessage;
 use crate::server::ClientRefusal;
-use crate::server::pubsub::broker::{Broker, InFlight, Received};
+use crate::server::pubsub::broker::Broker;
+use crate::server::pubsub::outgoing::{InFlight, Received};
 use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
 
 /// The maximum number of pipelined PUBLISH messages of one client that are sent to the other nodes

@@ -31,7 +31,9 @@ pub fn close(responder: Responder, start: usize) {
         attachment.notes.retain(|note| matches!(note, Note::Refused { .. }));
         out.truncate(output_start);
     } else if attachment.phase == Phase::Ended
-        || is_settled(state, &attachment) && client.pending_settings().is_none()
+        || is_settled(state, &attachment)
+            && !client.is_changing_subscriptions()
+            && client.pending_settings().is_none()
     {
         mirror::update(&mut attachment, client, state);
         resumption::update(&mut attachment, shared, client);

@@ -32,7 +32,11 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             }
             Some(Message::Probe) => (control::probe(cx), Next::Continue),
             Some(Message::Control(message)) => return control::handle(cx, responder, message),
-            Some(Message::Attach { token }) if cx.check_master().is_ok() => {
+            // The subscription table may know a subscriber by the id that it would lose.
+            Some(Message::Attach { token })
+                if cx.check_master().is_ok()
+                    && !cx.shared.pubsub.with_registrar(|it, _| it.knows(cx.client)) =>
+            {
                 return attach(cx, responder, &token);
             }
             Some(Message::Attach { .. }) => {

@@ -131,9 +131,7 @@ pub fn update(attachment: &mut Attachment, client: &ClientState, state: &Session
     let mailbox = client.mailbox();
     if std::mem::take(&mut mirror.are_all_touched) {
         notes.push(Note::ForgetSubscriptions);
-        let all = |kind| mailbox.names(kind).into_iter().map(move |name| (kind, name));
-        mirror.touched =
-            [Kind::Channel, Kind::Pattern, Kind::ShardChannel].into_iter().flat_map(all).collect();
+        mirror.touched = mailbox.all_names();
     }
     if is_outdated || !mirror.touched.is_empty() {
         mirror.hears_invalidations = mailbox.has(Kind::Channel, INVALIDATIONS);

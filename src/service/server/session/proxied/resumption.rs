@@ -11,20 +11,21 @@ use crate::server::{ClientRefusal, Shared};
 
 /// Handles the `trailer` of the message that ends a restoration. It may end the connection.
 pub fn begin(cx: Context, attachment: &mut Attachment, trailer: Option<Option<Position>>) {
-    let (sequence, mailbox) = (cx.shared.pubsub.sequence(), cx.client.mailbox());
-    let Some(from) = trailer else { return mailbox.end_resumable() };
-    attachment.resumption = Some(Resumption::default());
-    attachment.report(Progress::Welcome { process: cx.shared.seed });
-    if !cx.client.is_subscribed() {
-        return mailbox.begin_resumable(sequence.start());
-    }
-    let (id, from) = (cx.client.id(), from.unwrap_or_else(|| sequence.start()));
-    let user = cx.client.login().name();
-    match sequence.resume((id, mailbox), &user, from) {
+    let broker = &cx.shared.pubsub;
+    let resumed = match trailer {
+        None => broker.with_registrar(|it, _| it.resume_without_position(cx.client)),
+        Some(from) => {
+            attachment.resumption = Some(Resumption::default());
+            attachment.report(Progress::Welcome { process: cx.shared.seed });
+            broker.resume(cx.client, from)
+        }
+    };
+    match resumed {
         Ok(()) => (),
         Err(NotResumed::Behind) => attachment.refuse(ClientRefusal::Loading),
         Err(NotResumed::Inexact(reason)) => {
-            let (address, index) = (cx.client.address(), from.entry);
+            let (id, address) = (cx.client.id(), cx.client.address());
+            let index = trailer.flatten().map_or(0, |from| from.entry);
             tracing::warn!(
                 "closed subscriber {id} from {address}, which cannot continue after index {index}: {reason}"
             );

@@ -19,7 +19,7 @@ use crate::server::Backend;
 use crate::server::parameters::NewSettings;
 use crate::server::session::commands::cluster;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
-use crate::server::session::data::questions::Inquiry;
+use crate::server::session::data::questions::Asking;
 use crate::server::session::data::write::{once_mark, unless_deleting};
 use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
@@ -100,7 +100,11 @@ fn is_like_write(cx: Context, transaction: &Transaction) -> bool {
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
 fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
-    if transaction.calls().filter_map(|call| call.message()).any(|it| cx.must_log(&it)) {
+    if transaction
+        .calls()
+        .filter_map(|call| call.message())
+        .any(|it| cx.shared.pubsub.is_counting() || cx.must_log(&it))
+    {
         return false;
     }
     let mut writes = transaction.calls().filter(|call| call.spec().is_write());
@@ -132,7 +136,7 @@ fn batch_tentatively(data: &mut DataContext, transaction: &Transaction, exec: Ad
     let seed = transaction.any(Spec::runs_lua).then(|| data.reader.seed());
     let item = TransactionItem { level: level(transaction), seed, ..Default::default() };
     let may_write = transaction.any(|spec| spec.is_write() || spec.publishes());
-    data.pipeline.mark_tentative(data.cx, seed, data.tracking.caching(), may_write);
+    data.pipeline.mark_tentative(data.cx, data.asking, seed, data.tracking.caching(), may_write);
     push_whole(data, transaction, exec, item);
 }
 
@@ -179,6 +183,7 @@ fn run_queued(
         transaction.calls().map(|call| of_multi_key_read(call.spec(), call.args())).max();
     let item = TransactionItem {
         level: level(transaction),
+        asking: if only_writes { data.asking } else { Asking::when_alone(transaction.calls()) },
         seed: transaction.any(Spec::runs_lua).then(|| data.reader.seed()),
         once: transaction.once_id().map(|id| once_mark(cx, id, transaction.calls())),
         watches: &watches,
@@ -188,7 +193,7 @@ fn run_queued(
     let mut settings = NewSettings::default();
     transaction.settings.values().for_each(|it| settings.extend(it.clone()));
     if only_writes {
-        data.pipeline.mark_returnable(cx, item.seed, data.tracking.caching());
+        data.pipeline.mark_returnable(cx, item.asking, item.seed, data.tracking.caching());
         push_whole(data, transaction, exec, item);
         data.pipeline.change_on_success(settings);
         let is_last = transaction.any(|spec| spec.does(Behaviour::RepliesLater))
@@ -200,8 +205,6 @@ fn run_queued(
         Ok((layout, calls)) => {
             let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
             data.tracking.track_in_log(data.pipeline.count());
-            // The transaction is alone in its submission.
-            data.pipeline.next_inquiry = Inquiry::of(transaction.calls());
             data.pipeline.push_transaction(cx, exec, item, calls, layout);
             data.pipeline.change_on_success(settings);
             Response::Batched { is_last: true }

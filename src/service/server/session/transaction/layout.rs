@@ -16,12 +16,12 @@ use crate::command::connection::Connection;
 use crate::command::limits::{Rollback, rolled_back};
 use crate::command::parse::is;
 use crate::command::spec::{Behaviour, Kind};
+use crate::command::subscribers::is_query;
 use crate::command::users::Change;
 use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
 use crate::planted::{Bug, plants};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
-use crate::server::pubsub::receivers::AwaitedCount;
 use crate::server::session::commands::{self, acl, cluster};
 use crate::server::session::context::Context;
 use crate::server::session::data::{ClientTracking, scan};
@@ -66,9 +66,9 @@ enum Source {
     /// A SCAN that runs as part of the transaction's log entry. Its reply holds a position in the
     /// keyspace, which must still be converted to a numeric cursor for the client.
     LogScan,
-    /// A PUBLISH that runs as part of the transaction's log entry. Its reply is the number of the
-    /// channel's subscribers at the delivery, or the present one if the reply is recovered for a proxy.
-    Publish(ChannelMessage, Option<AwaitedCount>),
+    /// A PUBLISH that runs as part of the transaction's log entry, and whether its reply is known
+    /// to have the count. One that is recovered for a proxy has it only from the subscription table.
+    Publish(ChannelMessage, bool),
     /// A WAIT or WAITAOF, which reports the copies of the transaction's log entry.
     Wait {
         with_local: bool,
@@ -86,8 +86,10 @@ enum Source {
 
 impl Source {
     fn of_message(cx: Context, message: ChannelMessage) -> Source {
-        let awaited = cx.shared.pubsub.await_count(&message);
-        Source::Publish(ChannelMessage { payload: Bytes::new(), ..message }, Some(awaited))
+        Source::Publish(
+            ChannelMessage { payload: Bytes::new(), ..message },
+            cx.shared.pubsub.is_attached(),
+        )
     }
 
     fn is_logged(&self) -> bool {
@@ -186,7 +188,7 @@ impl Layout {
             Reply::Array(message)
                 if let [Reply::Boolean(sharded), Reply::Bulk(channel)] = &message[..] =>
             {
-                Some(Source::Publish(ChannelMessage::new(*sharded, channel, &[]), None))
+                Some(Source::Publish(ChannelMessage::new(*sharded, channel, &[]), false))
             }
             Reply::Set(known) => known.first().cloned().map(Source::Known),
             _ => None,
@@ -218,6 +220,7 @@ impl Layout {
             let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
             let source = match spec.kind {
                 Kind::Connection(Connection::Time) if cx.has_cluster_version(V5) => Source::Log,
+                _ if is_query(call) && cx.shared.pubsub.is_counting() => Source::Log,
                 Kind::Connection(command) => match call.message() {
                     Some(message) => Source::of_message(cx, message),
                     None if !runs_early(command, call, earlier) => {
@@ -343,11 +346,10 @@ impl Layout {
             Source::Wait { with_local, copies, .. } => wait::reply(with_local, copies),
             Source::Log => next(),
             Source::LogScan => scan::assign_cursor(shared, next()),
-            Source::Publish(message, awaited) => {
+            Source::Publish(_, has_count) if has_count || shared.pubsub.is_counting() => next(),
+            Source::Publish(message, _) => {
                 next();
-                let recorded = awaited.and_then(|it| it.get());
-                let count = recorded.unwrap_or_else(|| shared.pubsub.count_receivers(&message));
-                Reply::Integer(count as i64)
+                Reply::Integer(shared.pubsub.count_receivers(&message) as i64)
             }
             Source::Deferred(_) => unreachable!("the deferred commands have run"),
         });

@@ -19,6 +19,7 @@ use crate::command::outcome::settle;
 use crate::command::scripting::state::ScriptState;
 use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::subscribers;
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ChannelMessage, ClusterRecord, Limit, Meter, Quota, ReadError, V2, View};
 use crate::server::session::commands;
@@ -210,7 +211,11 @@ impl<'a> Job<'a> {
             scripts_before += u64::from(is_write);
             let args = scan.as_ref().map_or(Ok(call.args()), |scan| scan.as_deref());
             let steps_before = views.left.steps;
-            let part = match (call.action(), args) {
+            let action = match subscribers::is_query(call) {
+                true => views.read(db, |view| subscribers::action_of_query(view))?,
+                false => call.action(),
+            };
+            let part = match (action, args) {
                 (Action::Connection(Connection::Select), _) => {
                     db = db_after(db, call);
                     trace::select(db);
@@ -254,6 +259,11 @@ impl<'a> Job<'a> {
             if budget == BRIEF && views.observed.exceeded == Some(Limit::Steps) {
                 break;
             }
+        }
+        if views.scripts.must_log_messages()
+            && let Some(script) = self.transaction.calls().find(|call| call.spec().is_write())
+        {
+            return Ok(Viewed::Writes(script));
         }
         let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
         if !is_read_again && let Some(stopped) = self.stop_at_limit(&parts, views)? {

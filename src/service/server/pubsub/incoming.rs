@@ -1,0 +1,195 @@
+//! The side of the broker that serves this node's subscribers, from its log and from the master.
+//!
+//! Invariant: a subscriber gets the messages of every entry in order, or its connection is closed.
+
+use bytes::Bytes;
+
+use super::census::Reporter;
+use super::forwarded::{Batch, Entry, Forwarded, Ready};
+use super::history::messages_in;
+use super::interest::Interest;
+use super::legacy;
+use super::links::Links;
+use super::registrar::{Local, Registrar};
+use super::subscriptions::Audience;
+use crate::keyspace::subscribers::Summary;
+use crate::keyspace::{ChannelMessage, ClusterRecord, Published, V6};
+use crate::node::{NodeMessage, Publication};
+use crate::paxos::{Ballot, NodeId};
+
+#[derive(Default)]
+pub(super) struct Incoming {
+    pub registrar: Registrar,
+    pub interest: Interest,
+    /// The ballot of the next entry, if this node has proposed it.
+    pub ballot: Option<Ballot>,
+    reporter: Reporter,
+    forwarded: Forwarded,
+    /// The cluster version, up to 6, and the subscription table's summary after the last applied entry.
+    version: u16,
+    summary: Option<Summary>,
+}
+
+fn from_parts(messages: Vec<(bool, Bytes, Bytes)>) -> Vec<ChannelMessage> {
+    let join = |(sharded, channel, payload)| ChannelMessage { sharded, channel, payload };
+    messages.into_iter().map(join).collect()
+}
+
+impl Incoming {
+    pub fn new(seed: u64) -> Incoming {
+        Incoming { registrar: Registrar::new(seed), ..Incoming::default() }
+    }
+
+    /// Begins at the present state of the store.
+    pub fn attach(&mut self, local: Local, own_id: NodeId) {
+        self.registrar.set_own_id(own_id);
+        self.skip_to_store(local);
+    }
+
+    /// Returns the store's cluster version. All nodes must agree on it for each entry, because it decides
+    /// the route of that entry's messages.
+    pub fn read_version(&mut self, links: &Links) -> u16 {
+        if self.version < V6 {
+            let stored = links.read(|table| ClusterRecord::read_version(table.0));
+            self.version = stored.unwrap_or(self.version);
+        }
+        self.version
+    }
+
+    /// Returns the summary of the subscription table, if it has changed.
+    fn read_summary(&mut self, local: Local) -> Option<Summary> {
+        if self.version < V6 {
+            return None;
+        }
+        let Some(summary) = local.links.read(|table| table.summary()) else {
+            self.close_subscribers(local, "cannot read its store");
+            return None;
+        };
+        let changed = summary.filter(|it| self.summary.as_ref() != Some(it))?;
+        Some(self.summary.insert(changed).clone())
+    }
+
+    pub fn check_for_snapshot(&mut self, local: Local) {
+        let stored = local.links.node.get().map(|node| node.store().read().applied());
+        if stored > Some(self.forwarded.applied + 1) {
+            self.close_subscribers(local, "has caught up from a snapshot");
+            self.skip_to_store(local);
+        }
+    }
+
+    fn skip_to_store(&mut self, local: Local) {
+        let Some(node) = local.links.node.get() else { return };
+        self.forwarded.applied = node.store().read().applied();
+        self.read_version(local.links);
+        if let Some(summary) = self.read_summary(local) {
+            self.registrar.observe(local, summary);
+        }
+    }
+
+    /// Queues what the last applied entry has published. Returns whether it has changed the table.
+    pub fn add_entry(&mut self, local: Local, publication: Publication) -> bool {
+        if local.links.node.get().is_some() && publication.index > self.forwarded.applied + 1 {
+            self.close_subscribers(local, "has passed over some entries");
+        }
+        let (summary, items) = (self.read_summary(local), &publication.items);
+        let is_from_log =
+            messages_in(items).next().is_some() && !legacy::sends_content(self.version, items);
+        let (has_changed, leads) =
+            (summary.is_some(), publication.is_proposer || self.registrar.leads());
+        self.forwarded.add_entry(Entry { publication, is_from_log, summary });
+        if leads {
+            self.forwarded.release_entries();
+        }
+        has_changed
+    }
+
+    /// Delivers the applied entries without waiting for their announcements.
+    pub fn deliver_all_entries(&mut self, local: Local) {
+        self.forwarded.release_entries();
+        self.deliver_ready(local);
+    }
+
+    pub fn deliver_ready(&mut self, local: Local) {
+        while let Some(ready) = self.forwarded.pop(|| local.subscriptions().awaits_clients()) {
+            match ready {
+                Ready::Batch(batch) => deliver_batch(local, batch),
+                Ready::Entry(Entry { publication, is_from_log, summary }) => {
+                    if !local.sequence.pass(&publication) {
+                        local.sequence.add_entry(publication, is_from_log);
+                    }
+                    if let Some(summary) = summary {
+                        self.registrar.observe(local, summary);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Ends the connections that would miss a message. `reason` says what this node does.
+    fn close_subscribers(&mut self, local: Local, reason: &str) {
+        self.deliver_all_entries(local);
+        let subscribers = local.subscriptions().subscribers_of_clients();
+        self.registrar.drop_all(local);
+        for (client, mailbox) in &subscribers {
+            local.subscriptions().cut_off(*client, mailbox, mailbox.all_names());
+        }
+        if !subscribers.is_empty() {
+            let count = subscribers.len();
+            tracing::warn!("closed {count} subscribers that may miss messages: this node {reason}");
+        }
+    }
+
+    /// Does the periodic work. `master` is the other node that takes this one's reports.
+    pub fn tick(&mut self, local: Local, master: Option<NodeId>, now_us: u64) {
+        self.forwarded.check(now_us);
+        if self.forwarded.is_stuck() {
+            self.close_subscribers(local, "is too far behind the master");
+        }
+        let own = local.subscriptions();
+        self.interest
+            .tick(master, own.awaits_clients(), now_us, &|to, it| local.links.send(to, it));
+        let counter = master.filter(|_| !self.registrar.is_counting());
+        let is_due = self.reporter.tick(own, counter, now_us);
+        self.report_counts(local, is_due);
+        self.registrar.tick(local, now_us);
+    }
+
+    /// Tells the master's census which counts have changed. With `is_due`, it also hears of none.
+    pub fn report_counts(&mut self, local: Local, is_due: bool) {
+        self.reporter.report(local.subscriptions(), is_due, |to, frame| {
+            local.links.send_frame(to, frame);
+        });
+    }
+
+    /// Handles a message from the master.
+    pub fn receive(&mut self, local: Local, from: NodeId, message: NodeMessage) {
+        match message {
+            NodeMessage::Publish { number, sharded, channel, payload } => {
+                let messages = vec![ChannelMessage { sharded, channel, payload }];
+                self.forwarded.add_batch(Batch { from, number, messages });
+            }
+            NodeMessage::PublishBatch { number, messages } => {
+                self.forwarded.add_batch(Batch { from, number, messages: from_parts(messages) });
+            }
+            NodeMessage::PublishLogged { index, .. } => self.forwarded.announce(index.0),
+            NodeMessage::SendsMessages { number } => self.interest.confirm(from, number),
+            NodeMessage::SubscribersMissed => self.reporter.restart(local.subscriptions(), from),
+            _ => (),
+        }
+    }
+}
+
+fn deliver_batch(local: Local, Batch { from, number, messages }: Batch) {
+    let mut delivery = local.subscriptions().begin_delivery();
+    let post = |it| delivery.post_item(&Published::Message(it), Audience::NotResumable);
+    let receivers: Vec<_> = messages.into_iter().map(post).collect();
+    delivery.finish(Default::default());
+    let Some(number) = number else { return };
+    // One message gets the form that all releases know.
+    let acknowledgement = match receivers[..] {
+        [receivers] => NodeMessage::Received { number, receivers },
+        _ => NodeMessage::ReceivedBatch { number, receivers },
+    };
+    // If it is lost, the publisher waits until its timeout.
+    local.links.send(from, acknowledgement);
+}
