@@ -537,7 +537,7 @@ impl World {
         }
         let (closing, more, access) = (end.closing, !end.requests.is_empty(), end.session.access());
         let (shared, admitted) = (sessions.shared.clone(), Arc::downgrade(&sessions.admitted));
-        self.forward_read_index_requests(node);
+        self.forward_inputs(node);
         self.send_to_client(connection, out.freeze());
         match step {
             Step::Idle if closing => self.close_by_server(node, connection),
@@ -564,12 +564,24 @@ impl World {
         }
     }
 
-    fn forward_read_index_requests(&mut self, node: usize) {
+    /// Passes on what a node's broker has proposed, and ends the connections that it has closed.
+    pub fn serve_broker(&mut self, node: usize) {
+        self.forward_inputs(node);
+        let Some(process) = self.process(node) else { return };
+        let closed = process.sessions.ends.iter().filter(|(_, end)| end.session.is_cut_off());
+        for connection in closed.map(|(connection, _)| *connection).collect::<Vec<_>>() {
+            self.close_by_server(node, connection);
+        }
+        self.wake_parked(node);
+    }
+
+    fn forward_inputs(&mut self, node: usize) {
         let Some(process) = self.process(node) else { return };
         let inputs = process.sessions.take_inputs();
-        let is_for_reads =
-            |it: &Input| matches!(it, Input::AwaitReadIndex(_) | Input::WantReadLease);
-        for input in inputs.into_iter().filter(is_for_reads) {
+        let is_simulated = |it: &Input| {
+            matches!(it, Input::AwaitReadIndex(_) | Input::WantReadLease | Input::Submission(_))
+        };
+        for input in inputs.into_iter().filter(is_simulated) {
             self.input(node, input);
         }
     }

@@ -30,6 +30,8 @@ pub enum Feature {
     Pipelines,
     /// Subscribers of the proxy, which must miss nothing.
     Subscribers,
+    /// Subscriptions, the counts of scripts and transactions, and idle times.
+    Counts,
     Search,
     Eviction,
     Users,
@@ -46,7 +48,7 @@ pub enum Feature {
 }
 
 impl Feature {
-    pub const ALL: [Feature; 24] = [
+    pub const ALL: [Feature; 25] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -59,6 +61,7 @@ impl Feature {
         Feature::Publish,
         Feature::Pipelines,
         Feature::Subscribers,
+        Feature::Counts,
         Feature::Search,
         Feature::Eviction,
         Feature::Users,
@@ -107,6 +110,8 @@ impl Feature {
             Feature::Pipelines => !matches!(other, Feature::Proxy | Feature::Publish),
             // It sets the keyspace notifications, and expects its writes to succeed.
             Feature::Subscribers => other != Feature::Proxy,
+            // It connects the brokers itself, and expects one cluster of the newest version.
+            Feature::Counts => other != Feature::Proxy,
             // The simulated connections between versions, and the simulated backup, know only the first
             // members.
             Feature::Upgrade | Feature::Backup => other == Feature::Members,
@@ -139,6 +144,7 @@ impl Feature {
             Feature::Filters => Box::<ModelTest<Filter>>::default(),
             Feature::Publish => Box::<publish::PublishTest>::default(),
             Feature::Subscribers => Box::<crate::proxy::subscribers::SubscribersTest>::default(),
+            Feature::Counts => Box::<crate::counts::CountsTest>::default(),
             Feature::Pipelines => Box::<crate::pipelines::PipelinesTest>::default(),
             Feature::Search => Box::<search::SearchTest>::default(),
             Feature::Eviction => Box::<eviction::EvictionTest>::default(),

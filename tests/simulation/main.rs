@@ -4,10 +4,12 @@
 mod audit_tests;
 mod backup;
 mod blocked_clients;
+mod brokers;
 #[path = "../checker/mod.rs"]
 mod checker;
 mod clients;
 mod connections;
+mod counts;
 mod disaster;
 mod divergence;
 mod eviction;

@@ -1,32 +1,29 @@
 //! Clients publish numbered messages, alone and from transactions and scripts, to subscribers on any
 //! node.
 //!
-//! A subscriber may miss messages. It must not get one twice, or one that was refused or rolled back,
+//! A subscriber may miss unlogged messages; `counts.rs` checks the logged ones.
+//! It must not get one twice, or one that was refused or rolled back,
 //! and it gets the acknowledged messages of a direct connection in their order. After healing, every
 //! subscriber must get a new message.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use arakoon::node::NodeMessage;
-use arakoon::paxos::{Incarnation, NodeId};
-use bytes::Bytes;
-use parking_lot::Mutex;
 use resp::Reply;
 
+use crate::brokers::Brokers;
 use crate::checker::Response;
 use crate::features::{Feature, FeatureTest, Next};
 use crate::link::{Link, Received, Request, classify, words};
 use crate::plan::{Fault, Plan};
 use crate::runner::{run, run_seeds};
-use crate::world::{Event, World};
+use crate::world::World;
 
 /// This is also the delay of a message between two nodes.
 const POLL_US: u64 = 5_000;
 const TIMEOUT_US: u64 = 2_000_000;
 const DATABASE: u8 = 10;
 
-const READ: &str = "return redis.call('publish', 'news', ARGV[1])";
+const READ: &str = "redis.call('publish', 'news', ARGV[1])";
 const WRITE: &str = "redis.call('incr', 'sent') return redis.call('publish', 'news', ARGV[1])";
 const FAIL: &str = "#!lua flags=atomic
 redis.call('incr', 'sent') redis.call('publish', 'news', ARGV[1]) return redis.call('nosuchcommand')";
@@ -45,9 +42,6 @@ pub fn plan(seed: u64) -> Plan {
         (Fault::DiskStall, 0.5),
     ])
 }
-
-/// The frames that a node's broker has sent to other nodes.
-type Outbox = Arc<Mutex<Vec<(NodeId, Bytes)>>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fate {
@@ -71,8 +65,7 @@ struct Publisher {
 
 #[derive(Default)]
 pub struct PublishTest {
-    /// The outbox of each node, with the generation and the incarnation of its process.
-    outboxes: BTreeMap<usize, (u64, Incarnation, Outbox)>,
+    brokers: Brokers,
     publishers: [Option<Publisher>; 2],
     subscribers: [Option<Link>; 3],
     /// All messages by their number.
@@ -92,8 +85,7 @@ impl FeatureTest for PublishTest {
         if world.healed {
             self.first_after_healing.get_or_insert(self.messages.len());
         }
-        self.connect_brokers(world);
-        self.carry_frames(world);
+        self.brokers.poll(world);
         for number in 0..self.publishers.len() {
             let publisher = self.publishers[number].take();
             self.publishers[number] = self.poll_publisher(world, publisher);
@@ -135,55 +127,6 @@ impl FeatureTest for PublishTest {
 }
 
 impl PublishTest {
-    /// Does what a node's startup does for its broker, and follows changes of the members.
-    fn connect_brokers(&mut self, world: &World) {
-        for machine in &world.machines {
-            let Some(process) = &machine.process else { continue };
-            let (shared, members) = (process.sessions.shared(), &process.status.membership);
-            if self.outboxes.get(&machine.node).is_none_or(|it| it.0 != machine.generation) {
-                let outbox = Outbox::default();
-                self.outboxes.insert(
-                    machine.node,
-                    (machine.generation, process.incarnation, outbox.clone()),
-                );
-                let send = move |to, frame| {
-                    outbox.lock().push((to, frame));
-                    true
-                };
-                shared.pubsub.connect(Vec::new(), Box::new(send));
-            }
-            let voters = members.iter().filter(|(_, member)| member.votes()).count();
-            shared.pubsub.set_members(members.other_ids().collect(), voters);
-            shared.pubsub.tick(&process.status, machine.clock.now_us(world.now_us));
-        }
-    }
-
-    /// Delivers the brokers' frames. Like TCP, a link may lose them, but never repeats or reorders any.
-    fn carry_frames(&self, world: &mut World) {
-        for (from, (_, incarnation, outbox)) in &self.outboxes {
-            let frames = std::mem::take(&mut *outbox.lock());
-            for (NodeId(to), frame) in frames {
-                let (to, now_us) = (usize::from(to), world.now_us);
-                let awake = world.machines.get(to).filter(|it| it.paused_until_us <= now_us);
-                let Some(process) = awake.and_then(|it| it.process.as_ref()) else { continue };
-                if world.blocked_until_us[*from][to][0] <= now_us {
-                    let message = NodeMessage::decode(&frame).expect("the frame is valid");
-                    let (from, incarnation) = (*from, *incarnation);
-                    process.sessions.shared().pubsub.receive(NodeId(from as u8), message.clone());
-                    match message {
-                        NodeMessage::PublishLogged { .. } => {
-                            world.tally("entry announced");
-                            world.after(0, Event::Deliver { to, from, incarnation, message });
-                        }
-                        NodeMessage::LoggedReply { .. } => world.tally("messages fetched"),
-                        _ => (),
-                    }
-                    world.wake_parked(to);
-                }
-            }
-        }
-    }
-
     fn poll_publisher(&mut self, world: &mut World, state: Option<Publisher>) -> Option<Publisher> {
         let Some(mut publisher) = state else {
             let link = world.link_to_master()?;
@@ -292,7 +235,7 @@ fn number_in(reply: &Reply) -> Option<usize> {
 #[test]
 fn replicas_keep_the_order_of_logged_and_other_messages_through_failovers() {
     let Some(counts) = run_seeds(8, plan) else { return };
-    for what in ["entry announced", "messages fetched", "message passed on"] {
+    for what in ["entry announced", "message passed on"] {
         assert!(counts.get(what).is_some_and(|count| *count > 0), "never: {what}");
     }
 }
