@@ -2,6 +2,7 @@
 
 mod data;
 mod directives;
+mod logins;
 mod page;
 
 use std::fs::{self, File};

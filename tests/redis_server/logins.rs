@@ -1,0 +1,72 @@
+//! Runs each subcommand whose help has the options for logins against a mock, and checks what it sends.
+
+use std::io::Read;
+use std::net::TcpListener;
+
+use super::*;
+
+/// What precedes the server's address, unless that is only `--connect`.
+const ARGUMENTS: &[(&str, &str)] = &[
+    ("serve", "--node n --dir n --join"),
+    ("proxy", "--listen ./socket --connect"),
+    ("member add", "n --client 127.0.0.1:1 --peer 127.0.0.1:2 --connect"),
+    ("member remove", "n --connect"),
+    ("member promote", "n --connect"),
+    ("member replace", "o n --client 127.0.0.1:1 --peer 127.0.0.1:2 --connect"),
+    ("member update", "n --zone z --connect"),
+    ("member sync", "cluster.toml --connect"),
+    ("import", "--file empty.rdb --connect"),
+    ("backup", "--to backup --connect"),
+    ("export", "--file exported --connect"),
+];
+/// These connect only after they have opened a node's directory or a backup.
+const NEED_DATA: [&str; 2] = ["recover", "restore-keys"];
+
+fn subcommands_with_logins(path: &str) -> Vec<String> {
+    let help = isolated_command(program()).args(path.split_whitespace()).arg("-h").output();
+    let help = String::from_utf8(help.unwrap().stdout).unwrap();
+    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1);
+    let names = listed.map_while(|line| line.split_whitespace().next()).filter(|it| *it != "help");
+    let below = names.flat_map(|name| subcommands_with_logins(format!("{path} {name}").trim()));
+    below.chain(help.contains("--sni <").then(|| path.to_owned())).collect()
+}
+
+#[test]
+fn every_subcommand_sends_its_login_and_uses_tls() {
+    let mut subcommands = subcommands_with_logins("");
+    subcommands.retain(|it| !NEED_DATA.contains(&it.as_str()));
+    assert!(subcommands.len() > ARGUMENTS.len(), "{subcommands:?}");
+    let site = Site::new();
+    site.write("password", "secret\n");
+    site.write("empty.rdb", b"REDIS0010\xff\0\0\0\0\0\0\0\0");
+    site.write(
+        "cluster.toml",
+        "[cluster]\nid='c'\n[[node]]\nname='a'\nclient='127.0.0.1:1'\npeer='127.0.0.1:2'\ndir='a'",
+    );
+    for name in subcommands {
+        let arguments = ARGUMENTS.iter().find(|it| it.0 == name).map_or("--connect", |it| it.1);
+        for (options, expected) in [
+            ("--user ann --pass secret", "ann\r\n$6\r\nsecret\r\n"),
+            ("--pass-file password", "secret\r\n"),
+            ("--insecure --sni named.test", "named.test"),
+        ] {
+            // A proxy logs in only after a node has answered its probe.
+            if name == "proxy" && options.contains("--pass") {
+                continue;
+            }
+            let mock = TcpListener::bind("127.0.0.1:0").unwrap();
+            mock.set_nonblocking(true).unwrap();
+            let line = format!("{name} {arguments} {} {options}", mock.local_addr().unwrap());
+            let _tool = site.spawn(isolated_command(program()).args(line.split(' ')));
+            let (mut links, mut sent) = (Vec::new(), Vec::new());
+            eventually(&line, || {
+                links.extend(mock.accept().ok());
+                for (link, _) in &mut links {
+                    link.set_nonblocking(true).unwrap();
+                    let _ = link.read_to_end(&mut sent);
+                }
+                String::from_utf8_lossy(&sent).contains(expected).then_some(())
+            });
+        }
+    }
+}
