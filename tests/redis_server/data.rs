@@ -1,6 +1,7 @@
 //! Loading and writing Redis' files.
 
 use std::io::{BufRead, BufReader};
+use std::os::unix::process::CommandExt;
 
 use super::*;
 
@@ -109,11 +110,14 @@ fn the_file_of_another_program_is_neither_replaced_nor_ignored() {
 #[test]
 fn files_follow_the_data_in_the_oldest_format() {
     let site = Site::new();
-    let _node = site.start("");
-    for (commands, header) in [
-        ("HSET h f v; BGSAVE", "REDIS0010"),
-        ("HEXPIRE h 9999 FIELDS 1 f; CONFIG SET save '1 1'", "REDIS0012"),
+    for (name, commands, header) in [
+        ("redis-server", "HSET h f v; BGSAVE", "REDIS0010"),
+        ("redis-server", "HEXPIRE h 9999 FIELDS 1 f; CONFIG SET save '1 1'", "REDIS0012"),
+        ("valkey-server", "SAVE", "VALKEY080"),
     ] {
+        let flags = ["--bind", "127.0.0.1", "--port", &site.port.to_string()];
+        let node = site.spawn(isolated_command(program()).arg0(name).args(flags));
+        let _node = site.await_line(node, "Ready to accept");
         site.expect(commands, "+");
         eventually(header, || site.read("dump.rdb").starts_with(header).then_some(()));
         eventually("SYNC sends that format", || {

@@ -5,6 +5,7 @@
 
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError, TrySendError};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
@@ -30,7 +31,7 @@ const DISPUTED_ERROR: &str = "another node disputes this node's data; see `arako
     anyway with `arakoon export`";
 
 /// The formats that are tried if the client cannot name one.
-pub(super) const OLDEST_FIRST: [Target; 6] = [
+const OLDEST_FIRST: [Target; 6] = [
     Target::Redis7_0,
     Target::Valkey7,
     Target::Redis7_4,
@@ -85,18 +86,37 @@ pub(super) enum Part {
 }
 
 /// Limits the number of a node's exports.
-pub(super) struct Exports(Arc<Semaphore>);
+pub(super) struct Exports {
+    permits: Arc<Semaphore>,
+    prefers_valkey: AtomicBool,
+}
 
 impl Default for Exports {
     fn default() -> Exports {
-        Exports(Arc::new(Semaphore::new(EXPORTS_MAX)))
+        Exports {
+            permits: Arc::new(Semaphore::new(EXPORTS_MAX)),
+            prefers_valkey: AtomicBool::new(false),
+        }
     }
 }
 
 impl Exports {
+    /// Records whether the node stands in for Valkey, which cannot load Redis' newer formats.
+    pub fn set_prefers_valkey(&self, prefers_valkey: bool) {
+        self.prefers_valkey.store(prefers_valkey, Ordering::Relaxed);
+    }
+
+    /// Returns the formats in the order in which they are tried.
+    pub fn targets(&self) -> [Target; 6] {
+        let (mut targets, prefers_valkey) =
+            (OLDEST_FIRST, self.prefers_valkey.load(Ordering::Relaxed));
+        targets[1..].sort_by_key(|target| prefers_valkey && !target.is_valkey());
+        targets
+    }
+
     /// Fails if no further export could start now.
     pub fn check_room(&self) -> Result<(), String> {
-        if self.0.available_permits() > 0 { Ok(()) } else { Err(too_many()) }
+        if self.permits.available_permits() > 0 { Ok(()) } else { Err(too_many()) }
     }
 
     /// Starts to export a snapshot that includes the log entry at `index`. `client` is woken for
@@ -108,12 +128,12 @@ impl Exports {
         order: Order,
         client: Option<Arc<Client>>,
     ) -> Result<RunningExport, String> {
-        let permit = self.0.clone().try_acquire_owned().map_err(|_| too_many())?;
+        let permit = self.permits.clone().try_acquire_owned().map_err(|_| too_many())?;
         let (sender, parts) = mpsc::sync_channel(QUEUED_CHUNKS_MAX);
-        let control = Arc::new(Control::default());
+        let (control, targets) = (Arc::new(Control::default()), self.targets());
         let (mut queue, shared_control) = (Queue { sender, client }, control.clone());
         let spawned = thread::Builder::new().name("export".into()).spawn(move || {
-            let result = run(&snapshots, index, order, &mut queue, &shared_control);
+            let result = run(&snapshots, index, order, &targets, &mut queue, &shared_control);
             // Release the permit before the client sees the end, so that it can start another
             // export at once.
             drop(permit);
@@ -137,6 +157,7 @@ fn run(
     snapshots: &SnapshotDirectory,
     index: u64,
     order: Order,
+    targets: &[Target],
     queue: &mut Queue,
     control: &Control,
 ) -> Result<Summary, String> {
@@ -154,7 +175,7 @@ fn run(
             }),
             Order::Sync { .. } if is_disputed => return Err(DISPUTED_ERROR.to_owned()),
             Order::Sync { only_functions, .. } => {
-                write_first_fit(&state, &OLDEST_FIRST, only_functions, out, control)
+                write_first_fit(&state, targets, only_functions, out, control)
             }
         };
         written.map_err(|error| match error {

@@ -9,7 +9,7 @@ use crate::export::{Control, Target};
 use crate::node::clock;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::dumps::{Dumps, RedisFiles};
-use crate::server::exports::{OLDEST_FIRST, write_first_fit};
+use crate::server::exports::write_first_fit;
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::{SaveStep, Saving};
 use crate::server::{Backend, Shared};
@@ -31,8 +31,8 @@ pub(super) fn start(
     shared: Arc<Shared>,
     backend: Arc<NodeBackend>,
 ) -> anyhow::Result<()> {
-    let mut targets = OLDEST_FIRST;
-    targets[1..].sort_by_key(|target| prefers_valkey && !target.is_valkey());
+    shared.exports.set_prefers_valkey(prefers_valkey);
+    let targets = shared.exports.targets();
     dumps.files.claim()?;
     // The append-only files may be Redis' own, or lack the writes before a crash.
     if dumps.files.is_append_only && !dumps.files.append_only_files()?.is_empty() {
