@@ -28,6 +28,11 @@ pub(super) struct Commands {
     pub value_bytes: usize,
     /// Whether a value is in a temporary key.
     pub is_staged: bool,
+    /// Whether polled streams are guarded by WATCH, which ignores their groups. Frequent polls would
+    /// fail every assertion of their versions.
+    pub watches_streams: bool,
+    /// Those streams, with their databases and the expected counts of entries.
+    watched: Vec<(u8, Bytes, [u64; 2])>,
 }
 
 impl Commands {
@@ -55,7 +60,11 @@ impl Commands {
                 }
                 _ if !is_guarded => {}
                 (Step::SetBack { .. } | Step::StayAbsent, _) => {
-                    self.list.push((db, assertion(name, key.version)));
+                    let polled = key.record.new.and_then(|it| it.polled);
+                    match polled.filter(|_| self.watches_streams && key.exists()) {
+                        Some(counts) => self.watched.push((db, name.clone(), counts)),
+                        None => self.list.push((db, assertion(name, key.version))),
+                    }
                 }
                 _ if key.record.is_source && key.exists() => self.assert_present(db, name),
                 _ => {}
@@ -124,7 +133,10 @@ impl Commands {
     /// Sends one attempt, and returns the replies.
     pub fn run(&self, master: &mut Master) -> Result<Vec<Reply>, Stop> {
         let Some(&(first, _)) = self.list.first() else { return Ok(Vec::new()) };
-        let select = |db: u8| vec![Bytes::from("SELECT"), db.to_string().into()];
+        if !self.watch(master, first)? {
+            master.call(&["UNWATCH"])?;
+            return Err(Stop::Doubt);
+        }
         let (mut selected, mut commands) = (first, Vec::new());
         for (db, command) in &self.list {
             commands.extend((*db != selected).then(|| select(*db)));
@@ -135,4 +147,29 @@ impl Commands {
         commands.extend((first != selected).then(|| select(first)));
         transaction::run(master, first, commands)
     }
+
+    /// Watches the streams from a connection in the database `home`, and returns whether they still have
+    /// the expected entries.
+    fn watch(&self, master: &mut Master, home: u8) -> anyhow::Result<bool> {
+        for (db, name, [length, added]) in &self.watched {
+            let watch = vec!["WATCH".into(), name.clone()];
+            let describe = vec!["XINFO".into(), "STREAM".into(), name.clone()];
+            let replies =
+                master.attempt_all(home.into(), &[select(*db), watch, describe, select(home)])?;
+            let Some(Reply::Array(fields)) = &replies[2] else { return Ok(false) };
+            let has = |field: &'static str, count: u64| {
+                let pair = [Reply::Bulk(field.into()), Reply::Integer(count as i64)];
+                fields.chunks(2).any(|it| it == pair)
+            };
+            let is_watched = [0, 1, 3].into_iter().all(|at: usize| replies[at] == Some(Reply::OK));
+            if !(is_watched && has("length", *length) && has("entries-added", *added)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn select(db: u8) -> Vec<Bytes> {
+    vec!["SELECT".into(), db.to_string().into()]
 }

@@ -3,12 +3,11 @@
 use bytes::Bytes;
 
 use super::groups::ALONE;
-use super::intent::{Intent, deliveries};
+use super::intent::{Intent, deliveries, entry_counts};
 use super::ledger::Ledger;
 use super::record::{Later, NewValue, Record, WriteId};
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
-use crate::export::ExportError;
 use crate::keyspace::{ChangedKey, Difference, Version};
 
 /// What the selected writes have changed, and what others have done to those keys since.
@@ -141,7 +140,7 @@ impl Effects {
                 (_, None) if record.is_source => record.note_change(write, Later::Deleted),
                 (Some(Later::Nothing), Some(header)) if delivers_nothing(&key, difference)? => {
                     let mut new = NewValue::of(header, key.before.clock());
-                    new.is_polled = true;
+                    new.polled = entry_counts(key.before, key.name)?;
                     record.new = Some(new);
                 }
                 (named, _) => {
@@ -177,7 +176,7 @@ impl Effects {
     }
 }
 
-fn delivers_nothing(key: &ChangedKey, difference: &Difference) -> Result<bool, ExportError> {
+fn delivers_nothing(key: &ChangedKey, difference: &Difference) -> anyhow::Result<bool> {
     let (before, after) = difference.views(key.db);
     Ok(deliveries(&before, key.name)? == deliveries(&after, key.name)?)
 }

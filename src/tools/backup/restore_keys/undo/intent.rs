@@ -11,7 +11,7 @@ use super::marker::Marker;
 use super::record::Later;
 use crate::command::arakoon::ranges::bounds;
 use crate::command::table;
-use crate::keyspace::{KeyRange, ReadError, ReadStream, StreamGroup, Type, View};
+use crate::keyspace::{Elements, KeyRange, ReadError, ReadStream, StreamGroup, Type, View};
 
 /// What a command, a script or a transaction has asked for. Each key comes with its database.
 #[derive(Default)]
@@ -99,12 +99,25 @@ type Deliveries = (StreamGroup, Vec<u64>);
 
 /// Returns the part of a stream that a poll changes only if it gets an entry.
 pub(super) fn deliveries(view: &View, name: &[u8]) -> Result<Vec<Deliveries>, ReadError> {
-    let stored = view.find(name)?.filter(|it| it.header.kind == Type::Stream);
-    let Some(stored) = stored else { return Ok(Vec::new()) };
-    let (stream, mut all) = (view.elements(&stored)?, Vec::new());
+    let Some(stream) = open_stream(view, name)? else { return Ok(Vec::new()) };
+    let mut all = Vec::new();
     for (_, group) in stream.groups()? {
         let consumers = stream.consumers(group)?;
         all.push((group, consumers.iter().filter_map(|(_, it)| it.active_ms).collect()));
     }
     Ok(all)
+}
+
+/// Returns the length of a stream, and the number of entries that it has ever had.
+pub(super) fn entry_counts(view: &View, name: &[u8]) -> Result<Option<[u64; 2]>, ReadError> {
+    let Some(stream) = open_stream(view, name)? else { return Ok(None) };
+    Ok(Some([stream.count(), stream.state()?.added]))
+}
+
+fn open_stream<'v, 'a>(
+    view: &'v View<'a>,
+    name: &[u8],
+) -> Result<Option<Elements<'v, 'a>>, ReadError> {
+    let stored = view.find(name)?.filter(|it| it.header.kind == Type::Stream);
+    stored.map(|it| view.elements(&it)).transpose()
 }

@@ -55,8 +55,8 @@ pub(super) struct NewValue {
     position: Option<u32>,
     /// The time of day at which the key expires.
     gone_ms: Option<u64>,
-    /// Whether an empty poll has given the stream this version.
-    pub is_polled: bool,
+    /// If an empty poll has given a stream this version: its length, and how many entries it has ever had.
+    pub polled: Option<[u64; 2]>,
 }
 
 impl NewValue {
@@ -65,7 +65,7 @@ impl NewValue {
             index: header.version.index,
             position: (header.fields.first_ms == 0).then_some(header.version.position),
             gone_ms: (header.gone_ms() != 0).then(|| clock.real_ms(header.gone_ms())),
-            is_polled: false,
+            polled: None,
         }
     }
 }
@@ -108,7 +108,7 @@ impl Record {
     /// Returns the latest known version of the key, which had `read` before the log was last read.
     pub fn latest_version(&self, read: Version) -> Version {
         match self.new {
-            Some(NewValue { index, position: Some(position), is_polled: true, .. })
+            Some(NewValue { index, position: Some(position), polled: Some(_), .. })
                 if read != Version::ABSENT && self.later == Later::Nothing =>
             {
                 read.max(Version { index, position })

@@ -23,6 +23,8 @@ use crate::terminal::progress::{Progress, Unit};
 /// A transaction is repeated at least this long, and this often.
 const PATIENCE: Duration = Duration::from_secs(120);
 const ATTEMPTS_MIN: u32 = 10;
+/// This many attempts assert the version of a polled stream too, which also notices a late delivery.
+const EXACT_ATTEMPTS: u32 = 3;
 
 impl WriteUndo {
     /// Sets back the keys that `plan` has announced, and returns what has become of those. It prints
@@ -87,7 +89,7 @@ impl Writer<'_> {
             let mut batch = self.observer.decide(self.master, parts, &self.tally.progress)?;
             self.delete_revived()?;
             batch.iter_mut().for_each(|decided| self.keep_to_plan(decided));
-            let refusal = match self.attempt(&mut batch) {
+            let refusal = match self.attempt(&mut batch, attempts) {
                 Ok(()) => None,
                 Err(Stop::Failed(error)) => return Err(error),
                 Err(Stop::Refused(text))
@@ -134,9 +136,10 @@ impl Writer<'_> {
     }
 
     /// Cuts `batch` to what one transaction takes, and sends that.
-    fn attempt(&mut self, batch: &mut Vec<Decided>) -> Result<(), Stop> {
+    fn attempt(&mut self, batch: &mut Vec<Decided>, failures: u32) -> Result<(), Stop> {
         self.undo.check_other_names(self.master, batch)?;
         let (mut commands, mut taken) = (Commands::default(), 0);
+        commands.watches_streams = failures >= EXACT_ATTEMPTS;
         while taken < batch.len() && commands.value_bytes < PIPELINE_BYTES && !commands.is_staged {
             let progress = &self.tally.progress;
             commands.add(self.undo, &batch[taken], self.master, &mut self.stage, progress)?;
