@@ -1,6 +1,6 @@
 //! Replays the log from the first selected write on, and records what each write changes.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -84,22 +84,31 @@ impl Tracer {
     }
 
     fn trace(&mut self, index: Index, batch: &Bytes, progress: &Progress) -> anyhow::Result<()> {
-        let (store, mut items) = (&self.state.replayed.store, BTreeSet::new());
+        let store = &self.state.replayed.store;
+        // For each item: the number of its writes, and of those that match.
+        let mut items = BTreeMap::<usize, (u64, u64)>::new();
         if self.writes.includes(index.0) {
             let mut all = positioned_writes_of(batch).map_err(|error| undecodable(index, error))?;
             add_undeclared_keys(&mut all, &self.writes.filter, batch, store)?;
-            let matches = all.iter().filter(|(at, it)| self.writes.selects((index.0, at.item), it));
-            items.extend(matches.clone().map(|(at, _)| at.item));
-            let selected = all.iter().filter(|(at, _)| items.contains(&at.item)).count();
-            self.selected += selected as u64;
-            self.implied += (selected - matches.count()) as u64;
+            for (at, write) in &all {
+                let (writes, matches) = items.entry(at.item).or_default();
+                *writes += 1;
+                *matches += u64::from(self.writes.selects((index.0, at.item), write));
+            }
         }
+        // A search for a client's DEL or RENAME also finds those in the transactions of an earlier undo.
+        let commands = &self.writes.filter.commands;
+        let selects_undos = commands.is_empty() || commands.contains(&"restore");
         let report = |keys: u64| progress.set_detail(format!("({keys} keys)"));
         trace_items(batch, store, &mut self.users, &mut |item, calls, difference| {
             let (write, intent) = ((index.0, item), Intent::of(calls));
-            match items.contains(&item) {
-                true => self.effects.add_selected(write, &intent, difference, &report),
-                false => self.effects.add_other(write, &intent, difference),
+            match items.get(&item).copied() {
+                Some((writes, matches @ 1..)) if selects_undos || intent.markers.is_empty() => {
+                    self.selected += writes;
+                    self.implied += writes - matches;
+                    self.effects.add_selected(write, &intent, difference, &report)
+                }
+                _ => self.effects.add_other(write, &intent, difference),
             }
         })
     }

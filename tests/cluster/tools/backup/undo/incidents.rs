@@ -81,6 +81,17 @@ fn a_flush_returns_without_deleted_keys_and_busy_ones_get_other_names() {
 }
 
 #[test]
+fn the_undo_of_a_later_deletion_spares_an_earlier_undo() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET a 1 c 2");
+    arakoon(&cluster, &undo_after(&cluster, "RENAME a b")).succeeds_with(&[]);
+    run(&cluster, "DEL c");
+    arakoon(&cluster, &undo_of(&cluster, "--command del"))
+        .succeeds_with(&["1 write changed 1 key."]);
+    assert_eq!(shown(&cluster, "MGET a b c"), r#"["1", null, "2"]"#);
+}
+
+#[test]
 fn a_retry_of_the_mistake_is_no_second_deletion() {
     let cluster = Cluster::single_node();
     run(&cluster, "SET a 1");
