@@ -9,6 +9,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::support::client::Client;
 use crate::support::compared::Redis;
 use crate::support::map::MapRows;
+use crate::support::map::traffic_of;
 
 /// Offsets at which a page ends, or above which a string gets pages.
 const BOUNDARIES: [usize; 8] =
@@ -241,4 +242,21 @@ fn pages_of_zeros_count_as_work() {
     (0..BYTES).step_by(64 << 10).for_each(|offset| string.read(offset, &mut [0]).unwrap());
     drop(string);
     assert!(keyspace.meter().steps() >= 2 * STEPS);
+}
+
+#[test]
+fn only_the_first_renewal_of_a_ttl_rewrites_the_string() {
+    let (mut client, value) = (Client::new(), "session ".repeat(5000));
+    for _ in 0..2 {
+        client.run_with("SETEX k 10", &[&value]);
+        for seconds in 11..14 {
+            let (reply, traffic) = traffic_of(|| client.run(&format!("GETEX k EX {seconds}")));
+            assert_eq!(
+                (reply, client.run("TTL k")),
+                (Reply::bulk(value.clone()), Reply::Integer(seconds))
+            );
+            assert_eq!(traffic.written < 200, seconds > 11, "{traffic:?}");
+            client.verify();
+        }
+    }
 }

@@ -43,6 +43,8 @@ rules! {
     tags_metadata: V4,
     /// A long string is stored in pages when it is next written.
     pages_long_strings: V4,
+    /// A string whose TTL is renewed gets pages like one that is changed in part.
+    pages_renewed_strings: V6,
     /// A key that one transaction or script deletes and writes again keeps the version that created it.
     keeps_creation_within_items: V5,
     /// Older commands have the options of Redis 8.8, such as XADD IDMP.

@@ -440,7 +440,7 @@ impl<'a> Keyspace<'a> {
         if header.gone_at(self.expired_until_ms()) {
             return self.delete(key, &stored.header);
         }
-        match self.needs_pages(&header) {
+        match self.needs_pages(&header) || self.needs_pages_to_renew(&stored.header, deadline_ms) {
             true => self.put_pages(key, header, &stored.content(), Some(&stored.header)),
             false => {
                 let content = self.rewritten_content(key, stored)?;

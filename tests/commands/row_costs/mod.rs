@@ -37,7 +37,9 @@ impl Reasons {
     fn explain(&mut self, finding: &str, shape: &str, command: &str) -> bool {
         let reason = self.0.iter_mut().find(|([kind, shapes, commands], _)| {
             *kind == finding
-                && shapes.split("; ").any(|it| it == "*" || shape.starts_with(it))
+                && shapes.split("; ").any(|it| {
+                    it.strip_suffix('*').map_or(it == shape, |start| shape.starts_with(start))
+                })
                 && commands.split(' ').any(|it| it == "*" || it == command)
         });
         reason.map(|(_, is_needed)| *is_needed = true).is_some()

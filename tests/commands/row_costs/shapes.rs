@@ -79,6 +79,9 @@ pub fn all() -> Vec<Shape> {
     all.push(
         string(128 << 10).with(", edited, with a TTL", "SETBIT k 0 1").with("", "EXPIRE k 100"),
     );
+    for bytes in [16 << 10, (16 << 10) + 1, 128 << 10] {
+        all.push(string(bytes).with("", "EXPIRE k 50").with(", renewed", "EXPIRE k 100"));
+    }
     for (kind, sizes) in [
         ("hash", &[(16, 64), (17, 64), (511, 64), (512, 64), (513, 64), (511, 65), (511, 4)][..]),
         ("set", &[(31, 64), (32, 64), (128, 64), (129, 64), (2000, 16)]),

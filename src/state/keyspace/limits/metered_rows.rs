@@ -136,7 +136,7 @@ impl<'a> MeteredRows<'a> {
         self.meter.release(replaced.sum());
     }
 
-    /// Takes back the memory by which new `leaves` and their root exceed the one leaf that they replace, so
+    /// Takes back the memory by which new `leaves` and their root exceed the one row that they replace, so
     /// that a write which fits a limit at cluster version 5 still does.
     pub fn refund_split(&mut self, leaves: u64, root_bytes: usize) {
         let root_bytes = (root_bytes + ROOT_OVERHEAD_BYTES) as u64;

@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 
-use super::{PageTable, WHOLE_BYTES_MAX, WHOLE_PAGE_BITS, is_zero};
+use super::{
+    EDITED_BYTES_MAX, EDITED_PAGE_BITS, PageTable, WHOLE_BYTES_MAX, WHOLE_PAGE_BITS, is_zero,
+};
 use crate::keyspace::row_keys::with_key_row;
 use crate::keyspace::tree::Id;
 use crate::keyspace::{Header, Keyspace, Stored, Type};
@@ -20,6 +22,16 @@ impl Keyspace<'_> {
             && !header.gone_at(self.expired_until_ms())
     }
 
+    /// Returns whether a string gets pages with this new expiry time. A TTL that is renewed once, as in a
+    /// session, is likely to be renewed often. A first TTL usually follows a write of the whole value.
+    pub(in crate::keyspace) fn needs_pages_to_renew(&self, old: &Header, deadline_ms: u64) -> bool {
+        old.size > EDITED_BYTES_MAX as u64
+            && old.kind == Type::String
+            && !old.is_paged
+            && self.rules().pages_renewed_strings
+            && (1..deadline_ms).contains(&old.deadline_ms)
+    }
+
     /// Sets a key to a string in pages, and frees the rows of its `old` value.
     pub(in crate::keyspace) fn put_pages(
         &mut self,
@@ -34,7 +46,9 @@ impl Keyspace<'_> {
             self.free_rows_of(self.database, key)?;
         }
         let id = old_table.as_ref().map_or_else(|| self.new_id(), |table| table.id);
-        let mut table = PageTable::new(id, WHOLE_PAGE_BITS);
+        let is_renewed = value.len() <= WHOLE_BYTES_MAX;
+        let mut table =
+            PageTable::new(id, if is_renewed { EDITED_PAGE_BITS } else { WHOLE_PAGE_BITS });
         for (page, bytes) in value.chunks(table.page_bytes()).enumerate() {
             if is_zero(bytes) {
                 // A short command, such as RESTORE, can have produced the zeros.
@@ -42,6 +56,9 @@ impl Keyspace<'_> {
             } else {
                 self.put_page(&mut table, page, Bytes::copy_from_slice(bytes));
             }
+        }
+        if is_renewed {
+            self.rows.refund_split(table.stored_pages().count() as u64, 0);
         }
         let location = table.location(self.selected_space());
         for page in old_table.iter().flat_map(PageTable::stored_pages) {
