@@ -8,7 +8,7 @@
 //! - `cluster-version-2-sled`: likewise for the release 5fb7eb9c and `cluster-version-2.txt`.
 //! - `cluster-version-3-*`: likewise for the release 047b05e6 and `cluster-version-3.txt`, which has
 //!   documents, indexes and a memory limit.
-//! - `cluster-version-4-*` and `cluster-version-5-*`: see `version_4/` and `version_5/`.
+//! - `cluster-version-4-*` and later: see the module of each version.
 
 use arakoon::keyspace::CLUSTER_VERSION;
 use test_support::eventually;

@@ -13,3 +13,4 @@ mod rows;
 mod tool;
 mod version_4;
 mod version_5;
+mod version_6;

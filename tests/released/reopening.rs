@@ -4,7 +4,7 @@ use std::path::Path;
 
 use test_support::{Cluster, eventually};
 
-use crate::common::open;
+use crate::common::{ask, open};
 
 /// The expected state of a fixture's node.
 pub trait Expected: Sized {
@@ -49,4 +49,28 @@ pub fn snapshot_hash(cluster: &Cluster, index: u64) -> String {
         cluster.report(0).filter(|report| report.number("head_index") == Some(index))
     });
     report.text("head_hash").to_owned()
+}
+
+/// Returns the index and the hash of the release's last snapshot.
+pub fn last_snapshot(node: &Path) -> (u64, String) {
+    let text = std::fs::read_to_string(node.join("last-snapshot.txt")).expect("read");
+    let field = |name: &str| {
+        text.lines().find_map(|line| line.strip_prefix(name)).expect("the field").to_owned()
+    };
+    (field("head_index:").parse().expect("a number"), field("head_hash:"))
+}
+
+/// Asserts that the replay of the log writes that snapshot again.
+pub fn check_replay(cluster: &Cluster, fixture: &str) {
+    let (index, hash) = last_snapshot(cluster.dir(0));
+    assert_eq!(snapshot_hash(cluster, index), hash, "{fixture}");
+}
+
+pub fn words(all: impl Iterator<Item = String>) -> String {
+    all.collect::<Vec<_>>().join(" ")
+}
+
+#[track_caller]
+pub fn assert_reply(cluster: &Cluster, lines: &str, expected: &str) {
+    assert_eq!(ask(cluster, lines).replace('\n', " ").trim_end(), expected.trim_end(), "{lines}");
 }

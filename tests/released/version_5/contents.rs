@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use test_support::Cluster;
 
 use crate::common::ask;
-use crate::reopening::Expected;
+use crate::reopening::{Expected, assert_reply, words};
 
 /// Commands with the words of their replies, which [`WRITES`] do not change.
 const CONSTANT: &[(&str, &str)] = &[
@@ -51,15 +51,6 @@ pub struct Contents {
     /// The number of each article, with that of the first word of its body.
     articles: BTreeMap<u32, u32>,
     is_changed: bool,
-}
-
-fn words(all: impl Iterator<Item = String>) -> String {
-    all.collect::<Vec<_>>().join(" ")
-}
-
-#[track_caller]
-fn assert_reply(cluster: &Cluster, lines: &str, expected: &str) {
-    assert_eq!(ask(cluster, lines).replace('\n', " ").trim_end(), expected.trim_end(), "{lines}");
 }
 
 impl Contents {

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::{FIXTURES, last_snapshot};
+use super::FIXTURES;
 use crate::common::{files, unpack_node};
+use crate::reopening::last_snapshot;
 use crate::rows::{rows, values};
 
 fn take_varint(rest: &mut &[u8]) -> usize {

@@ -13,30 +13,12 @@
 mod contents;
 mod forms;
 
-use std::path::Path;
-
-use test_support::Cluster;
-
 use self::contents::Contents;
 use crate::common::{ask, open, start, unpack_node};
-use crate::reopening::{Expected, open_without_rebuild, remove_store, snapshot_hash};
+use crate::reopening::{Expected, check_replay, open_without_rebuild, remove_store};
 
 const FIXTURES: [(&str, &str); 2] =
     [("cluster-version-5-sled", "sled"), ("cluster-version-5-fjall", "fjall")];
-
-/// Returns the index and the hash of the release's last snapshot.
-fn last_snapshot(node: &Path) -> (u64, String) {
-    let text = std::fs::read_to_string(node.join("last-snapshot.txt")).expect("read");
-    let field = |name: &str| {
-        text.lines().find_map(|line| line.strip_prefix(name)).expect("the field").to_owned()
-    };
-    (field("head_index:").parse().expect("a number"), field("head_hash:"))
-}
-
-fn check_replay(cluster: &Cluster, fixture: &str) {
-    let (index, hash) = last_snapshot(cluster.dir(0));
-    assert_eq!(snapshot_hash(cluster, index), hash, "{fixture}");
-}
 
 #[test]
 fn the_store_of_each_engine_opens_and_gets_the_unflushed_entries() {
