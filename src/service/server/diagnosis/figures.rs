@@ -11,6 +11,8 @@ use crate::server::statistics::long_calls::LongCall;
 use crate::server::statistics::profile::Period;
 
 pub const WINDOW_SECONDS: usize = 10;
+/// If requests wait for a thread that runs for less in a second, it lacks a processor, whatever its load.
+pub const LOAD_US: u64 = 100_000;
 /// The use of a thread covers this many seconds.
 const THREAD_SECONDS: usize = 4;
 /// The log's bytes per second explain delays from the first rate on if a sync has [`SYNC_BYTES`], and from
@@ -161,11 +163,15 @@ impl Figures {
         })
     }
 
-    /// Returns the percentage of the time for which a thread whose name begins with `prefix` is occupied, if
-    /// that uses it up. A thread that hardly gets to run lacks a processor instead.
-    pub fn used_up(&self, prefix: &str) -> Option<u64> {
+    /// Returns the percentage of the time for which the busiest I/O thread is occupied, if that uses it up.
+    pub fn used_up(&self) -> Option<u64> {
+        self.used_up_with(2 * LOAD_US)
+    }
+
+    /// Like [`Figures::used_up`], for a thread that gets to run for `running_us` a second.
+    pub fn used_up_with(&self, running_us: u64) -> Option<u64> {
         let running =
-            self.threads().filter(|it| it.0.starts_with(prefix) && it.1.running_us >= 200_000);
+            self.threads().filter(|it| it.0.starts_with("io ") && it.1.running_us >= running_us);
         let percent = running.map(|(_, it)| (it.running_us + it.ready_us) / 10_000).max()?;
         (percent >= 70).then_some(percent.min(100))
     }

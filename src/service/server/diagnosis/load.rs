@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Cause;
-use super::figures::{Figures, Heaviest, mib};
+use super::figures::{Figures, Heaviest, LOAD_US, mib};
 use super::symptoms::Waits;
 use crate::command::table;
 use crate::server::statistics::costs::Costs;
@@ -70,7 +70,9 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Found> {
         found.push((LONG_SCRIPT.on(&figures.node, evidence.to_owned()), None));
     }
     if found.is_empty() && (waits.is_crowded || waits.io_thread.is_some()) {
-        found.extend(figures.used_up("io ").map(|percent| user_of_thread(figures, false, percent)));
+        found.extend(
+            figures.used_up_with(LOAD_US).map(|percent| user_of_thread(figures, false, percent)),
+        );
     }
     found.extend(waits.long_reads.and_then(|_| longest_calls(figures, false, 0)));
     if found.is_empty() && waits.writes.or(waits.io_thread).is_some() {
@@ -116,7 +118,7 @@ fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
     }
     // The stages of a write take turns, so this thread limits them long before it is always busy.
     let percent = (figures.rate(|it| it.apply.us) / 10_000).min(100);
-    (running_us >= JOB_US && percent >= 35 && apply_us >= needed_us)
+    (running_us >= LOAD_US && percent >= 35 && apply_us >= needed_us)
         .then(|| user_of_thread(figures, true, percent))
 }
 
@@ -185,6 +187,16 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
             None,
         );
     }
+    // Subscribers receive only what a publisher sends.
+    let is_fan_out =
+        |it: &&Heaviest| !is_apply && it.rate >= BYTES_RATE && it.command.ends_with("subscribe");
+    if let Some(it) = figures.by_output.as_ref().filter(is_fan_out) {
+        let publisher = figures.by_input.as_ref().filter(|it| it.command.ends_with("publish"));
+        let evidence =
+            format!("{resource} Subscribers receive {} of messages a second.", mib(it.rate));
+        let client = publisher.map(|it| it.client.clone());
+        return (Finding { client, ..HEAVY_TRAFFIC.on(node, evidence) }, None);
+    }
     for (heaviest, verb) in [(&figures.by_input, "send"), (&figures.by_output, "receive")] {
         if !is_apply && heaviest.as_ref().is_some_and(|it| it.rate >= BYTES_RATE) {
             return (traffic(node, &resource, heaviest.as_ref(), verb), None);
@@ -230,7 +242,7 @@ fn traffic(node: &str, resource: &str, heaviest: Option<&Heaviest>, verb: &str) 
 /// Names a key that is in most commands while an I/O thread is used up. It blames no client, so it also
 /// warns before requests wait.
 pub fn hot_key(figures: &Figures) -> Option<Found> {
-    let (busy, period) = (figures.used_up("io ")?, &figures.profile);
+    let (busy, period) = (figures.used_up()?, &figures.profile);
     let (key, cost) = *period.keys.ranked(|it| it.calls).first()?;
     let rate = cost.calls.saturating_mul(1_000_000) / period.us.max(1);
     let percent = (cost.calls * 100 / period.total.calls.max(1)).min(100);
@@ -240,6 +252,13 @@ pub fn hot_key(figures: &Figures) -> Option<Found> {
         );
         (HOT_KEY.on(&figures.node, evidence), Some(key.clone()))
     })
+}
+
+/// Returns whether background threads have written enough in the window to slow down the log's syncs.
+pub fn writes_in_background(figures: &Figures) -> bool {
+    let is_job = |name: &str| JOB_THREADS.iter().any(|it| name.starts_with(it.0));
+    let threads = figures.seconds.iter().flat_map(|it| &it.threads).filter(|it| is_job(it.0));
+    threads.map(|it| it.1.written_bytes).sum::<u64>() >= BYTES_RATE * figures.seconds.len() as u64
 }
 
 /// Names a thread that takes much of the disk or the processor, if requests wait for that resource.

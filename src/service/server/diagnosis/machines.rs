@@ -5,8 +5,10 @@
 
 use super::Cause;
 use super::figures::{Figures, Peer};
+use super::load::{BACKGROUND_JOB, HEAVY_TRAFFIC, writes_in_background};
 use super::symptoms::{LASTING_SECONDS, Waits};
 use crate::server::statistics::experience::{Wait, Waited};
+use crate::server::statistics::findings::Found;
 use crate::status::diagnosis::{Finding, SLOW_NODE_STEP, duration_text};
 
 pub const BUSY_PROCESSOR: Cause = Cause(
@@ -29,18 +31,24 @@ const SLOW_US: u64 = 15_000;
 /// Below this time, a link between two zones is slow only if it has been twice as fast.
 const FAR_US: u64 = 150_000;
 
-/// `is_explained` says that the load accounts for the waits of clients.
-pub fn examine(figures: &Figures, waits: &Waits, is_explained: bool) -> Vec<Finding> {
+/// `load` is what accounts for the waits of clients.
+pub fn examine(figures: &Figures, waits: &Waits, load: &[Found]) -> Vec<Finding> {
+    let is_explained = !load.is_empty();
+    let explains_disks =
+        load.iter().any(|it| [HEAVY_TRAFFIC.0, BACKGROUND_JOB.0].contains(&&*it.0.cause))
+            || writes_in_background(figures);
     if figures.heavy_log().is_some() {
         return Vec::new();
     }
     if let Some(evidence) = starvation(figures) {
-        return Vec::from_iter((!is_explained).then(|| processor(figures, &evidence)));
+        // The load cannot explain that of a node which gets less than half a core.
+        let is_own_load = is_explained && own_percent(figures) >= 50;
+        return Vec::from_iter((!is_own_load).then(|| processor(figures, &evidence)));
     }
     let mut found = Vec::new();
     let syncs = figures.syncs;
     let ready_us = figures.ready_us("log") / syncs.count.max(1);
-    if syncs.count >= SAMPLES_MIN && syncs.median_us >= SLOW_US + ready_us && !is_explained {
+    if syncs.count >= SAMPLES_MIN && syncs.median_us >= SLOW_US + ready_us && !explains_disks {
         let (time, count) = (duration_text(syncs.median_us), syncs.count);
         let evidence = format!("A sync of its log takes {time}, the median of the last {count}.");
         found.push(SLOW_DISK.on(&figures.node, evidence));
@@ -64,8 +72,12 @@ fn starvation(figures: &Figures) -> Option<String> {
         .then(|| format!("Its threads wait {} for a processor.", duration_text(mean_us)))
 }
 
+fn own_percent(figures: &Figures) -> u64 {
+    figures.threads().map(|it| it.1.running_us).sum::<u64>() / 10_000
+}
+
 fn processor(figures: &Figures, evidence: &str) -> Finding {
-    let percent = figures.threads().map(|it| it.1.running_us).sum::<u64>() / 10_000;
+    let percent = own_percent(figures);
     BUSY_PROCESSOR
         .on(&figures.node, format!("{evidence} The node itself uses {percent}% of a core."))
 }

@@ -21,8 +21,8 @@ use crate::server::statistics::profile::processor_ns;
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::{Backend, Shared};
 
-/// It is no divisor of the 100 ms in which a container's quota is renewed.
-const TIMER_INTERVAL: Duration = Duration::from_millis(230);
+/// The interval is random, because a fixed one can keep missing a periodic stall, as that of a CPU limit.
+const TIMER_INTERVAL_MS: std::ops::Range<u64> = 20..380;
 /// See [`Stage::long_us`].
 const LONG_STAGE_US: u64 = 8192;
 /// A longer round trip is not explained by distance.
@@ -34,10 +34,10 @@ const LATE_MS: u64 = 500;
 pub fn time_threads(threads: &IoThreads, shared: &Arc<Shared>) {
     let clients = threads.clients().iter().map(|it| (it, Wait::IoThread));
     for (runtime, kind) in clients.chain([(threads.driver(), Wait::Processor)]) {
-        let shared = Arc::downgrade(shared);
+        let (mut random, shared) = (fastrand::Rng::with_seed(shared.seed), Arc::downgrade(shared));
         tasks::spawn_on(runtime, async move {
             loop {
-                let due = Instant::now() + TIMER_INTERVAL;
+                let due = Instant::now() + Duration::from_millis(random.u64(TIMER_INTERVAL_MS));
                 tokio::time::sleep_until(due.into()).await;
                 let Some(shared) = shared.upgrade() else { return };
                 shared.stats.waits.add(kind, due.elapsed().as_micros() as u64);

@@ -96,7 +96,7 @@ impl Diagnosis {
             }
         }
         let mut causes = self.0.clone();
-        let machines = machines::examine(figures, &waits, !causes.is_empty());
+        let machines = machines::examine(figures, &waits, &causes);
         if causes.is_empty() && machines.is_empty() {
             causes.extend(load::hot_key(figures));
         }

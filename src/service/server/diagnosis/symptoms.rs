@@ -58,7 +58,7 @@ impl Waits {
         let floods = figures.by_calls.as_ref().is_some_and(|it| {
             it.connections <= it.other_connections && it.other_rate >= DELAYED_RATE
         });
-        let is_crowded = floods && figures.used_up("io ").is_some();
+        let is_crowded = floods && figures.used_up().is_some();
         let are_current = is_crowded || all.iter().flatten().any(|it| it.age_s == 0);
         let [writes, long_reads, held, io_thread] = all;
         Waits { writes, long_reads, held, io_thread, is_crowded, are_current }
@@ -74,7 +74,7 @@ fn delay(figures: &Figures, kind: Wait) -> Option<Delay> {
     // A write may wait for the entry before its own, and each needs a round trip.
     let distance_us = 3 * figures.peers.values().map(|it| it.distance_us).max().unwrap_or(0);
     // Each request waits several times for a thread that is used up.
-    let thread_us = if figures.used_up("io ").is_some() { SLOW_US / 3 } else { SLOW_US };
+    let thread_us = if figures.used_up().is_some() { SLOW_US / 3 } else { SLOW_US };
     let slow = figures.seconds.iter().enumerate().filter_map(|(age_s, second)| {
         let it = second.waits[kind as usize];
         let is_slow = match kind {

@@ -244,6 +244,9 @@ fn the_user_of_the_resource_is_named() {
     reads()
         .with(|it| it.by_output = heavy("get", 900 << 20))
         .says("waiting_requests heavy_traffic:heavy");
+    reads()
+        .with(|it| it.by_output = heavy("subscribe", 900 << 20))
+        .says("waiting_requests heavy_traffic");
     reads().says("waiting_requests overload");
     master()
         .waits(Wait::LongRead, 900)
@@ -267,6 +270,12 @@ fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
         .says("waiting_requests busy_processor");
     writes().thread("log", 2, 95, 0).syncs(40).says("waiting_requests busy_processor");
     master().peer(1, 80, 0).says("slow_disk");
+    master().syncs(40).thread("snapshot", 10, 0, 90 << 20).says("");
+    writes()
+        .syncs(80)
+        .waits(Wait::LongRead, 900)
+        .calls(false, 900)
+        .says("waiting_requests costly_read:caller slow_disk");
 }
 
 #[test]
