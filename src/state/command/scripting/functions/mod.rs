@@ -1,6 +1,6 @@
 //! Function libraries, which are replicated to all nodes, and the commands FUNCTION and FCALL.
 //!
-//! A function call runs like a script. The library's code runs again before each call, so that
+//! A function call runs like a script. It sees its library as the top-level code has left it, so that
 //! every node starts from the same Lua state.
 
 mod call;
