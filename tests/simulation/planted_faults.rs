@@ -13,6 +13,11 @@ type PlanForSeed = fn(u64) -> Plan;
 
 /// The faults that the simulator must find.
 const FAULTS: &[(Fault, PlanForSeed)] = &[
+    (Fault::IdleTimeIgnoresLaterWrite, crate::counts::plan),
+    (Fault::SubscriptionConfirmedEarly, crate::counts::plan),
+    (Fault::UnsubscribedBeforeLog, crate::counts::plan),
+    (Fault::ReturningSubscriberNotCounted, crate::counts::plan),
+    (Fault::UnannouncedMessagesDropped, crate::counts::plan),
     (Fault::DeletedNamesNotIndexed, with_restarts),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),

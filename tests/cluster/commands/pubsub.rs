@@ -41,23 +41,9 @@ fn subscribers_on_all_nodes_receive_messages_across_a_failover() {
     let others: Vec<usize> = (0..3).filter(|member_id| *member_id != master).collect();
     let mut at_master = subscriber(&cluster, master);
     let mut at_replicas = [subscriber(&cluster, others[0]), subscriber(&cluster, others[1])];
-    // These subscribe later, so a master that counts them also counts the others.
-    let _later = others
-        .iter()
-        .map(|member_id| {
-            let mut client = cluster.connect(*member_id).expect("connect to the node");
-            client.call(&["SUBSCRIBE", "other"]).expect("a reply");
-            client
-        })
-        .collect::<Vec<_>>();
 
     assert_eq!(publish(&cluster, master, "one").expect("a reply"), Reply::Integer(3));
-    // A count that involves no round trip has the subscribers that the other nodes have reported.
-    eventually("the master knows all subscribers", || {
-        let script = "return redis.call('publish', 'other', '')";
-        (cluster.call(master, &["EVAL", script, "0"]).ok()? == Reply::Integer(2)).then_some(())
-    });
-    // These messages go through the log. All nodes apply the entry, but only the master publishes.
+    // These messages go through the log.
     let mut client =
         Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
     let calls: [&[&str]; 4] =
@@ -240,7 +226,7 @@ fn a_logged_message_travels_to_a_replica_once_and_keeps_its_place() {
     cluster.wait_until_healthy();
     let (mut publisher, replica) = (Wire::to_master(&cluster), cluster.replica());
     let (mut subscriber, mut random) = (subscriber(&cluster, replica), fastrand::Rng::with_seed(1));
-    // A replica that a busy machine holds up requests the content, so the count may need another try.
+    // A busy machine can make the master send an entry again, so the count may need another try.
     eventually("the replica receives little more than the messages", || {
         let before = links[replica].received_bytes.load(Relaxed);
         for _ in 0..MESSAGES {

@@ -1,6 +1,7 @@
 //! The proxy as a real process, and inside a node.
 
 mod clients;
+mod counts;
 mod documents;
 mod failover;
 mod more_databases;

@@ -22,8 +22,7 @@ fn a_script_that_lacks_answers_runs_once_in_every_mode() {
     let once = format!("AK.ONCE id {}", asking("'info','server'"));
     assert_eq!(ask(&mut client, &format!("{once}; {once}")), ":6 :6");
     // Each attempt of this script asks something new, so it ends at the limit.
-    let endless =
-        asking("'info',table.concat(redis.call('time'))..redis.call('info','stats')");
+    let endless = asking("'info',table.concat(redis.call('time'))..redis.call('info','stats')");
     let replies = ask(&mut client, &format!("{endless}; INCR n"));
     assert!(replies.starts_with("-ERR limit exceeded") && replies.ends_with(" :7"), "{replies}");
 }

@@ -1,0 +1,88 @@
+//! The counts of subscribers in scripts and transactions, and what they cost.
+
+use test_support::{Client, Cluster, Proxy, eventually, text};
+
+use super::{ask, connect};
+
+/// Returns a request whose script returns the reply to a call with these arguments.
+fn eval(arguments: &str) -> String {
+    format!("EVAL return(redis.call({arguments})) 0")
+}
+
+fn next(subscriber: &mut Client) -> String {
+    text::of(&subscriber.receive().expect("the connection stays open"))
+}
+
+fn log_index(client: &mut Client) -> u64 {
+    ask(client, "AK.TXID")[1..].parse().expect("the reply is a number")
+}
+
+#[test]
+fn subscribers_of_replicas_and_proxies_are_counted_at_once_and_through_a_failover() {
+    let mut cluster = Cluster::start();
+    let (master, proxy) = (cluster.master(), Proxy::start(&cluster, "1m"));
+    let [mut client, mut proxied] = [(); 2].map(|()| connect(&proxy.address));
+    let mut on_replica = connect(cluster.address(cluster.replica()));
+    ask(&mut proxied, "SUBSCRIBE news");
+    ask(&mut on_replica, "PSUBSCRIBE n*");
+    assert_eq!(ask(&mut client, "MULTI; PUBLISH news 1; EXEC"), "+OK +QUEUED [:2]");
+    assert!([next(&mut proxied), next(&mut on_replica)].iter().all(|it| it.ends_with("\"1\"]")));
+
+    ask(&mut on_replica, "SUBSCRIBE news; SSUBSCRIBE news; PUNSUBSCRIBE; PSUBSCRIBE x*");
+    let queries = "PUBSUB NUMSUB news; PUBSUB SHARDCHANNELS n*; PUBSUB NUMPAT; EXEC";
+    for first in ["GET k", "SET k 1"] {
+        let replies = ask(&mut client, &format!("MULTI; {first}; {queries}"));
+        assert!(replies.ends_with(r#"["news", :2], ["news"], :1]"#), "{replies}");
+    }
+    assert_eq!(ask(&mut on_replica, "RESET"), "+RESET");
+    assert_eq!(ask(&mut client, &eval("'spublish','news',0")), ":0");
+
+    cluster.kill(master);
+    let publish = eval("'publish','news',2");
+    assert_eq!(ask(&mut client, &format!("{publish}; PUBLISH news 3")), ":1 :1");
+    assert_eq!(next(&mut proxied), r#"["message", "news", "2"]"#);
+    drop(proxied);
+    eventually("it is no longer counted", || (ask(&mut client, &publish) == ":0").then_some(()));
+}
+
+#[test]
+fn subscriptions_cost_no_entry_before_a_count_and_other_channels_none_afterwards() {
+    const CHANNELS: usize = 2_500;
+    let cluster = Cluster::single_node();
+    let address = cluster.address(cluster.master());
+    let [mut client, mut subscriber] = [(); 2].map(|()| connect(address));
+    let all = |command: &str| {
+        (1..=CHANNELS).map(|it| format!("{command} user:{it}")).collect::<Vec<_>>().join("; ")
+    };
+    ask(
+        &mut client,
+        "EVAL redis.call('del','k')redis.call('incr','k')redis.call('publish','c',0) 0",
+    );
+    let before = log_index(&mut client);
+    ask(&mut subscriber, &all("SUBSCRIBE"));
+    assert_eq!(log_index(&mut client), before);
+
+    let dispatch = eval("'publish','user:'..redis.call('incr','n'),0");
+    assert_eq!(ask(&mut client, &dispatch), ":1");
+    let before = log_index(&mut client);
+    (0..20).for_each(|_| assert_eq!(ask(&mut client, &dispatch), ":1"));
+    // A slow machine can repeat an update of the table.
+    assert!(log_index(&mut client) < before + 25);
+
+    (0..21).for_each(|_| assert!(next(&mut subscriber).contains("message")));
+    ask(&mut subscriber, &all("UNSUBSCRIBE"));
+    assert!(log_index(&mut client) < before + CHANNELS as u64 / 10, "changes share their entries");
+    assert_eq!(ask(&mut client, &dispatch), ":0");
+}
+
+#[test]
+fn long_channels_are_counted_apart() {
+    let cluster = Cluster::single_node();
+    let address = cluster.address(cluster.master());
+    let [mut client, mut subscriber] = [(); 2].map(|()| connect(address));
+    ask(&mut subscriber, &format!("SUBSCRIBE {}a", "x".repeat(100_000)));
+    for (last, count) in [("a", ":1"), ("b", ":0")] {
+        let publish = eval(&format!("'publish',string.rep('x',100000)..'{last}',0"));
+        assert_eq!(ask(&mut client, &publish), count);
+    }
+}
