@@ -39,6 +39,8 @@ const LATE_FACTOR_MAX: u64 = 4;
 /// The limit on expired keys deleted per entry never drops below this, because each entry has a
 /// fixed cost.
 const EXPIRED_KEYS_MIN: u16 = 50;
+/// The target time for applying all entries in flight, for which any write may have to wait.
+const IN_FLIGHT_US: u64 = 32_000;
 
 /// The pacing state of the entries that the master proposes to delete expired keys.
 #[derive(Debug)]
@@ -50,6 +52,7 @@ pub(super) struct ClockEntries {
     paused_until_us: u64,
     busy_until_us: u64,
     expired_keys_max: u16,
+    in_flight_max: u64,
 }
 
 #[derive(Debug)]
@@ -72,6 +75,7 @@ impl Default for ClockEntries {
             paused_until_us: 0,
             busy_until_us: 0,
             expired_keys_max,
+            in_flight_max: OWED_ENTRIES_MAX,
         }
     }
 }
@@ -84,7 +88,7 @@ impl ClockEntries {
 
     /// Returns whether writes that owe this many entries need one besides those in flight.
     pub fn is_owed(&self, entries_owed: u64) -> bool {
-        (self.in_flight.len() as u64) < entries_owed.min(OWED_ENTRIES_MAX)
+        (self.in_flight.len() as u64) < entries_owed.min(self.in_flight_max)
     }
 
     /// Records that a client writes, or that the store has fallen behind.
@@ -119,6 +123,7 @@ impl ClockEntries {
         if let Some(took_us) = took_us.filter(|_| now_us < self.busy_until_us || expiry_us > 0) {
             self.paused_until_us = now_us + (PAUSE_FACTOR * took_us).min(PAUSE_US_MAX);
         }
+        self.in_flight_max = (IN_FLIGHT_US / expiry_us.max(1)).clamp(2, OWED_ENTRIES_MAX);
         let may_take_us = APPLY_US * (1 + in_flight.late_ms / LATE_MS).min(LATE_FACTOR_MAX);
         let keys = self.expired_keys_max;
         // Only the time spent applying the entry counts. Deleting fewer keys would not shorten the
@@ -187,13 +192,14 @@ mod tests {
             entries.proposed(Index(index), 0, &applied(0, 0), 0);
         }
         assert!(!entries.is_owed(u64::MAX));
-        // Four entries have taken 3 ms each, so the limit on keys stays.
+        // Four entries have taken 3 ms each, so the limit on keys stays, and ten may be in flight.
         entries.applied(&applied(4, 12_000), 20_000);
-        assert!(entries.is_paused(20_000) && entries.is_owed(OWED_ENTRIES_MAX));
+        assert!(entries.is_paused(20_000) && !entries.is_owed(OWED_ENTRIES_MAX));
         assert_eq!(entries.expired_keys_max(), EXPIRED_PER_CLOCK_MAX);
         // The further entries neither lengthen the pause nor keep back the next ordinary entry.
         entries.applied(&applied(8, 24_000), 59_000);
         assert!(entries.is_in_flight() && entries.may_propose(60_000));
+        assert!(entries.is_owed(OWED_ENTRIES_MAX));
     }
 
     #[test]
