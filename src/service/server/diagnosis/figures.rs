@@ -165,15 +165,15 @@ impl Figures {
 
     /// Returns the percentage of the time for which the busiest I/O thread is occupied, if that uses it up.
     pub fn used_up(&self) -> Option<u64> {
-        self.used_up_with(2 * LOAD_US)
+        self.io_percent(2 * LOAD_US).filter(|percent| *percent >= 70)
     }
 
-    /// Like [`Figures::used_up`], for a thread that gets to run for `running_us` a second.
-    pub fn used_up_with(&self, running_us: u64) -> Option<u64> {
+    /// Returns that percentage among the threads that get to run for `running_us` a second.
+    pub fn io_percent(&self, running_us: u64) -> Option<u64> {
         let running =
             self.threads().filter(|it| it.0.starts_with("io ") && it.1.running_us >= running_us);
         let percent = running.map(|(_, it)| (it.running_us + it.ready_us) / 10_000).max()?;
-        (percent >= 70).then_some(percent.min(100))
+        Some(percent.min(100))
     }
 
     /// Returns the bytes per second that enter the log, if they explain slow disks and links.

@@ -43,6 +43,8 @@ pub const OVERLOAD: Cause = Cause(
     "Lower the load, read on replicas, or use a faster machine. `arakoon top` shows what the load consists of.",
 );
 
+/// Load comes in bursts, so a thread can explain waits long before it is always busy.
+const BUSY_PERCENT: u64 = 35;
 /// A command is costly from this mean time on.
 const COSTLY_NS: u64 = 300_000;
 /// A key is hot if it is in half of the calls, and in this many samples.
@@ -71,7 +73,10 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Found> {
     }
     if found.is_empty() && (waits.is_crowded || waits.io_thread.is_some()) {
         found.extend(
-            figures.used_up_with(LOAD_US).map(|percent| user_of_thread(figures, false, percent)),
+            figures
+                .io_percent(LOAD_US)
+                .filter(|it| *it >= BUSY_PERCENT)
+                .map(|percent| user_of_thread(figures, false, percent)),
         );
     }
     found.extend(waits.long_reads.and_then(|_| longest_calls(figures, false, 0)));
@@ -116,9 +121,8 @@ fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
             format!("Writes share the apply thread with work that has a backlog: {jobs}.");
         return Some((BACKGROUND_JOB.on(node, evidence), None));
     }
-    // The stages of a write take turns, so this thread limits them long before it is always busy.
     let percent = (figures.rate(|it| it.apply.us) / 10_000).min(100);
-    (running_us >= LOAD_US && percent >= 35 && apply_us >= needed_us)
+    (running_us >= LOAD_US && percent >= BUSY_PERCENT && apply_us >= needed_us)
         .then(|| user_of_thread(figures, true, percent))
 }
 
@@ -166,7 +170,7 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
     // The command takes half of the time of all, and a tenth of the window.
     if let Some((command, cost)) =
         first.filter(|it| it.1.ns >= (profile.total.ns / 2).max(profile.us * 100))
-        && cost.ns / cost.calls.max(1) >= COSTLY_NS
+        && cost.ns.min(profile.processor_ns) / cost.calls.max(1) >= COSTLY_NS
     {
         let (cause, subject) =
             costly(command, above(&profile.scripts, cost.ns / 2).as_ref(), is_apply);

@@ -30,6 +30,8 @@ const SAMPLES_MIN: u64 = 8;
 const SLOW_US: u64 = 15_000;
 /// Below this time, a link between two zones is slow only if it has been twice as fast.
 const FAR_US: u64 = 150_000;
+/// A node that answers even later may be too slow to report its own lack of a processor.
+const LINK_US_MAX: u64 = 600_000;
 
 /// `load` is what accounts for the waits of clients.
 pub fn examine(figures: &Figures, waits: &Waits, load: &[Found]) -> Vec<Finding> {
@@ -68,7 +70,8 @@ fn starvation(figures: &Figures) -> Option<String> {
     let late: Vec<Waited> = timers.filter(|it| it.mean_us() >= SLOW_US).collect();
     let mean_us = late.iter().copied().reduce(Waited::plus)?.mean_us();
     let needed = if mean_us >= 4 * SLOW_US { LASTING_SECONDS } else { 2 * LASTING_SECONDS };
-    (late.len() >= needed)
+    let is_mostly_ready = figures.threads().any(|it| it.0 == "driver" && it.1.ready_us >= 500_000);
+    (late.len() >= needed || is_mostly_ready && mean_us >= 4 * SLOW_US)
         .then(|| format!("Its threads wait {} for a processor.", duration_text(mean_us)))
 }
 
@@ -113,7 +116,11 @@ fn peer(master: &str, name: &str, peer: &Peer, is_explained: bool) -> Option<Fin
     let round_trip = duration_text(heartbeat.median_us);
     if heartbeat.low_us >= (2 * distance_us).clamp(SLOW_US, FAR_US) {
         // A long path delays all heartbeats alike. A full link and a busy processor do not.
-        let cause = if heartbeat.high_us <= 3 * heartbeat.low_us { SLOW_LINK } else { SLOW_NODE };
+        let cause = if heartbeat.high_us <= LINK_US_MAX.min(3 * heartbeat.low_us) {
+            SLOW_LINK
+        } else {
+            SLOW_NODE
+        };
         let evidence = format!(
             "A heartbeat from {master}, which needs no disk, takes {round_trip} there and back."
         );

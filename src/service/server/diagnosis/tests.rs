@@ -18,7 +18,7 @@ fn master() -> Scene {
     let second = Second { us: 1_000_000, commands: 200, is_serving: true, ..Second::default() };
     let mut figures =
         Figures { is_master: true, seconds: vec![second; 10].into(), ..Figures::default() };
-    figures.profile.us = 10_000_000;
+    (figures.profile.us, figures.profile.processor_ns) = (10_000_000, 10_000_000_000);
     Scene(figures, 0..10)
 }
 
@@ -269,6 +269,7 @@ fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
         .peer(80, 160, 0)
         .says("waiting_requests busy_processor");
     writes().thread("log", 2, 95, 0).syncs(40).says("waiting_requests busy_processor");
+    master().peer(900, 900, 0).says("slow_node");
     master().peer(1, 80, 0).says("slow_disk");
     master().syncs(40).thread("snapshot", 10, 0, 90 << 20).says("");
     writes()
