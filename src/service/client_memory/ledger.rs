@@ -35,6 +35,12 @@ struct Waiter {
     need: Need,
 }
 
+/// Returns a reservation's key in the queue. Only the frames of a proxy wait as [`Buffer::Output`], and they
+/// form a line of their own behind the others.
+fn key(place: u64, buffer: Buffer) -> (bool, u64, usize) {
+    (buffer == Buffer::Output, place, buffer as usize)
+}
+
 struct Overdraft {
     holder: Arc<Holder>,
     /// What the client held before. Only this much counts against the other clients.
@@ -48,8 +54,8 @@ pub struct Ledger {
     /// The part of `bytes` that is input.
     input_bytes: usize,
     entries: HashMap<u64, Entry>,
-    /// The waiting reservations, by place and buffer.
-    queue: BTreeMap<(u64, usize), Waiter>,
+    /// The waiting reservations, by their [`key`].
+    queue: BTreeMap<(bool, u64, usize), Waiter>,
     next_place: u64,
     overdraft: Option<Overdraft>,
     searched_at: Option<Instant>,
@@ -104,8 +110,10 @@ impl Ledger {
     fn fits(&self, holder: &Holder, buffer: Buffer, bytes: usize, need: Need) -> bool {
         let all_bytes = if self.has_overdraft(holder) { self.bytes } else { self.shared_bytes() };
         let after_bytes = (all_bytes - holder.bytes()).saturating_add(bytes);
-        if need == Need::Continuing {
-            return after_bytes <= self.eighths(7);
+        match need {
+            Need::Continuing => return after_bytes <= self.eighths(7),
+            Need::Relayed => return after_bytes / INPUT_COPIES <= self.limit.bytes,
+            _ => (),
         }
         let spare_bytes = if need == Need::Optional { 0 } else { bytes.min(self.eighths(1)) };
         let needed_bytes = after_bytes.saturating_add(spare_bytes);
@@ -129,14 +137,14 @@ impl Ledger {
     /// Changes a buffer's size, and ends its wait.
     fn record(&mut self, holder: &Arc<Holder>, buffer: Buffer, bytes: usize) {
         let place = self.entry(holder).place;
-        self.queue.remove(&(place, buffer as usize));
+        self.queue.remove(&key(place, buffer));
         let had_bytes = holder.bytes[buffer as usize].swap(bytes, Relaxed);
         holder.is_waiting[buffer as usize].store(false, Release);
         self.bytes = self.bytes - had_bytes + bytes;
         if buffer == Buffer::Input {
             self.input_bytes = self.input_bytes - had_bytes + bytes;
         }
-        if holder.bytes() == 0 && self.queue.range((place, 0)..(place + 1, 0)).next().is_none() {
+        if holder.bytes() == 0 && !holder.is_waiting.iter().any(|it| it.load(Relaxed)) {
             self.entries.remove(&holder.id);
         }
     }
@@ -169,7 +177,7 @@ impl Ledger {
         }
         if need != Need::Optional {
             let place = self.entry(holder).place;
-            self.queue.insert((place, buffer as usize), waiter);
+            self.queue.insert(key(place, buffer), waiter);
             holder.is_waiting[buffer as usize].store(true, Relaxed);
         }
         false
@@ -179,7 +187,12 @@ impl Ledger {
         let Waiter { ref holder, buffer, bytes, need } = *waiter;
         let (base_bytes, had_bytes) = (holder.bytes(), holder.bytes_of(buffer));
         if bytes > had_bytes && !self.fits(holder, buffer, base_bytes + bytes - had_bytes, need) {
-            if need == Need::Optional || self.overdraft.is_some() && !self.has_overdraft(holder) {
+            // A proxy's requests may be waiting for the memory that this frame holds on the node.
+            let other_output_bytes =
+                self.bytes - self.input_bytes - holder.bytes_of(Buffer::Output);
+            let passes_requests = buffer == Buffer::Output && other_output_bytes <= self.eighths(1);
+            let is_taken = self.overdraft.is_some() && !self.has_overdraft(holder);
+            if need == Need::Optional || is_taken && !passes_requests {
                 return false;
             }
             self.overdraft.get_or_insert_with(|| Overdraft { holder: holder.clone(), base_bytes });
@@ -205,10 +218,12 @@ impl Ledger {
         {
             self.end_overdraft();
         }
-        while let Some(first) = self.queue.values().next().cloned()
-            && self.wake_if_granted(&first)
-        {
-            self.has_advanced = true;
+        for front in [Buffer::Input, Buffer::Output].map(|it| key(0, it)) {
+            while let Some(first) = self.queue.range(front..).next().map(|(_, it)| it.clone())
+                && self.wake_if_granted(&first)
+            {
+                self.has_advanced = true;
+            }
         }
     }
 
@@ -219,8 +234,8 @@ impl Ledger {
         self.next_place += 1;
         let old_place = std::mem::replace(&mut entry.place, self.next_place);
         for buffer in BUFFERS {
-            if let Some(waiter) = self.queue.remove(&(old_place, buffer as usize)) {
-                self.queue.insert((entry.place, buffer as usize), waiter);
+            if let Some(waiter) = self.queue.remove(&key(old_place, buffer)) {
+                self.queue.insert(key(entry.place, buffer), waiter);
             }
         }
     }

@@ -69,6 +69,8 @@ pub enum Need {
     Urgent,
     /// The next command of a transaction. It precedes new requests, because its end frees memory.
     Continuing,
+    /// The same in a proxy, which keeps one copy of a transaction. Its wait would also hold memory on the node.
+    Relayed,
     /// The client takes the memory even if there is none.
     Immediate,
 }

@@ -81,6 +81,19 @@ fn idle_clients_give_way_and_are_closed_only_if_their_requests_exceed_the_limit(
 }
 
 #[test]
+fn new_requests_hold_up_neither_the_frames_nor_the_transactions_of_a_proxy() {
+    let (_, [writers @ .., first, second, transaction], signals) = open::<20>();
+    for writer in &writers {
+        writer.reserve(Input, 4 * MIB, Need::Urgent);
+    }
+    assert!(transaction.reserve(Input, LIMIT.bytes, Need::Relayed));
+    assert!(first.reserve(Output, 20 * MIB, Need::Ordinary));
+    assert!(!second.reserve(Output, 20 * MIB, Need::Ordinary));
+    first.close();
+    assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(18, Signal::Granted)]);
+}
+
+#[test]
 fn slow_writers_hold_up_no_reply() {
     let (budget, [writers @ .., reader], _signals) = open::<20>();
     for writer in &writers {

@@ -2,7 +2,7 @@
 //!
 //! A large frame stays with the node until the relay has the memory for all of it, because a client that has
 //! a part of a reply cannot survive a failover. If the node closes that connection as stalled, the relay
-//! recovers on another. That also ends a deadlock between the two budgets.
+//! recovers on another.
 
 use super::{OUTPUT_BYTES_MAX, Relay, Upstream};
 use crate::client_memory::{Account, Buffer, Need, PIECE_BYTES};
@@ -31,7 +31,7 @@ impl Relay {
             () if self.is_output_full() => Need::Ordinary,
             () if !self.requests.is_empty() => Need::Optional,
             // The transaction may hold memory on the node for which the proxy's other clients wait.
-            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Need::Continuing,
+            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Need::Relayed,
             () => Need::Urgent,
         };
         memory.readable_bytes(self.held_input_bytes(), self.requests.missing_bytes(), need)
