@@ -74,3 +74,28 @@ fn redis_cli_finds_the_hot_key() {
         "{output}"
     );
 }
+
+/// Returns a connection to a node whose keys `0` to `count` have been unused for some seconds.
+fn with_idle_keys(cluster: &Cluster, count: usize) -> Wire {
+    let mut wire = Wire::to_master(cluster);
+    wire.ask(&format!("EVAL \"for n = 0, {count} do redis.call('set', n, 1) end\" 0"));
+    eventually("the keys are idle", || {
+        (idle_seconds(&mut wire, "OBJECT IDLETIME 0") >= 3).then_some(())
+    });
+    wire
+}
+
+#[test]
+fn a_script_that_uses_a_key_afterwards_still_learns_its_idle_time() {
+    let cluster = Cluster::single_node();
+    let mut wire = with_idle_keys(&cluster, 3);
+    for (key, command) in ["get", "incr", "del"].into_iter().enumerate() {
+        let script = format!(
+            "local idle = redis.call('object', 'idletime', {key}) redis.call('{command}', {key}) return idle"
+        );
+        assert!(idle_seconds(&mut wire, &format!("EVAL \"{script}\" 0")) >= 3, "{command}");
+    }
+    let [used, unused] =
+        [0, 3].map(|key| idle_seconds(&mut wire, &format!("OBJECT IDLETIME {key}")));
+    assert!(used < unused, "the attempt that has the answer uses the key");
+}

@@ -23,7 +23,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Reply;
+use xxhash_rust::xxh3::xxh3_64;
 
+use crate::command::admission::Admitted;
 use crate::command::parse::{command_bytes, integer, is};
 use crate::command::stored_reply::{of_calls, put_reply, take_reply, to_calls};
 use crate::command::subscribers::Query;
@@ -117,16 +119,19 @@ impl Answers {
 
     /// Gives the answers to the scripts that run on this thread until the result is dropped.
     pub fn offer(&self) -> Offer {
-        ATTEMPT.set(Some(Attempt { answers: self.clone(), unanswered: BTreeSet::new(), bytes: 0 }));
+        ATTEMPT.set(Some(Attempt { answers: self.clone(), ..Attempt::default() }));
         Offer(())
     }
 }
 
+#[derive(Default)]
 struct Attempt {
     answers: Answers,
     unanswered: BTreeSet<Question>,
     /// The size of the unanswered questions.
     bytes: usize,
+    /// The hashes of the keys about whose use it has asked in vain.
+    asked_keys: BTreeSet<u64>,
 }
 
 thread_local! {
@@ -153,7 +158,7 @@ impl Drop for Offer {
 /// Returns the reply to a script's question, or `None` if no answers are offered.
 pub(in crate::command) fn ask(question: &[Bytes]) -> Option<Reply> {
     ATTEMPT.with_borrow_mut(|attempt| {
-        let Attempt { answers, unanswered, bytes } = attempt.as_mut()?;
+        let Attempt { answers, unanswered, bytes, asked_keys } = attempt.as_mut()?;
         if let Some(answer) =
             answers.0.get(question).cloned().or_else(|| answers.implied_count(question))
         {
@@ -163,7 +168,24 @@ pub(in crate::command) fn ask(question: &[Bytes]) -> Option<Reply> {
         if has_room && unanswered.insert(question.to_vec()) {
             *bytes += command_bytes(question);
         }
+        asked_keys.extend(key_of(question).map(|key| xxh3_64(key)));
         Some(empty_answer(question))
+    })
+}
+
+/// Returns the key of a question about an idle time or a frequency.
+pub fn key_of(question: &[Bytes]) -> Option<&Bytes> {
+    match Topic::of(question)? {
+        Topic::IdleTime(_, key) | Topic::Frequency(_, key) => Some(key),
+        _ => None,
+    }
+}
+
+/// Returns whether the running attempt lacks an answer about the use of one of the call's keys.
+pub(super) fn lacks_use_of(call: Admitted) -> bool {
+    ATTEMPT.with_borrow(|attempt| {
+        let asked = attempt.as_ref().map(|it| &it.asked_keys).filter(|it| !it.is_empty());
+        asked.is_some_and(|asked| call.keys().any(|key| asked.contains(&xxh3_64(key))))
     })
 }
 

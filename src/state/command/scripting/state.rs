@@ -149,7 +149,8 @@ impl ScriptState {
 
     /// Records the keys of a script's call as used.
     pub(super) fn note_use(&self, db: Option<u8>, call: Admitted) {
-        if !self.ignores_use {
+        // A call that follows the question must not change the answer that the next attempt gets.
+        if !self.ignores_use && !super::questions::lacks_use_of(call) {
             self.used_keys.borrow_mut().add_call(db, call);
         }
     }

@@ -63,7 +63,8 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
             denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
             let reply = outcome.map(settle).transpose()?.filter(|_| !scripts.must_log_messages());
             script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
-            if reply.is_some() {
+            // A script that has run out of its budget runs again, and may then ask about these keys.
+            if reply.is_some() && Observed::of(&view).exceeded.is_none() {
                 key_use::record_of_scripts(cx, cx.client.db(), &scripts);
             }
             (published, open) = (scripts.take_published(), scripts.take_open_cursors());
