@@ -99,3 +99,11 @@ fn a_script_that_uses_a_key_afterwards_still_learns_its_idle_time() {
         [0, 3].map(|key| idle_seconds(&mut wire, &format!("OBJECT IDLETIME {key}")));
     assert!(used < unused, "the attempt that has the answer uses the key");
 }
+
+#[test]
+fn a_script_deletes_keys_for_as_long_as_they_are_idle() {
+    const SCRIPT: &str = "local n = 0 while (redis.call('object', 'idletime', n) or 0) > 1 do redis.call('del', n) n = n + 1 end return n";
+    let cluster = Cluster::single_node();
+    let mut wire = with_idle_keys(&cluster, 24);
+    assert_eq!(wire.ask(&format!("EVAL \"{SCRIPT}\" 0")), Reply::Integer(25));
+}

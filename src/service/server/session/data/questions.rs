@@ -16,7 +16,7 @@ use crate::command::batch;
 use crate::command::limits::limit_reply;
 use crate::command::parse::command_bytes;
 use crate::command::scripting::code_of;
-use crate::command::scripting::questions::{Answers, Question, Topic, appear_in};
+use crate::command::scripting::questions::{Answers, Question, Topic, appear_in, key_of};
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::{ChannelMessage, V5, V6, View};
 use crate::server::scripts::hash;
@@ -27,6 +27,10 @@ use crate::server::session::pipeline::Pipeline;
 
 /// How often answers are added for one request.
 pub(super) const ROUNDS_MAX: u32 = 16;
+/// So many further attempts in the log, within this time, may lack only the use of keys. A script that
+/// takes its key from a queue needs one for each client that gets ahead of it.
+const KEY_ROUNDS_MAX: u32 = 1_000;
+const KEY_ROUNDS_US_MAX: u64 = 30_000_000;
 /// The most memory of the questions and answers of a request that runs on a view.
 const ON_VIEW_BYTES_MAX: usize = 64 << 20;
 /// The same for a request in the log, which has no room for much more than the largest command.
@@ -219,6 +223,8 @@ pub struct Inquiry {
     answered: Answered,
     /// The length of the answers at the front of the submission.
     mark_bytes: usize,
+    /// The attempts that have lacked only the use of keys, and the time of the first.
+    key_rounds: Option<(u32, u64)>,
     /// The questions for which the last attempt was rolled back.
     pub unanswered: Option<Vec<Question>>,
 }
@@ -232,7 +238,8 @@ impl Inquiry {
         if answered.add(cx, recent, IN_LOG_BYTES_MAX / 2).is_err() {
             answered = Answered::default();
         }
-        let mut inquiry = Inquiry { script, answered, mark_bytes: 0, unanswered: None };
+        let mut inquiry =
+            Inquiry { script, answered, mark_bytes: 0, key_rounds: None, unanswered: None };
         inquiry.encode(items);
         inquiry
     }
@@ -251,6 +258,13 @@ impl Inquiry {
             known.remember(script, now_us, &questions);
             if !questions.iter().all(is_about_receivers) {
                 known.mark_asking(script, now_us);
+            }
+        }
+        if !questions.is_empty() && questions.iter().all(|it| key_of(it).is_some()) {
+            let (count, began_us) = self.key_rounds.get_or_insert((0, cx.now_us()));
+            *count += 1;
+            if *count <= KEY_ROUNDS_MAX && cx.now_us() < *began_us + KEY_ROUNDS_US_MAX {
+                self.answered.rounds = self.answered.rounds.saturating_sub(1);
             }
         }
         self.answered.add(cx, questions, IN_LOG_BYTES_MAX)?;
