@@ -61,7 +61,8 @@ impl Registrar {
         let roster = self.roster(group);
         for name in names.into_iter().filter(|it| is_for_clients(it.0, &it.1)) {
             let new = || Subscriber::new(client, mailbox);
-            roster.subscribers.entry(id).or_insert_with(new).is_missing = true;
+            let missing = roster.count_queued(id) + 1;
+            roster.subscribers.entry(id).or_insert_with(new).missing = missing;
             roster.push(id, name, Edit::Add);
         }
     }
@@ -146,7 +147,7 @@ impl Registrar {
         let Some(roster) = self.rosters.get_mut(&group) else { return };
         let own = roster.subscribers.get_mut(&id).filter(|it| Arc::ptr_eq(&it.mailbox, mailbox));
         let Some(subscriber) = own else { return };
-        (subscriber.is_absent, subscriber.is_missing) = (true, false);
+        (subscriber.is_absent, subscriber.missing) = (true, 0);
         for name in &subscriber.rows {
             local.subscriptions().set_listening(name, client, mailbox, false);
         }

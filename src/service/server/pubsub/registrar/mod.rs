@@ -146,7 +146,7 @@ impl Registrar {
             }
         }
         if self.is_counting() && !was_counting {
-            let close = |roster: &mut Roster| roster.drop_where(local, |_, it| it.is_missing);
+            let close = |roster: &mut Roster| roster.drop_where(local, |_, it| it.missing > 0);
             if let count @ 1.. = self.rosters.values_mut().map(close).sum::<usize>() {
                 tracing::warn!(
                     "closed {count} subscribers, because the cluster began to count subscribers before this node had reported them"

@@ -35,17 +35,17 @@ pub(super) struct Subscriber {
     pub unclaimed: BTreeSet<Name>,
     /// Whether the table has had any of its subscriptions.
     pub is_listed: bool,
-    /// Whether it has subscriptions from before the table that are not in it yet.
-    pub is_missing: bool,
+    /// How many of its queued changes the table needs to have its subscriptions from before the table.
+    pub missing: usize,
     /// Whether its connection has ended, so that only its proxy can bring it back.
     pub is_absent: bool,
 }
 
 impl Subscriber {
     pub fn new(client: u64, mailbox: &Arc<Mailbox>) -> Subscriber {
-        let (rows, ended, unclaimed, is_listed, is_missing, is_absent) = Default::default();
+        let (rows, ended, unclaimed, is_listed, missing, is_absent) = Default::default();
         let mailbox = mailbox.clone();
-        Subscriber { client, mailbox, rows, ended, unclaimed, is_listed, is_missing, is_absent }
+        Subscriber { client, mailbox, rows, ended, unclaimed, is_listed, missing, is_absent }
     }
 }
 
@@ -89,13 +89,17 @@ impl Roster {
         self.queue.push_back(Change { subscriber, name, edit });
     }
 
+    pub fn count_queued(&self, subscriber: u64) -> usize {
+        self.queued.get(&subscriber).copied().unwrap_or(0)
+    }
+
     pub fn has_queued(&self, subscriber: u64) -> bool {
         self.queued.contains_key(&subscriber)
     }
 
     /// Returns whether the table has all subscriptions that are older than it.
     pub fn is_complete(&self) -> bool {
-        !self.subscribers.values().any(|it| it.is_missing)
+        self.subscribers.values().all(|it| it.missing == 0)
     }
 
     /// Forgets a subscriber, and deletes its rows. It is closed unless it is absent.
@@ -151,12 +155,11 @@ impl Roster {
                 continue;
             };
             local.subscriptions().set_listening(&name, it.client, &it.mailbox, edit == Edit::Add);
-            it.is_listed = true;
+            (it.is_listed, it.missing) = (true, it.missing.saturating_sub(1));
             if edit == Edit::Delete && !it.mailbox.has(name.0, &name.1) {
                 it.rows.remove(&name);
             }
             if left == 0 {
-                it.is_missing = false;
                 it.mailbox.connection().into_iter().for_each(|connection| connection.notify());
             }
         }
