@@ -86,3 +86,23 @@ fn long_channels_are_counted_apart() {
         assert_eq!(ask(&mut client, &publish), count);
     }
 }
+
+#[test]
+fn a_transaction_that_subscribes_misses_no_later_message() {
+    let cluster = Cluster::start();
+    let (master, proxy) = (cluster.master(), Proxy::start(&cluster, "1m"));
+    for mut client in [connect(cluster.address(master)), connect(&proxy.address)] {
+        for _ in 0..2 {
+            let replies = ask(&mut client, "MULTI; SUBSCRIBE a; SUBSCRIBE b; PUBLISH b 1; EXEC");
+            assert!(replies.ends_with(r#"["subscribe", "b", :2], :1]"#), "{replies}");
+            assert_eq!(next(&mut client), r#"["message", "b", "1"]"#);
+            assert_eq!(ask(&mut connect(&proxy.address), "PUBLISH b 2"), ":1");
+            assert_eq!(next(&mut client), r#"["message", "b", "2"]"#);
+            ask(&mut client, "UNSUBSCRIBE a; UNSUBSCRIBE b");
+        }
+        ask(&mut client, "WATCH k; INCR k; MULTI; SUBSCRIBE a; EXEC");
+        let replies = ask(&mut client, "MULTI; PUBLISH a 3; SUBSCRIBE a; EXEC");
+        assert!(replies.ends_with(r#"[:0, ["subscribe", "a", :1]]"#), "{replies}");
+        ask(&mut client, "UNSUBSCRIBE a");
+    }
+}

@@ -7,18 +7,26 @@ use std::time::Duration;
 
 use resp::Request;
 
-use super::context::Context;
+use super::context::{Context, Wait};
 use super::respond::Responder;
+use super::state::SessionState;
+use super::transaction::TransactionState;
 use super::turn::Step;
+use crate::command::acl::Budget;
 use crate::command::connection::Connection;
+use crate::command::glob::matches_channel;
 use crate::command::spec::Kind;
+use crate::command::subscribers::is_query;
 use crate::command::table;
+use crate::keyspace::subscribers::{self, Name};
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Changing;
 use crate::server::pubsub::registrar::Confirmation;
 
 /// No further command joins a change whose replies have this size.
 const HELD_BYTES_MAX: usize = 256 << 10;
+/// A subscription is compared with at most this many earlier messages of its transaction.
+const COMPARED_MAX: usize = 16;
 /// How often a waiting client of a proxy checks that its node is still the master.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -31,6 +39,67 @@ fn change_of(request: &Request) -> Option<Changing> {
         }
         _ => None,
     }
+}
+
+/// Makes EXEC wait until the log has the transaction's subscriptions. The client would otherwise miss the
+/// messages between the transaction's reads and their entry.
+#[cold]
+pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
+    let names = names_ahead(cx, &state.transaction);
+    if names.is_empty() || !cx.shared.pubsub.is_counting() || !may_wait(cx) {
+        return Ok(());
+    }
+    state.pipeline.require_empty()?;
+    let confirmation = cx.shared.pubsub.with_registrar(|registrar, local| {
+        for (kind, name) in &names {
+            registrar.subscribe_ahead(cx.client, (*kind, &name[..]));
+        }
+        registrar.confirm(local, cx.client)
+    });
+    match confirmation {
+        Confirmation::Pending => Err(Wait::Park(None, Some(POLL_INTERVAL))),
+        Confirmation::Done | Confirmation::Failed => Ok(()),
+    }
+}
+
+/// Returns the subscriptions that can begin before their transaction. There are none if it is conditional,
+/// because a count cannot be taken back, or if its earlier commands would notice them.
+fn names_ahead(cx: Context, transaction: &TransactionState) -> Vec<Name> {
+    if !transaction.has_no_watches() || transaction.runs_once() {
+        return Vec::new();
+    }
+    let (user, mut budget) = (cx.rights.user(), Budget::default());
+    let (mut names, mut published, mut has_asked) = (Vec::new(), Vec::new(), false);
+    for (_, call) in transaction.calls(0) {
+        if user.as_ref().is_none_or(|it| it.check_within(&call, &mut budget).is_err()) {
+            return Vec::new();
+        }
+        let kind = match call.spec().kind {
+            Kind::Connection(Connection::Subscribe) => subscribers::Kind::Channel,
+            Kind::Connection(Connection::PSubscribe) => subscribers::Kind::Pattern,
+            _ if call.spec().is_assertion() || call.spec().changes_subscriptions() => {
+                return Vec::new();
+            }
+            _ => {
+                published.extend(call.message().map(|it| it.channel));
+                has_asked |= is_query(call);
+                continue;
+            }
+        };
+        let name = &call.args()[1];
+        if has_asked
+            || published.len() > COMPARED_MAX
+            || published.iter().any(|it| it == name || matches_channel(name, it))
+        {
+            return Vec::new();
+        }
+        names.push((kind, name.clone()));
+    }
+    names
+}
+
+fn may_wait(cx: Context) -> bool {
+    !cx.is_closing() && (!cx.client.is_proxied() || cx.check_master().is_ok())
 }
 
 /// Sends the held replies if their change has taken effect. Returns what the connection must do, unless
@@ -46,10 +115,9 @@ fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Op
     if next.and_then(change_of) == Some(change) && state.unconfirmed.len() < HELD_BYTES_MAX {
         return None;
     }
-    let may_wait = !cx.is_closing() && (!cx.client.is_proxied() || cx.check_master().is_ok());
     match cx.shared.pubsub.with_registrar(|it, local| it.confirm(local, cx.client)) {
         Confirmation::Done => mailbox.end_change(),
-        Confirmation::Pending if may_wait => return Some(Step::Park(Some(POLL_INTERVAL))),
+        Confirmation::Pending if may_wait(cx) => return Some(Step::Park(Some(POLL_INTERVAL))),
         Confirmation::Pending | Confirmation::Failed => {
             state.attachment.iter_mut().for_each(|it| it.refuse(ClientRefusal::Uncertain));
             return Some(Step::Close);

@@ -77,7 +77,7 @@ impl Registrar {
         subscribes: bool,
     ) {
         let (client, mailbox) = (client.id(), client.mailbox_for_subscribing());
-        if self.summary.is_none() || mailbox.is_exempt() || !is_for_clients(kind, name) {
+        if !self.needs_log(mailbox, kind, name) {
             return match subscribes {
                 true => local.subscriptions().subscribe(kind, name, client, mailbox),
                 false => local.subscriptions().unsubscribe(kind, name, client, mailbox),
@@ -105,7 +105,9 @@ impl Registrar {
         let roster = self.roster(group);
         let subscriber =
             roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
-        let outdated = if is_first { std::mem::take(&mut subscriber.ended) } else { Vec::new() };
+        let mut outdated =
+            if is_first { std::mem::take(&mut subscriber.ended) } else { Vec::new() };
+        outdated.retain(|it| !subscriber.unclaimed.contains(it));
         let edit = match (subscribes, group) {
             (true, _) => Edit::Add,
             (false, Group::Node(_)) => Edit::Delete,
@@ -123,6 +125,29 @@ impl Registrar {
         for name in outdated.into_iter().filter(|it| !mailbox.has(it.0, &it.1)) {
             roster.push(id, name, Edit::Delete);
         }
+    }
+
+    /// Logs a subscription before the transaction that holds it. The client's messages wait until
+    /// [`Registrar::change`] claims it, and the client is closed if that does not happen.
+    pub fn subscribe_ahead(&mut self, client: &ClientState, (kind, name): (Kind, &[u8])) {
+        let (client, mailbox, now_us) =
+            (client.id(), client.mailbox_for_subscribing(), self.now_us);
+        if !self.needs_log(mailbox, kind, name) || mailbox.has(kind, name) || mailbox.is_cut_off() {
+            return;
+        }
+        let (group, id) = self.id_of(client, mailbox);
+        let (roster, name) = (self.roster(group), (kind, Bytes::copy_from_slice(name)));
+        roster.deadlines_us.insert(id, now_us + GRACE_US);
+        mailbox.withhold(true);
+        let subscriber =
+            roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
+        if subscriber.unclaimed.insert(name.clone()) {
+            roster.push(id, name, Edit::Add);
+        }
+    }
+
+    fn needs_log(&self, mailbox: &Mailbox, kind: Kind, name: &[u8]) -> bool {
+        self.summary.is_some() && !mailbox.is_exempt() && is_for_clients(kind, name)
     }
 
     /// Sends a client's changes to the log, and returns whether they have taken effect.

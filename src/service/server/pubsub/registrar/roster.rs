@@ -31,7 +31,7 @@ pub(super) struct Subscriber {
     pub rows: BTreeSet<Name>,
     /// Those whose subscriptions have ended.
     pub ended: Vec<Name>,
-    /// The names whose change an earlier master has logged, and which the proxy has yet to repeat.
+    /// The names whose change was logged before its request, by an earlier master or for a transaction.
     pub unclaimed: BTreeSet<Name>,
     /// Whether the table has had any of its subscriptions.
     pub is_listed: bool,

@@ -22,7 +22,7 @@ use crate::server::session::parked::blocked;
 use crate::server::session::raising::{self, NotRaised};
 use crate::server::session::state::SessionState;
 use crate::server::session::transaction::TransactionState;
-use crate::server::session::{commands, maxmemory};
+use crate::server::session::{commands, maxmemory, subscribing};
 
 /// Refuses a request with LOADING while this node cannot know the client's rights.
 #[inline]
@@ -206,6 +206,21 @@ pub fn wait_for_counts(cx: Context, state: &SessionState, call: Admitted) -> Res
     {
         state.pipeline.require_empty()?;
         return Err(wait);
+    }
+    Ok(())
+}
+
+/// Makes a transaction that subscribes wait until the subscription table has its subscriptions.
+#[inline]
+pub fn wait_for_subscriptions(
+    cx: Context,
+    state: &SessionState,
+    call: Admitted,
+) -> Result<(), Wait> {
+    if matches!(call.spec().kind, Kind::Connection(Connection::Exec))
+        && state.transaction.has_queued(Spec::changes_subscriptions)
+    {
+        return subscribing::begin_ahead(cx, state);
     }
     Ok(())
 }

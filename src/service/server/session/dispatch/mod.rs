@@ -71,6 +71,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         gates::wait_for_messages(cx, state, call)?;
         gates::wait_for_counts(cx, state, call)?;
         gates::wait_for_resources(cx, state, call)?;
+        gates::wait_for_subscriptions(cx, state, call)?;
         if !state.transaction.is_open() {
             key_use::note(cx, &mut state.used_keys, cx.client.db(), call);
         }
