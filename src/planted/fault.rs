@@ -13,7 +13,7 @@ pub enum Fault {
     UnsubscribedBeforeLog,
     /// A new master deletes the subscriptions of proxies' clients, and still lets them continue.
     ReturningSubscriberNotCounted,
-    /// A replica drops the messages of an entry whose announcement was lost.
+    /// A replica drops the messages of an entry unless the latest announcement names it.
     UnannouncedMessagesDropped,
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,

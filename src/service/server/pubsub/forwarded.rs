@@ -54,6 +54,8 @@ pub(super) struct Forwarded {
     announced: u64,
     /// The entries up to this index need no announcement.
     released: u64,
+    /// The messages up to this index are older than all subscriptions of this node.
+    unwanted: u64,
     /// The time of the previous check, and the value of `applied` then.
     checked: (u64, u64),
     stalled_checks: u32,
@@ -78,6 +80,11 @@ impl Forwarded {
 
     pub fn announce(&mut self, index: u64) {
         self.announced = self.announced.max(index);
+    }
+
+    /// Keeps the messages that are announced so far from later subscribers.
+    pub fn skip_announced(&mut self) {
+        self.unwanted = self.announced;
     }
 
     /// Lets the applied entries pass without their announcements.
@@ -114,8 +121,8 @@ impl Forwarded {
         let is_due = next <= self.announced.max(self.released);
         let mut entry =
             self.entries.pop_front_if(|it| is_due || !it.is_from_log || !has_subscribers())?;
-        entry.is_from_log &=
-            next <= self.announced || !has_fault(Fault::UnannouncedMessagesDropped);
+        let is_dropped = has_fault(Fault::UnannouncedMessagesDropped) && next != self.announced;
+        entry.is_from_log &= next > self.unwanted && !is_dropped;
         Some(Ready::Entry(entry))
     }
 }
@@ -156,6 +163,19 @@ mod tests {
         assert_eq!(delivered(queue), [2, 90, 3]);
         (1..=2).for_each(|check| queue.check(check * CHECK_EVERY_US));
         assert_eq!(delivered(queue), [4], "a lost announcement loses no message");
+    }
+
+    #[test]
+    fn a_first_subscriber_gets_no_message_that_was_announced_before_it() {
+        let queue = &mut Forwarded::default();
+        queue.announce(1);
+        queue.skip_announced();
+        queue.announce(2);
+        for (index, is_wanted) in [(1, false), (2, true)] {
+            apply(queue, index);
+            let ready = queue.pop(|| true);
+            assert!(matches!(ready, Some(Ready::Entry(it)) if it.is_from_log == is_wanted));
+        }
     }
 
     #[test]

@@ -171,7 +171,13 @@ impl Incoming {
             NodeMessage::PublishBatch { number, messages } => {
                 self.forwarded.add_batch(Batch { from, number, messages: from_parts(messages) });
             }
-            NodeMessage::PublishLogged { index, .. } => self.forwarded.announce(index.0),
+            NodeMessage::PublishLogged { index, .. } => {
+                self.forwarded.announce(index.0);
+                // With a table, the log itself orders subscriptions and messages.
+                if self.summary.is_none() && !local.subscriptions().awaits_clients() {
+                    self.forwarded.skip_announced();
+                }
+            }
             NodeMessage::SendsMessages { number } => self.interest.confirm(from, number),
             NodeMessage::SubscribersMissed => self.reporter.restart(local.subscriptions(), from),
             _ => (),

@@ -265,7 +265,12 @@ impl Outgoing {
                 self.uninterested.insert(from);
             }
             NodeMessage::WantsMessages { number, is_wanted: true } => {
-                self.uninterested.remove(&from);
+                // The node must learn which entries precede its first subscriber.
+                if self.uninterested.remove(&from)
+                    && let Some(announced) = &self.announced
+                {
+                    links.send_frame(from, announced.frame.clone());
+                }
                 links.send(from, NodeMessage::SendsMessages { number });
             }
             NodeMessage::Subscribers { number, counts } => {
