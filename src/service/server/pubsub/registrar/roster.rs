@@ -21,7 +21,7 @@ const REPORT_BYTES: usize = 256 << 10;
 /// A report is repeated after this time plus half of its age.
 const REPEAT_US: u64 = 200_000;
 /// The subscribers that wait for a report are closed after this time.
-const REPORT_US_MAX: u64 = 6 * GRACE_US;
+const REPORT_US_MAX: u64 = 2 * GRACE_US;
 
 /// A client that has or had subscriptions in the table.
 pub(super) struct Subscriber {

@@ -10,6 +10,7 @@ use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
 use crate::command::parse::is;
 use crate::command::subscribers::Query;
+use crate::keyspace::ChannelMessage;
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::broker::Broker;
@@ -49,6 +50,17 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
         replies.push(reply(Reply::Null));
     }
     replies
+}
+
+/// Returns whether a command that changes subscriptions is likely to wait for the log.
+pub fn needs_log(broker: &Broker, client: &ClientState, call: Admitted) -> bool {
+    let is_for_clients = |name: &Bytes| !ChannelMessage::is_reserved(name);
+    broker.is_counting()
+        && !client.mailbox().is_exempt()
+        && match &call.args()[1..] {
+            [] => client.mailbox().all_names().iter().any(|(_, name)| is_for_clients(name)),
+            names => names.iter().any(is_for_clients),
+        }
 }
 
 /// Like [`change`], but inside a transaction, where the command must name exactly one channel or

@@ -8,6 +8,7 @@ use crate::command::admission::Admitted;
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::users::DeniedIn;
+use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::commands::{self, cluster, debug, member, subscribe};
 use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
@@ -53,6 +54,19 @@ pub fn run(
     {
         return Ok(error.into());
     }
+    // The client gets the messages for which it is counted before this reply, and is not counted after it.
+    if matches!(command, Connection::Reset | Connection::Quit) {
+        subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
+        if cx.client.is_changing_subscriptions() {
+            return Err(Wait::Park(None, Some(Duration::ZERO)));
+        }
+    }
+    if call.spec().changes_subscriptions()
+        && subscribe::needs_log(&cx.shared.pubsub, cx.client, call)
+        && let Err(refusal @ ClientRefusal::NoReplicas { .. }) = cx.backend.may_write()
+    {
+        return Ok(cx.refuse(&refusal, None).into());
+    }
     Ok(match command {
         Multi => state.transaction.begin().into(),
         Discard => state.transaction.discard().into(),
@@ -60,14 +74,7 @@ pub fn run(
             state.transaction.unwatch();
             Reply::OK.into()
         }
-        Connection::Reset => {
-            // The client gets the messages for which it is counted before its protocol and its user change.
-            subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
-            if cx.client.is_changing_subscriptions() {
-                return Err(Wait::Park(None, Some(Duration::ZERO)));
-            }
-            reset(cx, state).into()
-        }
+        Connection::Reset => reset(cx, state).into(),
         Connection::Quit => Response::Close(Some(Reply::OK)),
         Connection::Client if args.len() == 3 && is(&args[1], "REPLY") => {
             state.reply_mode.set(&args[2]).map_or(Response::None, Response::Reply)
