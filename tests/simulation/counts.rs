@@ -77,8 +77,11 @@ fn requests(action: Action, number: usize, form: u8) -> Vec<Request> {
     let channel = match action {
         Action::Publish(channel) => channel,
         Action::IdleTime { writes } => {
-            let write = if writes { "redis.call('set', 'k', 1)" } else { "" };
-            return eval(write, "redis.call('object', 'idletime', 'k') or 0");
+            // One text serves both, so the master has measured the time before the first attempt.
+            let write = "if ARGV[2] then redis.call('set', 'k', 1) end";
+            let mut requests = eval(write, "redis.call('object', 'idletime', 'k') or 0");
+            requests[0].extend(writes.then(String::new));
+            return requests;
         }
     };
     let command = if prefix_of(channel) == "S" { "SPUBLISH" } else { "PUBLISH" };

@@ -339,7 +339,6 @@ impl Applier {
         Ok(frozen)
     }
 
-    /// Returns the effects, and the debts of each item if the entry began with a high debt.
     /// Gives the entry's PUBLISH commands their counts. A session cannot count when it replies, because
     /// a subscriber may have left by then in response to that very message.
     fn count_receivers(&self, entry: &Entry, effects: &mut Effects) -> Result<(), ApplyError> {
@@ -351,6 +350,7 @@ impl Applier {
         Ok(())
     }
 
+    /// Returns the effects, and the debts of each item if the entry began with a high debt.
     fn apply_entry(
         &mut self,
         entry: &Entry,
