@@ -25,6 +25,8 @@ const SYNC_BYTES: u64 = 256 << 10;
 pub struct Second {
     pub us: u64,
     pub commands: u64,
+    /// The exact calls of each command.
+    pub calls: BTreeMap<String, u64>,
     /// Whether clients have used data, and not just watched the node.
     pub is_serving: bool,
     pub errors: Events,

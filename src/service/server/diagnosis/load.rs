@@ -6,7 +6,7 @@ use super::Cause;
 use super::figures::{Figures, Heaviest, LOAD_US, mib};
 use super::symptoms::Waits;
 use crate::command::table;
-use crate::server::statistics::costs::Costs;
+use crate::server::statistics::costs::{Cost, Costs};
 use crate::server::statistics::findings::Found;
 use crate::server::statistics::long_calls::LongCall;
 use crate::status::diagnosis::{Finding, duration_text};
@@ -170,11 +170,11 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
     // The command takes half of the time of all, and a tenth of the window.
     if let Some((command, cost)) =
         first.filter(|it| it.1.ns >= (profile.total.ns / 2).max(profile.us * 100))
-        && cost.ns.min(profile.processor_ns) / cost.calls.max(1) >= COSTLY_NS
+        && running_ns(figures, is_apply, command, cost) >= COSTLY_NS
     {
         let (cause, subject) =
             costly(command, above(&profile.scripts, cost.ns / 2).as_ref(), is_apply);
-        let each = duration_text(cost.ns / cost.calls.max(1) / 1000);
+        let each = duration_text(running_ns(figures, is_apply, command, cost) / 1000);
         let evidence =
             format!("{resource} {subject} takes most of that, with {each} for each call.");
         let clients = profile.clients.ranked(|it| it.ns);
@@ -215,6 +215,17 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
         );
         (OVERLOAD.on(node, evidence), None)
     })
+}
+
+/// Returns the processor time of a mean call. The profile overstates it on a busy machine, because it has
+/// every call that was interrupted, and only a sample of the others.
+fn running_ns(figures: &Figures, is_apply: bool, command: &str, cost: &Cost) -> u64 {
+    let prefix = if is_apply { "apply" } else { "io " };
+    let threads = figures.threads().filter(|it| it.0.starts_with(prefix));
+    let used = threads.map(|it| it.1).max_by_key(|it| it.running_us).unwrap_or_default();
+    let calls = figures.sum(|it| it.calls.get(command).copied().unwrap_or(0));
+    let mean_ns = cost.ns / calls.max(cost.calls).max(1);
+    mean_ns.saturating_mul(used.running_us) / (used.running_us + used.ready_us).max(1)
 }
 
 /// Returns the costliest name, if it took `ns`.

@@ -1,5 +1,6 @@
 //! Collects the [`Figures`] from the node's counters.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -53,6 +54,7 @@ pub struct Meter {
     processor_ns: u64,
     commands: u64,
     lookups: u64,
+    calls: BTreeMap<String, u64>,
     stages: [Stage; 4],
     last_entry: Option<Index>,
     /// The round of the last known master.
@@ -92,7 +94,13 @@ impl Meter {
         let (hits, misses) = stats.counters().hits_and_misses();
         let commands = growth_of(&mut self.commands, stats.commands());
         let lookups = growth_of(&mut self.lookups, hits + misses);
+        let mut calls = BTreeMap::new();
+        for (name, count) in stats.counters().commands() {
+            let more = growth_of(self.calls.entry(name.clone()).or_default(), count.calls);
+            calls.insert(name, more);
+        }
         Second {
+            calls,
             us: growth_of(&mut self.at_us, shared.clock.now_us()).max(1),
             commands,
             is_serving: lookups > 0 || apply.count > 0 || commands >= 20,

@@ -18,7 +18,7 @@ fn master() -> Scene {
     let second = Second { us: 1_000_000, commands: 200, is_serving: true, ..Second::default() };
     let mut figures =
         Figures { is_master: true, seconds: vec![second; 10].into(), ..Figures::default() };
-    (figures.profile.us, figures.profile.processor_ns) = (10_000_000, 10_000_000_000);
+    figures.profile.us = 10_000_000;
     Scene(figures, 0..10)
 }
 
