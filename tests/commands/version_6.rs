@@ -2,6 +2,7 @@
 //! 0.5.0 apply it too.
 
 use arakoon_state::keyspace::{V5, V6};
+use arakoon_state::planted::{Fault, plant_fault};
 use resp::Reply;
 use test_support::text;
 
@@ -83,7 +84,7 @@ fn a_running_and_a_restarted_node_remember_the_same_deletions() {
         client.run_with("DEL", part);
     }
     let restarted = client.node.0.lock().rows.clone();
-    for rows in [None, Some(restarted)] {
+    for rows in [None, Some(restarted.clone())] {
         if let Some(rows) = rows {
             client.node.0.lock().rows = rows;
         }
@@ -91,6 +92,11 @@ fn a_running_and_a_restarted_node_remember_the_same_deletions() {
         client.run("MSET n63 v n64 v n65599 v");
         assert_eq!(text::of(&client.run(&rest)), r#"["0", ["k", "n64", "n65599", "z"]]"#);
     }
+    client.node.0.lock().rows = restarted;
+    plant_fault(Some(Fault::DeletedNamesNotIndexed));
+    client.run("SET n64 v");
+    plant_fault(None);
+    assert_eq!(text::of(&client.run(&rest)), r#"["0", ["k", "z"]]"#, "the planted fault shows");
 }
 
 /// Returns whether a transaction runs after `lines`, if it has watched a stream with a group.

@@ -18,16 +18,9 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::UnsubscribedBeforeLog, crate::counts::plan),
     (Fault::ReturningSubscriberNotCounted, crate::counts::plan),
     (Fault::UnannouncedMessagesDropped, crate::counts::plan),
-    (Fault::DeletedNamesNotIndexed, with_restarts),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),
 ];
-
-fn with_restarts(seed: u64) -> Plan {
-    let plan = Plan::new(seed).with_features(&[crate::features::Feature::Clients]);
-    let plan = Plan { member_count: 3, clients: 10, think_us: 3_000, ..plan };
-    plan.only(&[]).at_least(crate::plan::Fault::Kill, 1.0)
-}
 
 /// A row of either table.
 #[derive(Clone, Copy)]
