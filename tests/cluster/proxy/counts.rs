@@ -76,6 +76,25 @@ fn subscriptions_cost_no_entry_before_a_count_and_other_channels_none_afterwards
 }
 
 #[test]
+fn without_the_table_a_message_counts_its_receivers_and_not_the_subscribers_at_its_reply() {
+    let cluster = Cluster::single_node();
+    let address = cluster.address(cluster.master());
+    let [mut client, mut subscriber] = [(); 2].map(|()| connect(address));
+    // The replies to the writes delay those to the messages, while the subscriber leaves.
+    let pipeline = format!("{}PUBLISH early x; PUBLISH late x; SET a 1", "SET a 1; ".repeat(200));
+    for _ in 0..20 {
+        ask(&mut subscriber, "SUBSCRIBE early");
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                next(&mut subscriber);
+                ask(&mut subscriber, "UNSUBSCRIBE early");
+            });
+            assert!(ask(&mut client, &pipeline).ends_with("+OK :1 :0 +OK"));
+        });
+    }
+}
+
+#[test]
 fn long_channels_are_counted_apart() {
     let cluster = Cluster::single_node();
     let address = cluster.address(cluster.master());

@@ -237,18 +237,6 @@ fn no_waitaof_of_a_pipeline_gives_up_before_its_timeout() {
 }
 
 #[test]
-fn a_message_counts_its_receivers_and_not_the_subscribers_at_its_reply() {
-    let mut cluster = Cluster::new();
-    let [subscriber, client] = ["SUBSCRIBE early", "PING"].map(|line| cluster.connect(line));
-    cluster.store.0.lock().unsynced_entries = 1;
-    let pipeline = "PUBLISH early x; PUBLISH early x; PUBLISH late x; WAITAOF 1 1 0; INCR a";
-    assert_eq!(cluster.ask(client, pipeline), "");
-    cluster.ask(subscriber, "SUBSCRIBE late; UNSUBSCRIBE early");
-    cluster.store.0.lock().unsynced_entries = 0;
-    assert_eq!(cluster.take(client), ":1 :1 :0 [:1, :1] :1");
-}
-
-#[test]
 fn a_returned_request_keeps_its_client_caching_and_its_skipped_reply() {
     let mut cluster = Cluster::new();
     let client = cluster.connect("HELLO 3; CLIENT TRACKING ON OPTIN");
