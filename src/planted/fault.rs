@@ -21,6 +21,8 @@ pub enum Fault {
     MasterFollowsOwnClock,
     /// After a stop of all nodes, the time of the first election is final although a slow clock set it.
     SlowClockNotDoubted,
+    /// A node that starts while the time is in doubt takes that time for certain.
+    DoubtNotPassedOn,
 }
 
 #[cfg(feature = "planted-bugs")]

@@ -11,6 +11,8 @@ use crate::world::{Event, World};
 
 const HOUR_MS: i64 = 3_600_000;
 const OUTAGE_US: u64 = 30_000_000;
+/// This long after the outage, a machine may restart with its clock set. The cluster serves by then.
+const REPAIR_US: u64 = 13_000_000;
 /// The clocks are up to 2 s off before the first outage.
 const TOLERANCE_MS: i64 = 2_500;
 /// In this time, a master that followed its wrong clock would gain or lose 600 ms.
@@ -32,6 +34,8 @@ impl World {
             let offset_ms = if self.rng.bool() { 2 * HOUR_MS } else { -2 * HOUR_MS };
             // The election waits for the deciding voter only in the second case.
             let last_us = [0, 3_000_000, 14_000_000][self.rng.usize(..3)];
+            let is_repaired = last_us > REPAIR_US && self.rng.bool();
+            let (all_run_us, wrong) = (self.now_us + OUTAGE_US + last_us, nodes[0]);
             for (position, node) in nodes.into_iter().enumerate() {
                 self.crash(node, false);
                 // This cancels the usual restart.
@@ -42,7 +46,12 @@ impl World {
                 let late_us = if position > count / 2 { last_us } else { 0 };
                 self.after(OUTAGE_US + late_us, Event::Start { node, generation });
             }
-            self.run_until(self.now_us + OUTAGE_US + last_us + 1_000_000);
+            if is_repaired {
+                self.run_until(self.now_us + OUTAGE_US + REPAIR_US);
+                self.crash(wrong, false);
+                self.machines[wrong].wall_offset_ms = 0;
+            }
+            self.run_until(all_run_us + 1_000_000);
             if self.await_all_ready() {
                 self.check_time_after_outage();
             }

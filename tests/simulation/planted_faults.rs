@@ -20,6 +20,7 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::UnannouncedMessagesDropped, crate::counts::plan),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),
+    (Fault::DoubtNotPassedOn, crate::outages::plan),
 ];
 
 /// A row of either table.

@@ -13,6 +13,9 @@ use std::collections::BTreeMap;
 
 use crate::paxos::NodeId;
 
+/// How long a master's report shows that it still doubts the time.
+const DOUBT_VALID_US: u64 = 2_000_000;
+
 /// The wall clocks of the nodes that do not know the replicated clock yet, or doubt it.
 #[derive(Debug, Default)]
 pub struct WallTimes {
@@ -26,6 +29,13 @@ impl WallTimes {
     /// Records what the wall clock of `node` shows.
     pub fn observe(&mut self, node: NodeId, wall_ms: u64, now_us: u64) {
         self.reports.insert(node, (wall_ms, now_us));
+    }
+
+    /// Ends a follower's doubt if `master` no longer reports its wall clock, and so is sure of the time.
+    pub fn end_doubt_unless_shared(&mut self, master: NodeId, now_us: u64) {
+        if self.reports.get(&master).is_none_or(|(_, at_us)| now_us > at_us + DOUBT_VALID_US) {
+            self.doubted_since_us = None;
+        }
     }
 
     /// Returns what the wall clock of `node` shows now, if it has reported.

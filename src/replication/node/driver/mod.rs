@@ -629,10 +629,7 @@ impl Driver {
                     self.wall_clocks.observe(from, ahead_ms, self.now_us);
                 }
             }
-            NodeMessage::WallTime { wall_ms } => {
-                self.wall_times.observe(from, wall_ms, self.now_us);
-                self.weigh_wall_times(environment);
-            }
+            NodeMessage::WallTime { wall_ms } => self.on_wall_time(from, wall_ms, environment),
             NodeMessage::Skipped { digest, index } => {
                 self.on_skipped(from, digest, index, environment);
             }

@@ -2,7 +2,7 @@
 //! which report how far their wall clocks are from it.
 
 use super::{Driver, Leadership};
-use crate::keyspace::V5;
+use crate::keyspace::{V5, V6};
 use crate::node::clock::{
     SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports, possibly_reached, reached_by_majority,
 };
@@ -16,6 +16,9 @@ const WALL_MS_MAX: u64 = 253_402_300_799_000;
 /// How long an election waits for a voter whose clock would decide the time after a stop. A later jump
 /// also shortens the TTLs that clients have set meanwhile.
 const DECIDING_VOTER_WAIT_US: u64 = 10_000_000;
+/// Marks the wall clock of a node that keeps a time which is in doubt. Only nodes that support cluster version 6
+/// get the mark.
+const IN_DOUBT: u64 = 1 << 63;
 
 /// Returns whether `later_ms` is too far ahead of `earlier_ms` for slewing.
 fn is_far_ahead(later_ms: u64, earlier_ms: u64) -> bool {
@@ -88,32 +91,43 @@ impl Driver {
         reached_by_majority(self.wall_times_ms(environment).into_iter())
     }
 
-    /// Decides whether the time after a stop is in doubt. A node that keeps the time can only lose its
-    /// doubt, so wall clocks that go wrong later cause no jump.
-    pub(super) fn weigh_wall_times(&mut self, environment: &dyn Environment) {
-        if self.keeps_time() {
-            return;
-        }
+    /// Returns whether the known wall clocks leave open which time a majority has reached.
+    fn wall_times_disagree(&self, environment: &dyn Environment) -> bool {
         let reached_ms = self.wall_time_of_majority_ms(environment);
-        let possible_ms = possibly_reached(&self.wall_times_ms(environment));
-        let is_in_doubt = reached_ms > 0
-            && is_far_ahead(possible_ms, reached_ms)
-            && !has_fault(Fault::SlowClockNotDoubted);
-        let since_us = self.wall_times.doubted_since_us.unwrap_or(self.now_us);
-        self.wall_times.doubted_since_us = is_in_doubt.then_some(since_us);
+        reached_ms > 0
+            && is_far_ahead(possibly_reached(&self.wall_times_ms(environment)), reached_ms)
     }
 
-    /// While the time is in doubt, tells the other nodes this node's wall clock, which a time daemon may have
-    /// set meanwhile. The doubt ends once no majority can be ahead of the replicated clock.
+    /// Records the wall clock of `from`. A doubt passes from node to node with the time that it is about, so it
+    /// survives restarts and failovers. It arises only before a node keeps the time, so wall clocks that go
+    /// wrong later cause no jump.
+    pub(super) fn on_wall_time(
+        &mut self,
+        from: NodeId,
+        marked_ms: u64,
+        environment: &dyn Environment,
+    ) {
+        self.wall_times.observe(from, marked_ms & !IN_DOUBT, self.now_us);
+        let sender_doubts = marked_ms & IN_DOUBT != 0 && !has_fault(Fault::DoubtNotPassedOn);
+        let doubts = match self.keeps_time() {
+            true => sender_doubts && self.replica.leader() == Some(from),
+            false => sender_doubts || self.wall_times_disagree(environment),
+        };
+        if doubts && !has_fault(Fault::SlowClockNotDoubted) {
+            self.wall_times.doubted_since_us.get_or_insert(self.now_us);
+        }
+    }
+
+    /// Ends the master's doubt once no majority can be ahead of the replicated clock, and announces it until then.
     fn review_doubt(&mut self, environment: &mut dyn Environment) {
         if !self.doubts_time() {
             return;
         }
-        self.others().for_each(|node| self.report_wall_time(node, environment));
         let possible_ms = possibly_reached(&self.wall_times_ms(environment));
         if !is_far_ahead(self.on_replicated_clock_ms(possible_ms), self.stamp_ms()) {
             self.wall_times.doubted_since_us = None;
         }
+        self.others().for_each(|node| self.report_wall_time(node, environment));
     }
 
     /// Sets the master's clock forward if a majority now shows that a slow clock has held it back.
@@ -131,9 +145,15 @@ impl Driver {
 
     /// Tells `to` this node's wall clock, unless this node is sure of the replicated clock.
     pub(super) fn report_wall_time(&self, to: NodeId, environment: &mut dyn Environment) {
-        if (!self.keeps_time() || self.doubts_time()) && environment.peer_version(to) >= Some(V5) {
-            environment.send(to, NodeMessage::WallTime { wall_ms: environment.wall_ms() });
+        if self.keeps_time() && !self.doubts_time() {
+            return;
         }
+        let mark = match environment.peer_version(to) {
+            Some(V6..) if self.keeps_time() => IN_DOUBT,
+            Some(V5..) => 0,
+            _ => return,
+        };
+        environment.send(to, NodeMessage::WallTime { wall_ms: environment.wall_ms() | mark });
     }
 
     /// Returns whether `message` is a promise that has overtaken its sender's wall clock, or that of the
@@ -155,6 +175,7 @@ impl Driver {
         let since_us = self.wall_times.doubted_since_us;
         since_us.is_some_and(|since_us| self.now_us < since_us + DECIDING_VOTER_WAIT_US)
             && self.wall_times_ms(environment).contains(&None)
+            && self.wall_times_disagree(environment)
     }
 
     /// Returns how far the replicated clock, by which keys expire, is ahead of this node's wall
@@ -170,7 +191,9 @@ impl Driver {
         if self.is_witness || self.applied.cluster.is_some() && off_ms > UNREPORTED_MS_MAX {
             environment.send(master, NodeMessage::WallClock { ahead_ms });
         }
-        self.review_doubt(environment);
+        self.wall_times.end_doubt_unless_shared(master, self.now_us);
+        // A time daemon may have set this node's clock since its last report.
+        self.report_wall_time(master, environment);
     }
 
     pub(super) fn advance_replicated_clock(&mut self, environment: &mut dyn Environment) {
@@ -198,10 +221,11 @@ impl Driver {
                 stalled: Some(self.stalled.iter().collect()),
                 cluster_version: self.applied.cluster.map(|(_, version)| version),
             };
+            // The doubt goes first, so that no follower takes the time for certain.
+            self.review_doubt(environment);
             for node in self.others() {
                 environment.send(node, stamp.clone());
             }
-            self.review_doubt(environment);
             self.announce_users_to_learners(environment);
         }
     }
