@@ -3,6 +3,7 @@
 use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
 use resp::Reply;
 
+use crate::row_costs::measure;
 use crate::row_costs::shapes::repeated;
 use crate::support::client::{Client, is_error};
 use crate::support::map::traffic_of;
@@ -134,4 +135,44 @@ fn a_script_changes_as_many_hashes_as_at_versions_4_and_5() {
             "{call}: {at_4} {at_5} {raised} {new}"
         );
     }
+}
+
+#[test]
+fn reads_in_a_script_take_no_more_steps_than_at_version_5() {
+    let mut clients = [V5, CLUSTER_VERSION].map(|version| {
+        let mut client = with_hash(version, 40);
+        client.run_with("SETEX s 10", &["x".repeat(20_000)]);
+        client.run("EXPIRE s 20");
+        client
+    });
+    for call in ["'HMGET','k','count','title'", "'HGETALL','k'", "'HRANDFIELD','k'", "'GET','s'"] {
+        let line = format!("EVAL redis.call('HINCRBY','k','count',1)redis.call({call}) 0");
+        let [old, new] = clients.each_mut().map(|it| measure(it, &line).expect(call).1.steps);
+        assert!(0 < new && new <= old, "{call}: {old} {new}");
+    }
+}
+
+#[test]
+fn a_script_replaces_a_temporary_hash_without_using_up_its_limit() {
+    let mut client = with_hash(CLUSTER_VERSION, 500);
+    assert_eq!(client.run("CONFIG SET script-max-written-bytes 1048576"), Reply::OK);
+    let script = "for i = 1, 50 do redis.call('COPY', 'k', 'copy', 'REPLACE') end";
+    assert_eq!(client.run_with("EVAL", &[script, "0"]), Reply::Null);
+    client.verify();
+}
+
+#[test]
+fn a_large_deletion_is_not_charged_for_each_leaf() {
+    const HASHES: usize = 2000;
+    let line = format!("DEL{}", repeated(" #", HASHES, 0));
+    let [old, new] = [V5, CLUSTER_VERSION].map(|version| {
+        let mut client = with_hash(version, 200);
+        let script = format!("for i = 1, {HASHES} do redis.call('COPY', 'k', i) end");
+        client.run_with("EVAL", &[&script, "0"]);
+        let charges = measure(&mut client, &line).expect("the keys are deleted").1;
+        assert_eq!(client.run(&line), Reply::Integer(HASHES as i64));
+        client.verify();
+        charges
+    });
+    assert!(new.steps <= old.steps && new.bytes <= old.bytes + (1 << 20), "{old:?} {new:?}");
 }

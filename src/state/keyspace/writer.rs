@@ -15,7 +15,7 @@ use super::keys::deletion_record::{RangeDeletion, hiding_deletion};
 use super::keys::header::{FieldDeadlines, Header, Stored, Type, Version};
 use super::keys::meta::{Database, Meta, ReplicatedClock};
 use super::keys::watching::Journal;
-use super::limits::meter::{Meter, Quota};
+use super::limits::meter::{Meter, Quota, STEP_BYTES};
 use super::limits::metered_rows::MeteredRows;
 use super::limits::metering::Metering;
 use super::maxmemory::Evicting;
@@ -24,7 +24,7 @@ use super::row_keys::{TAG_KEY, deadline_row, prefix, with_key_row};
 use super::rules::Rules;
 use super::savepoint::Savepoint;
 use super::sessions::OpenRound;
-use super::tree::{Content, Location};
+use super::tree::{Content, Location, ORDER_NODE};
 use super::view::View;
 use crate::planted::{Bug, plants};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
@@ -507,13 +507,21 @@ impl<'a> Keyspace<'a> {
         let location = Location { space, id: allocation.id };
         allocation.id = self.new_id();
         let copy = Location { space: self.selected_space(), id: allocation.id };
-        let (mut nodes, mut total) = (Vec::new(), 0);
-        content.all_nodes(&self.rows, location, &mut |node, bytes| {
-            total += bytes.len() as u64;
+        let (mut nodes, mut total, are_parts) = (Vec::new(), 0, content.has_order());
+        content.all_nodes(self.rows.node_reader(are_parts), location, &mut |node, bytes| {
+            total += if node == ORDER_NODE { 0 } else { bytes.len() as u64 };
             self.rows.meter.reserve(total);
             nodes.push((node, bytes));
         })?;
-        nodes.into_iter().for_each(|(node, bytes)| self.rows.put(&copy.row(node), bytes));
+        if are_parts {
+            self.rows.meter.spend(2 * (total / STEP_BYTES as u64));
+        }
+        for (node, bytes) in nodes {
+            match node {
+                ORDER_NODE => self.rows.unmetered.put(&copy.row(node), bytes),
+                _ => self.rows.write_nodes(are_parts, |rows| rows.put(&copy.row(node), bytes)),
+            }
+        }
         Ok(content.encode().into())
     }
 

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use arakoon::command::spec::Group;
 use arakoon::command::{Spec, table};
 use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
+use arakoon_state::planted::Tally;
 use resp::Reply;
 
 use self::shapes::Shape;
@@ -18,6 +19,8 @@ use crate::support::map::{Traffic, traffic_of};
 
 const VERSIONS: [u16; 3] = [V4, V5, CLUSTER_VERSION];
 const SMALL_BYTES_MAX: usize = 16 << 10;
+const HIGHER_CHARGES: [[&str; 2]; 2] =
+    [["steps above 4", "memory above 4"], ["steps above 5", "memory above 5"]];
 const HEADING: &str = "# The most bytes of rows that a small call has read/written at cluster versions 4, 5 and the newest.\n";
 
 /// The exceptions in `reasons.txt`, and whether each has been needed.
@@ -64,16 +67,28 @@ fn client_with(shape: &Shape, version: u16) -> Option<Client> {
     Some(client)
 }
 
+/// What counts towards the limits of a write.
+#[derive(Clone, Copy, Debug)]
+pub struct Charges {
+    pub steps: u64,
+    pub bytes: u64,
+}
+
 /// Runs a call in a transaction, where it cannot block, and takes it back. Returns nothing if it was refused.
-fn measure(client: &mut Client, line: &str) -> Option<Traffic> {
+pub fn measure(client: &mut Client, line: &str) -> Option<(Traffic, Charges)> {
     let (rows, index) = {
         let node = client.node.0.lock();
         (node.rows.clone(), node.index)
     };
+    Tally::take_totals();
     let ([.., reply], traffic) = traffic_of(|| ["MULTI", line, "EXEC"].map(|it| client.run(it)));
+    let totals = Tally::take_totals();
+    let bytes = totals[Tally::Held as usize];
+    let charges = Charges { steps: totals[Tally::Steps as usize], bytes };
     let mut node = client.node.0.lock();
     (node.rows, node.index) = (rows, index);
-    matches!(reply, Reply::Array(replies) if !is_error(&replies[0], "")).then_some(traffic)
+    matches!(reply, Reply::Array(replies) if !is_error(&replies[0], ""))
+        .then_some((traffic, charges))
 }
 
 /// Returns the highest figures of a command's calls at each version, and what needs a reason.
@@ -88,6 +103,13 @@ fn sweep(
         let since = spec.min_version(&request(&line).arguments);
         let all = [0, 1, 2]
             .map(|at| measure(clients[at].as_mut().filter(|_| VERSIONS[at] >= since)?, &line));
+        for (old, [steps, memory]) in all.iter().zip(HIGHER_CHARGES) {
+            if let (Some((_, old)), Some((_, now))) = (*old, all[2]) {
+                findings.extend((now.steps > old.steps).then_some(steps));
+                findings.extend((now.bytes > old.bytes).then_some(memory));
+            }
+        }
+        let all = all.map(|it| it.map(|(traffic, _)| traffic));
         let [at_4, at_5, Some(now)] = all else {
             findings.extend((all != [None; 3]).then_some("refused"));
             continue;

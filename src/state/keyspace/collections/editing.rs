@@ -129,10 +129,10 @@ impl<'k, 'a> Collection<'k, 'a> {
         let is_ordered = tree == 0 && matches!(self.kind, Type::Hash | Type::Set);
         self.cache.keeps_order =
             (is_ordered && self.rules().orders_small_collections).then_some(self.count);
-        let rows = &self.keyspace.rows;
+        let rows = self.keyspace.rows.node_reader(self.has_order());
         let changed = self.trees[tree].change(layout, seek, action, rows, &mut self.cache)?;
         if self.keyspace.rules().charges_element_work {
-            rows.meter.spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
+            self.keyspace.meter().spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
             self.reserve(0)?;
         }
         self.changed |= changed.any();
@@ -161,7 +161,8 @@ impl<'k, 'a> Collection<'k, 'a> {
         layout: Layout,
         read: impl FnOnce(Reader<CachedNodes>) -> Result<R, StoreError>,
     ) -> Result<R, StoreError> {
-        let nodes = CachedNodes { rows: &self.keyspace.rows, cache: &self.cache };
+        let rows = self.keyspace.rows.node_reader(self.has_order());
+        let nodes = CachedNodes { rows, cache: &self.cache };
         read(self.trees[tree].reader(&nodes, layout))
     }
 
@@ -472,10 +473,11 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// row.
     pub(super) fn write_nodes(mut self) -> (&'k mut Keyspace<'a>, Content) {
         self.write_order();
+        let are_parts = !matches!(self.order, OrderRow::Absent);
         let next_node = self.cache.next_node() | if self.has_order() { ORDER_NODE } else { 0 };
         let Collection { keyspace, bytes, stale, trees, cache, .. } = self;
         let allocation = Allocation { id: cache.location().id, next_node };
-        cache.write(&mut keyspace.rows);
+        keyspace.rows.write_nodes(are_parts, |rows| cache.write(rows));
         let is_large = trees.len() > 1 || trees[0].level > 0;
         (keyspace, Content { allocation: is_large.then_some(allocation), bytes, stale, trees })
     }

@@ -44,15 +44,36 @@ impl Keyspace<'_> {
             return self.free_nodes(space, &Content::decode(&stored.content())?);
         }
         let table = PageTable::decode(&stored.raw_content())?;
-        self.free_subtrees(table.location(space), &table.leaves());
+        match self.has_parts(&stored.header) {
+            true => self.free_parts(table.location(space), table.leaves()),
+            false => self.free_subtrees(table.location(space), &table.leaves()),
+        }
         Ok(())
     }
 
     /// Deletes all tree nodes below a collection's roots, or queues them for garbage collection.
     pub(super) fn free_nodes(&mut self, space: u32, content: &Content) -> Result<(), StoreError> {
         let Some(allocation) = content.allocation else { return Ok(()) };
-        self.free_subtrees(Location { space, id: allocation.id }, &content.root_children()?);
+        let (location, nodes) = (Location { space, id: allocation.id }, content.root_children()?);
+        match content.has_order() {
+            true => self.free_parts(location, nodes),
+            false => self.free_subtrees(location, &nodes),
+        }
         Ok(())
+    }
+
+    /// Frees the parts of a value (`limits/metered_rows.rs`). Those that the item has written go at once, which
+    /// returns their memory. A large write queues all others, because their tombstones could exceed its limit.
+    fn free_parts(&mut self, location: Location, nodes: NodeList) {
+        let parts = || nodes.0.iter().map(|(_, node)| location.row(*node));
+        let is_cheap = nodes.0.len() <= AT_ONCE_MAX && !self.rows.is_large_write();
+        let are_leaves = nodes.0.iter().all(|(level, _)| *level == 0);
+        if are_leaves && (is_cheap || parts().any(|row| self.rows.is_charged(&row))) {
+            self.rows.write_nodes(true, |rows| parts().for_each(|row| rows.delete(&row)));
+        } else if !nodes.0.is_empty() && !plants(Bug::DeletedCollectionLeaks) {
+            let task = Task::Delete(location, nodes);
+            self.meta.garbage.tasks.push(&mut *self.rows.unmetered, task.encode());
+        }
     }
 
     /// Deletes these tree nodes and their subtrees, or queues them for garbage collection.

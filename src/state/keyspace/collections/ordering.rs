@@ -89,7 +89,7 @@ impl Collection<'_, '_> {
         Ok(())
     }
 
-    /// Splits a root leaf that exceeds the size of a node, and writes the new nodes.
+    /// Splits a root leaf that exceeds the size of a node.
     pub(super) fn split_large_leaf(&mut self) -> Result<(), StoreError> {
         let root = &mut self.trees[0];
         if root.level > 0
@@ -98,11 +98,8 @@ impl Collection<'_, '_> {
         {
             return Ok(());
         }
-        let (rows, first_node) = (&mut self.keyspace.rows, self.cache.next_node());
-        let order = InsertionOrder::split(root, layout_of(self.kind), &*rows, &mut self.cache)?;
-        self.order = OrderRow::Changed(order);
-        self.cache.flush(rows);
-        rows.refund_split(self.cache.next_node() - first_node, root.node.len());
+        let (layout, rows) = (layout_of(self.kind), &self.keyspace.rows);
+        self.order = OrderRow::Changed(InsertionOrder::split(root, layout, rows, &mut self.cache)?);
         Ok(())
     }
 

@@ -41,6 +41,8 @@ pub(in crate::keyspace) struct Expired {
 pub(in crate::keyspace) struct ViewNodes<'v, 'a> {
     view: &'v View<'a>,
     location: Location,
+    /// Whether the nodes cost no steps (`limits/metered_rows.rs`).
+    are_parts: bool,
 }
 
 impl Nodes for ViewNodes<'_, '_> {
@@ -48,7 +50,9 @@ impl Nodes for ViewNodes<'_, '_> {
 
     fn node(&self, node: u64) -> Result<Node<'_>, ReadError> {
         let bytes = read_node(self.view.rows, self.location, node)?;
-        self.view.spend(steps_of(&bytes))?;
+        if !self.are_parts {
+            self.view.spend(steps_of(&bytes))?;
+        }
         Ok(Node::Shared(bytes))
     }
 }
@@ -69,7 +73,8 @@ impl<'a> View<'a> {
     pub fn elements<'v>(&'v self, stored: &Stored) -> Result<Elements<'v, 'a>, ReadError> {
         let content = Content::decode(&stored.content())?;
         let id = content.allocation.map(|allocation| allocation.id).unwrap_or_default();
-        let nodes = ViewNodes { view: self, location: Location { space: self.database.space, id } };
+        let location = Location { space: self.database.space, id };
+        let nodes = ViewNodes { view: self, location, are_parts: content.has_order() };
         let Header { kind, size, fields, .. } = stored.header;
         let expired = Expired::default();
         let mut elements = Elements { nodes, kind, count: size, content, expired };
@@ -153,9 +158,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         if !self.content.has_order() {
             return Ok(self.first());
         }
-        let nodes = Uncharged(&self.nodes);
-        let tree = self.content.trees[0].reader(&nodes, layout_of(self.kind));
-        let leaf = InsertionOrder::read(&nodes)?.join(&tree)?;
+        let leaf = InsertionOrder::read(&self.nodes)?.join(&self.first())?;
         self.view().spend(steps_of(&leaf) - 1)?;
         Ok(Reader { level: 0, root: Node::Shared(leaf.into()), ..self.first() })
     }
@@ -163,7 +166,7 @@ impl<'v, 'a> Elements<'v, 'a> {
     /// Returns the stored element at this rank, even if it has expired.
     pub(super) fn nth(&self, rank: u64) -> Result<Option<Found>, ReadError> {
         if self.content.has_order() {
-            return InsertionOrder::read(&Uncharged(&self.nodes))?.nth(&self.first(), rank);
+            return InsertionOrder::read(&self.nodes)?.nth(&self.first(), rank);
         }
         let mut at = None;
         self.first().scan(rank, false, &mut |found| {

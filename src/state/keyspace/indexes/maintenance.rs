@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::directory::{encode, has_prefix_of, kind_of};
 use super::layout::{Bucket, Counts, Layout, bucket_of, row_bytes};
 use super::lists::{BLOCK_BYTES, set_posting};
-use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary, is_large};
+use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary, has_parts, is_large};
 use super::texts::FormerTexts;
 use super::vector_cache::{self, Change, Shelf};
 use super::words::replace_words;
@@ -145,7 +145,8 @@ impl Indexer<'_, '_> {
         let (steps_before, row) = (self.rows.meter.steps(), index.space.record_row(key));
         let old_row = if may_be_indexed { self.rows.get(&row)? } else { None };
         let is_large = new.is_some_and(is_large);
-        let new = new.map(|new| Record::of(index, (&*self.rows, space), key, new)).transpose()?;
+        let nodes = self.rows.node_reader(new.is_some_and(has_parts));
+        let new = new.map(|new| Record::of(index, (nodes, space), key, new)).transpose()?;
         self.rows.meter.spend(steps_of(key) + new.as_ref().map_or(0, |(_, steps)| *steps));
         let new = new.map(|(record, _)| record);
         let stored = Summary { is_large, ..Summary::of(old_row.as_deref().unwrap_or_default()) };

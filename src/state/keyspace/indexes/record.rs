@@ -79,6 +79,11 @@ impl json::Meter for DocumentMeter {
     }
 }
 
+/// Returns whether the nodes of this document cost no steps (`limits/metered_rows.rs`).
+pub(super) fn has_parts(stored: &Stored) -> bool {
+    stored.header.kind == Type::Hash && Content::has_order_in(&stored.content())
+}
+
 struct StoredNodes<'r>(&'r dyn Rows, Location);
 
 impl Nodes for StoredNodes<'_> {

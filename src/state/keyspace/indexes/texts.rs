@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use super::directory::has_prefix_of;
 use super::layout::IndexSpace;
-use super::record::Record;
+use super::record::{Record, has_parts};
 use super::{Index, Indexer, Match, damaged};
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::row_keys::with_key_row;
@@ -74,7 +74,8 @@ fn read_texts(
     let Some(stored) = stored.filter(|it| it.header.kind == index.kind()) else {
         return Ok((None, counted.steps.get()));
     };
-    let (record, steps) = Record::of_fields(index, (rows, space), key, &stored, is_wanted)?;
+    let nodes = if has_parts(&stored) { counted.rows } else { rows };
+    let (record, steps) = Record::of_fields(index, (nodes, space), key, &stored, is_wanted)?;
     let texts = if let Record::Indexed(texts) = record { Some(texts) } else { None };
     Ok((texts, steps + counted.steps.get()))
 }

@@ -1,5 +1,10 @@
 //! Charges every row that a log entry reads or writes to its meter. Scans do not count tombstones,
 //! so all nodes arrive at the same numbers.
+//!
+//! Cluster version 6 divides some values that were one row into *parts*: the leaves of an ordered hash or set,
+//! and the pages of a string of up to 128 KiB. What fitted a limit must still fit, so parts cost no steps,
+//! and together no more memory than that row. Only their tombstones count in full, because a loop can
+//! produce any number of them.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -11,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, steps_of};
 use crate::keyspace::debts::{Account, Debts};
 use crate::keyspace::row_keys::PREFIX_BYTES;
-use crate::keyspace::tree::{NODE_TAG, ROOT_OVERHEAD_BYTES, ROW_BYTES};
+use crate::keyspace::tree::NODE_TAG;
 use crate::store::{RowList, Rows, RowsMut, SharedIdIndex, StoreError};
 
 /// The memory that a changed row takes until its log entry is fully applied, in addition to its key
@@ -24,6 +29,8 @@ const UNTRACKED_BYTES_MAX: u64 = 1 << 20;
 /// The shortest value that counts towards a script's limit on written bytes. Shorter values need no
 /// tracking, because the limits on arguments and work already bound their total size.
 const SCRIPT_VALUE_BYTES_MIN: usize = 256;
+/// The most bytes that a part adds to its key's row, where they are charged.
+const PART_REFERENCE_BYTES: usize = 40;
 
 /// The size of the latest write to each row, by the hash of the row's key. Only the latest write
 /// counts, because it replaces the earlier ones in memory.
@@ -42,7 +49,7 @@ pub struct ScriptRows {
 
 impl ScriptRows {
     fn set(&mut self, row: &[u8], length: usize) {
-        self.bytes = self.bytes.saturating_sub(self.long_values.remove(&xxh3_64(row)).unwrap_or(0));
+        self.bytes -= self.long_values.remove(&xxh3_64(row)).unwrap_or(0);
         if length >= SCRIPT_VALUE_BYTES_MIN {
             self.long_values.insert(xxh3_64(row), length as u64);
             self.bytes += length as u64;
@@ -80,6 +87,7 @@ pub(in crate::keyspace) struct MeteredRows<'a> {
     /// It is `None` unless the running transaction scans keys.
     deleted_rows: Option<DeletedRows>,
     row_sizes: RowSizes,
+    writes_parts: bool,
 }
 
 impl<'a> MeteredRows<'a> {
@@ -94,6 +102,7 @@ impl<'a> MeteredRows<'a> {
             debts: Debts::default(),
             deleted_rows: None,
             row_sizes: RowSizes::default(),
+            writes_parts: false,
         }
     }
 
@@ -136,27 +145,48 @@ impl<'a> MeteredRows<'a> {
         self.meter.release(replaced.sum());
     }
 
-    /// Takes back the memory by which new `leaves` and their root exceed the one row that they replace, so
-    /// that a write which fits a limit at cluster version 5 still does.
-    pub fn refund_split(&mut self, leaves: u64, root_bytes: usize) {
-        let root_bytes = (root_bytes + ROOT_OVERHEAD_BYTES) as u64;
-        if let Some(script_rows) = &mut self.script_rows {
-            script_rows.bytes = script_rows.bytes.saturating_sub(root_bytes);
+    /// Returns the rows from which the nodes or pages of a value are read.
+    pub fn node_reader(&self, are_parts: bool) -> &dyn Rows {
+        if are_parts {
+            return &*self.unmetered;
         }
-        self.meter.release(root_bytes + leaves * (ROW_BYTES as u64 + ROW_OVERHEAD_BYTES));
+        self
+    }
+
+    /// Calls `write`, which must change only the nodes or pages of one value.
+    pub fn write_nodes(&mut self, are_parts: bool, write: impl FnOnce(&mut Self)) {
+        self.writes_parts = are_parts;
+        write(self);
+        self.writes_parts = false;
+    }
+
+    /// Returns whether the running item holds so much memory that its rows are tracked.
+    pub fn is_large_write(&self) -> bool {
+        self.meter.is_enforced() && self.meter.bytes() > UNTRACKED_BYTES_MAX
+    }
+
+    /// Returns whether deleting this row would take back a charge.
+    pub fn is_charged(&self, row: &[u8]) -> bool {
+        let hash = xxh3_64(row);
+        self.row_sizes.contains_key(&hash)
+            || self.script_rows.as_ref().is_some_and(|it| it.long_values.contains_key(&hash))
     }
 
     fn count(&self, value: &[u8]) {
-        self.meter.spend(steps_of(value));
+        if !self.writes_parts {
+            self.meter.spend(steps_of(value));
+        }
     }
 
     /// Charges the memory for a row that is set to a value of `value_bytes`, or deleted. This is
     /// the only place that checks the row size limit. Deletions are exempt from that limit, because
     /// earlier cluster versions could write larger rows.
     fn hold_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
+        let part_bytes = value_bytes.filter(|_| self.writes_parts);
+        let part_bytes = part_bytes.map(|bytes| bytes.saturating_sub(PART_REFERENCE_BYTES));
         if let Some(script_rows) = &mut self.script_rows {
-            script_rows.set(row, value_bytes.unwrap_or(0));
-            script_rows.deletions += u64::from(value_bytes.is_none());
+            script_rows.set(row, part_bytes.or(value_bytes).unwrap_or(0));
+            script_rows.deletions += u64::from(value_bytes.is_none() && !self.writes_parts);
         }
         if !self.meter.is_enforced() {
             return;
@@ -168,7 +198,7 @@ impl<'a> MeteredRows<'a> {
         if value_bytes.is_some() && size > ROW_BYTES_MAX {
             self.meter.exceed(Limit::RowSize(size));
         }
-        let bytes = size as u64 + ROW_OVERHEAD_BYTES;
+        let bytes = part_bytes.map_or(size as u64 + ROW_OVERHEAD_BYTES, |bytes| bytes as u64);
         let is_tracked = self.meter.bytes() + bytes > UNTRACKED_BYTES_MAX;
         let old = if is_tracked { self.row_sizes.insert(xxh3_64(row), bytes) } else { None };
         self.meter.replace(old.unwrap_or(0), bytes);

@@ -178,7 +178,7 @@ impl StringEditor<'_, '_> {
         for (page, piece) in loaded {
             let is_new = !table.is_stored(page);
             if is_new && !is_zero(&piece.after) || !is_new && piece.has_changed() {
-                keyspace.put_page(&mut table, page, piece.after.into_boxed_slice().into());
+                keyspace.put_page(&mut table, page, piece.after.into_boxed_slice().into(), false);
             }
         }
         let version = keyspace.version;

@@ -120,9 +120,11 @@ impl View<'_> {
     ) -> Result<(), ReadError> {
         let table = PageTable::decode(table)?;
         let (pages, page_bytes) = (table.pages_of(&range), table.page_bytes());
+        // One row has no charge for its last partial step, and a string must not cost more in pages.
+        let mut free_steps = u64::from(pages.len() > 1 && self.rules().pages_renewed_strings);
         for page in pages.clone() {
             // A page without a row costs the same, because the caller may have to write its zeros.
-            self.spend(table.steps_of_page())?;
+            self.spend(table.steps_of_page() - std::mem::take(&mut free_steps))?;
             if !table.is_stored(page) {
                 continue;
             }

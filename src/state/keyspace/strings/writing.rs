@@ -32,6 +32,11 @@ impl Keyspace<'_> {
             && (1..deadline_ms).contains(&old.deadline_ms)
     }
 
+    /// Returns whether the pages of this string are charged as parts of one row (`limits/metered_rows.rs`).
+    pub(in crate::keyspace) fn has_parts(&self, header: &Header) -> bool {
+        header.size <= WHOLE_BYTES_MAX as u64 && self.rules().pages_renewed_strings
+    }
+
     /// Sets a key to a string in pages, and frees the rows of its `old` value.
     pub(in crate::keyspace) fn put_pages(
         &mut self,
@@ -54,11 +59,8 @@ impl Keyspace<'_> {
                 // A short command, such as RESTORE, can have produced the zeros.
                 self.meter().spend(table.steps_of_page());
             } else {
-                self.put_page(&mut table, page, Bytes::copy_from_slice(bytes));
+                self.put_page(&mut table, page, Bytes::copy_from_slice(bytes), is_renewed);
             }
-        }
-        if is_renewed {
-            self.rows.refund_split(table.stored_pages().count() as u64, 0);
         }
         let location = table.location(self.selected_space());
         for page in old_table.iter().flat_map(PageTable::stored_pages) {
@@ -69,10 +71,16 @@ impl Keyspace<'_> {
         self.put_row(key, Header { is_paged: true, ..header }, &table.encode(), old)
     }
 
-    pub(super) fn put_page(&mut self, table: &mut PageTable, page: usize, bytes: Bytes) {
+    pub(super) fn put_page(
+        &mut self,
+        table: &mut PageTable,
+        page: usize,
+        bytes: Bytes,
+        is_part: bool,
+    ) {
         table.mark_stored(page);
         let row = table.location(self.selected_space()).row(page as u64);
-        self.rows.put(&row, bytes);
+        self.rows.write_nodes(is_part, |rows| rows.put(&row, bytes));
     }
 
     /// Copies the pages of `source`, a string in the database `from`, to the selected database.
@@ -85,9 +93,14 @@ impl Keyspace<'_> {
         let table = PageTable::decode(&source.raw_content())?;
         let mut copy = PageTable::decode(&source.raw_content())?;
         copy.id = self.new_id();
+        let (space, are_parts) =
+            (self.meta.databases[from.into()].space, self.has_parts(&source.header));
+        if are_parts {
+            self.meter().spend(table.stored_pages().count() as u64);
+        }
         for page in table.stored_pages() {
-            let bytes = table.read(&self.rows, self.meta.databases[from.into()].space, page)?;
-            self.put_page(&mut copy, page, bytes);
+            let bytes = table.read(self.rows.node_reader(are_parts), space, page)?;
+            self.put_page(&mut copy, page, bytes, are_parts);
         }
         Ok(copy.encode())
     }

@@ -23,8 +23,6 @@ const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 /// The total length of the fixed-size fields in a collection's main row, if its tree has more than
 /// one leaf.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
-/// How much longer the content is with a branch as its root than with a leaf of the same size.
-pub(in crate::keyspace) const ROOT_OVERHEAD_BYTES: usize = LARGE_BYTES + 2;
 
 /// A tree's root.
 #[derive(Clone, Debug, Default)]
@@ -245,6 +243,12 @@ impl NodeList {
 impl Content {
     pub(in crate::keyspace) fn has_order(&self) -> bool {
         self.allocation.is_some_and(|it| it.next_node & ORDER_NODE != 0)
+    }
+
+    /// Like [`Content::has_order`], for an encoded content.
+    pub(in crate::keyspace) fn has_order_in(content: &[u8]) -> bool {
+        let next_node = content.get(LARGE_BYTES - 8 - U48_BYTES..).and_then(read_u48);
+        content.first() == Some(&LARGE) && next_node.is_some_and(|it| it & ORDER_NODE != 0)
     }
 
     /// Returns the children of all roots, and the row with the insertion order as a further leaf.

@@ -60,7 +60,6 @@ mod tests;
 
 pub use build::Builder;
 pub use cache::{Cache, CachedNodes, read as read_node};
-pub(super) use content::ROOT_OVERHEAD_BYTES;
 pub use content::{Allocation, Content, NodeList, Root, StaleMembers};
 pub(super) use edit::Delta;
 pub use edit::{Action, Seek};
@@ -117,7 +116,7 @@ pub struct Location {
 }
 
 /// The length of a node's row key.
-pub(super) const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
+const ROW_BYTES: usize = 4 + 1 + 8 + 4 + U48_BYTES;
 
 impl Location {
     /// Returns the row key of a node.
