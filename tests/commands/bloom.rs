@@ -71,6 +71,19 @@ fn an_item_writes_less_than_a_block_once_the_buffers_are_full() {
 }
 
 #[test]
+fn buffers_do_not_add_to_the_size_of_a_full_filter() {
+    let sizes = [V5, CLUSTER_VERSION].map(|version| {
+        let mut client = Client::at_version(version);
+        client.run("BF.RESERVE f 0.001 50000");
+        count(&mut client, "BF.MADD f", 0..10_000);
+        client.verify();
+        client.run("MEMORY USAGE f")
+    });
+    let [Reply::Integer(old), Reply::Integer(new)] = sizes else { panic!("{sizes:?}") };
+    assert!((old * 9 / 10..=old).contains(&new), "{old} {new}");
+}
+
+#[test]
 fn buffers_change_neither_replies_nor_bits() {
     // These gain their first buffers within a batch, gain a level of them, and begin at version 5.
     for (settings, raised) in [("1e-9 300", 0), ("1e-9 4000 EXPANSION 20", 0), ("0.001 150000", 5)]

@@ -77,7 +77,8 @@ fn verify_database(
             nodes.insert(Bytes::copy_from_slice(&location.row(node)));
         })?;
         let real = measure_stored(rows, database.space, stored.header.kind, &content)?;
-        if has_exact_sizes && real != content.bytes {
+        let omits_buffers = stored.header.kind == Type::Bloom && content.bytes < real;
+        if has_exact_sizes && real != content.bytes && !omits_buffers {
             return Err(wrong(format!("{key:?} has {real} bytes but counts {}", content.bytes)));
         }
         if let Some(stale) = content.stale

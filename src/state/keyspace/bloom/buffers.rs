@@ -209,7 +209,10 @@ impl Collection<'_, '_> {
         filter_bytes: u64,
         bits: &[u64],
     ) -> Result<(), StoreError> {
-        Buffer::ROOT.add(self, filter_bytes, bits)
+        Buffer::ROOT.add(self, filter_bytes, bits)?;
+        // A filter that fitted `maxmemory` without buffers must still fit.
+        self.bytes = self.bytes.min(filter_bytes);
+        Ok(())
     }
 
     /// Removes the bits of these bytes of the filter from all buffers.
