@@ -291,6 +291,8 @@ pub(crate) fn encode_bloom<E>(
 ) -> Result<Bytes, E> {
     /// The fields of a layer take less, and so do those of the filter with the footer.
     const FIELDS_BYTES: usize = 128;
+    // The spare room lets a session use a large payload as its output buffer.
+    let bits_bytes = bits_bytes + bits_bytes / 64;
     let mut out = BytesMut::with_capacity(bits_bytes + (filter.layers.len() + 1) * FIELDS_BYTES);
     out.put_u8(types::MODULE);
     for (number, (offset, layer)) in filter.placed_layers().enumerate() {

@@ -34,6 +34,7 @@ mod dispatch;
 mod export;
 pub mod handler;
 mod key_use;
+mod large_reply;
 mod maxmemory;
 mod monitor;
 mod parked;

@@ -10,6 +10,7 @@ use super::attachment::Phase;
 use super::audit::Reporter;
 use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
+use super::large_reply::{LARGE_BYTES_MIN, append_bulk};
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
 use super::resolution::{Resolution, RoundState, resolve};
@@ -87,7 +88,7 @@ impl Responder<'_> {
             }
         }
         match self.state.pipeline.is_empty() {
-            true => self.send(&reply),
+            true => self.send_owned(reply),
             false => self.state.pipeline.push_reply(reply),
         }
     }
@@ -103,6 +104,20 @@ impl Responder<'_> {
             let is_held = self.client.is_changing_subscriptions();
             let out = if is_held { &mut self.state.unconfirmed } else { &mut *self.out };
             reply.encode(self.client.protocol(), out);
+        }
+    }
+
+    /// Like [`Responder::send`], but avoids a second copy of a very long string.
+    fn send_owned(&mut self, reply: Reply) {
+        match reply {
+            Reply::Bulk(string)
+                if string.len() >= LARGE_BYTES_MIN
+                    && self.state.reply_mode.is_on()
+                    && !self.client.is_changing_subscriptions() =>
+            {
+                append_bulk(string, self.out);
+            }
+            reply => self.send(&reply),
         }
     }
 

@@ -1,0 +1,49 @@
+//! Encodes a very long string in its own buffer, so that a reply such as the DUMP of a Bloom filter is in memory
+//! only once.
+
+use bytes::{Bytes, BytesMut};
+use resp::{Protocol, Reply};
+
+/// Shorter strings are always copied.
+pub const LARGE_BYTES_MIN: usize = 16 << 20;
+/// The room for a proxy's notes behind the reply. Growing the buffer for them would copy it.
+const TRAILER_BYTES: usize = 1 << 10;
+
+/// Appends a bulk string to `out`. Its buffer replaces that of `out` if it is unshared and has room for both.
+pub fn append_bulk(string: Bytes, out: &mut BytesMut) {
+    let (length, header) = (string.len(), format!("${}\r\n", string.len()));
+    let start = out.len() + header.len();
+    let string = match string.try_into_mut() {
+        Ok(mut buffer) if start + length + TRAILER_BYTES <= buffer.capacity() => {
+            buffer.resize(start + length, 0);
+            buffer.copy_within(..length, start);
+            buffer[..out.len()].copy_from_slice(&out[..]);
+            buffer[out.len()..start].copy_from_slice(header.as_bytes());
+            buffer.extend_from_slice(b"\r\n");
+            *out = buffer;
+            return;
+        }
+        Ok(buffer) => buffer.freeze(),
+        Err(shared) => shared,
+    };
+    Reply::Bulk(string).encode(Protocol::Resp2, out);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unshared_buffer_with_room_becomes_the_output() {
+        for (capacity, is_shared) in [(4096, false), (4096, true), (8, false)] {
+            let (mut string, mut out) =
+                (BytesMut::with_capacity(capacity), BytesMut::from("+OK\r\n"));
+            string.extend_from_slice(b"value");
+            let string = string.freeze();
+            let (address, _other) = (string.as_ptr(), is_shared.then(|| string.clone()));
+            append_bulk(string, &mut out);
+            assert_eq!(&out[..], b"+OK\r\n$5\r\nvalue\r\n");
+            assert_eq!(out.as_ptr() == address, capacity > 8 && !is_shared);
+        }
+    }
+}
