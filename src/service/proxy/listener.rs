@@ -74,7 +74,7 @@ async fn accept_tcp(
         let (socket, address) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                pause_after(&error, &log_limit).await;
+                pause_after(&error, &services, &log_limit).await;
                 continue;
             }
         };
@@ -93,8 +93,11 @@ async fn accept_tcp(
                     origin.certified.take_if(|_| !services.nodes.dialer.is_in_node());
                     connection::serve(stream, origin, &services, registration, thread).await
                 }
-                Err(error) if !is_closed(&error) && log_limit.permits() => {
-                    tracing::warn!("the proxy closed the connection from {address}: {error}");
+                Err(error) if !is_closed(&error) => {
+                    services.nodes.note_unopened();
+                    if log_limit.permits() {
+                        tracing::warn!("the proxy closed the connection from {address}: {error}");
+                    }
                 }
                 Err(_) => drop::<Registration>(registration),
             }
@@ -113,7 +116,7 @@ async fn accept_unix(listener: UnixListener, services: Arc<Services>) {
                 });
             }
             Ok((socket, None)) => refuse(&socket),
-            Err(error) => pause_after(&error, &log_limit).await,
+            Err(error) => pause_after(&error, &services, &log_limit).await,
         }
     }
 }
@@ -133,7 +136,8 @@ fn refuse(socket: &impl std::os::fd::AsFd) {
     let _ = rustix::net::send(socket, TOO_MANY_CLIENTS, rustix::net::SendFlags::NOSIGNAL);
 }
 
-async fn pause_after(error: &io::Error, log_limit: &LogLimit) {
+async fn pause_after(error: &io::Error, services: &Services, log_limit: &LogLimit) {
+    services.nodes.note_unopened();
     if log_limit.permits() {
         tracing::warn!("the proxy cannot accept clients; retrying: {error}");
     }

@@ -18,7 +18,7 @@ use super::metrics::Counters;
 use super::relay::{Login, Route};
 use super::router::{Outcome, Question, Router, Step};
 use super::spares::Spares;
-use super::symptoms::Watch;
+use super::symptoms::{TIMER_INTERVAL_MS, Watch};
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
@@ -146,9 +146,28 @@ impl Nodes {
         }
     }
 
+    /// Counts a client's connection that could not be opened, for the next report to the master.
+    pub fn note_unopened(&self) {
+        self.symptoms.lock().unopened_connections += 1;
+    }
+
+    /// Measures the stalls of the proxy's threads. It never returns.
+    async fn time_threads(self: Arc<Self>) {
+        let mut random = fastrand::Rng::with_seed(self.now_us());
+        loop {
+            let due = Instant::now() + Duration::from_millis(random.u64(TIMER_INTERVAL_MS));
+            sleep_until(due.into()).await;
+            self.symptoms.lock().note_timer(due.elapsed().as_micros() as u64, self.now_us());
+        }
+    }
+
     /// Keeps one task running for each of the router's addresses. It never returns.
     pub async fn run(self: Arc<Self>) {
         let (mut tasks, mut by_address) = (JoinSet::new(), HashMap::new());
+        // A node times the threads that it shares with its proxy.
+        if !self.dialer.is_in_node() {
+            tasks.spawn(self.clone().time_threads());
+        }
         loop {
             self.assign_tasks(&mut tasks, &mut by_address);
             self.addresses_changed.notified().await;

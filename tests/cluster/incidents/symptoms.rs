@@ -4,6 +4,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use resp::Reply;
+use rustix::process::{Pid, Signal, kill_process};
 use test_support::{
     Client, Cluster, Proxy, WAIT_TIMEOUT, eventually, isolated_command, program, run, text,
 };
@@ -128,6 +129,19 @@ fn a_proxy_reports_the_clients_that_it_refuses() {
     let mut clients = vec![proxy.connect()];
     expect_status(&cluster, &["The proxy on 127.0.0.1 has refused", "`--max-clients`"], || {
         clients.extend(Client::connect(&proxy.address, WAIT_TIMEOUT));
+    });
+}
+
+#[test]
+fn a_proxy_reports_its_own_stalls() {
+    let (cluster, _) = single();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
+    let (mut client, process) = (proxy.connect(), Pid::from_child(&proxy.process));
+    expect_status(&cluster, &["Not healthy", "The proxy on 127.0.0.1 lacks processor"], || {
+        kill_process(process, Signal::STOP).expect("freeze the proxy");
+        sleep(Duration::from_millis(600));
+        kill_process(process, Signal::CONT).expect("resume the proxy");
+        client.call(&["GET", "a"]).expect("a reply");
     });
 }
 

@@ -15,6 +15,7 @@ use crate::net::tasks;
 use crate::node::Role;
 use crate::node::timings::Timing;
 use crate::paxos::Index;
+use crate::proxy::symptoms::TIMER_INTERVAL_MS;
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::experience::Wait;
 use crate::server::statistics::histogram::coarse_bound_us;
@@ -22,8 +23,6 @@ use crate::server::statistics::profile::processor_ns;
 use crate::server::threads::io_threads::IoThreads;
 use crate::server::{Backend, Shared};
 
-/// The interval is random, because a fixed one can keep missing a periodic stall, as that of a CPU limit.
-const TIMER_INTERVAL_MS: std::ops::Range<u64> = 20..380;
 /// See [`Stage::long_us`].
 const LONG_STAGE_US: u64 = 8192;
 /// A longer round trip is not explained by distance.

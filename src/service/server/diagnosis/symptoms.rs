@@ -215,6 +215,7 @@ pub fn describe(figures: &Figures, waits: &Waits) -> Vec<Finding> {
     let next_step = if waiting.is_empty() { check_proxy } else { "" };
     waiting.extend(of_proxies(|it| it.masterless_s, "has not reached the master for", "s"));
     waiting.extend(of_proxies(|it| it.round_trip_ms, "waits", "ms for each answer of the master"));
+    waiting.extend(of_proxies(|it| it.stall_ms, "lacks processor time, and stalls for", "ms"));
     let waiting = finding(WAITING_REQUESTS, next_step, waiting);
 
     let losses = harmful(figures, |it| &it.lost_connections);
@@ -231,6 +232,11 @@ pub fn describe(figures: &Figures, waits: &Waits) -> Vec<Finding> {
         |it| it.closed_connections,
         "has closed",
         "connections, for lack of memory or in a failover",
+    ));
+    lost.extend(of_proxies(
+        |it| it.unopened_connections,
+        "has failed",
+        "times to accept a client or to establish TLS",
     ));
     let elections = &figures.elections;
     if figures.is_master && elections.len() >= ELECTIONS && elections[0] < 2 * WINDOW_SECONDS {

@@ -181,6 +181,7 @@ fn symptoms_need_no_known_cause() {
     master().during(0..1).waits(Wait::Write, 2000).says("waiting_requests");
     master().with(|it| it.elections = [1, 9, 20, 30].into()).says("lost_connections");
     master().proxy(|it| it.failed_requests = 1).says("failing_requests");
+    master().proxy(|it| it.unopened_connections = 9).says("lost_connections");
     master().proxy(|it| it.masterless_s = 4).says("waiting_requests");
     master().proxy(|it| it.round_trip_ms = 200).says("waiting_requests");
 }
