@@ -58,8 +58,10 @@ fn expected_errors_and_blocking_pops_are_no_symptoms() {
     let (cluster, mut wire) = single();
     let mut worker = wire.another(&cluster);
     worker.send("BLPOP jobs 0");
-    let round =
-        format!("EVALSHA {} 0; XGROUP CREATE s g $ MKSTREAM; CLIENT NEW; GET s", "0".repeat(40));
+    let round = format!(
+        "EVALSHA {} 0; EVAL return 0; XGROUP CREATE s g $ MKSTREAM; CLIENT NEW; GET s",
+        "0".repeat(40)
+    );
     let shown = expect_status(&cluster, &["got WRONGTYPE, such as GET"], || drop(wire.ask(&round)));
     assert_eq!(shown.matches("requests got").count(), 1, "{shown}");
     assert!(!shown.contains("held back"), "{shown}");

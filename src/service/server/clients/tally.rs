@@ -13,7 +13,8 @@ pub enum Harm {
     IfLasting,
     /// Probes and typing errors cause a few, so they must last and be frequent.
     IfFrequent,
-    /// Working programs cause some, so they must also be a noticeable share of all requests.
+    /// Working programs cause some, so they must also be a noticeable share of all requests, or half of
+    /// the calls of their commands.
     IfCommon,
 }
 

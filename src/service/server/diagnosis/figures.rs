@@ -139,6 +139,11 @@ impl Figures {
         self.seconds.iter().map(figure).sum()
     }
 
+    /// Returns the calls of a command in the window.
+    pub fn calls(&self, command: &str) -> u64 {
+        self.sum(|it| it.calls.get(command).copied().unwrap_or(0))
+    }
+
     /// Returns the time in the window for which a thread has waited for a processor.
     pub fn ready_us(&self, thread: &str) -> u64 {
         self.sum(|it| it.threads.get(thread).map_or(0, |it| it.ready_us))

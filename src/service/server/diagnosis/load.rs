@@ -163,7 +163,7 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
     let resource = format!("{thread} is busy {percent}% of the time.");
     let runs_here = |command: &str| {
         let spec = table::find_with_index(command.as_bytes()).map(|it| it.1);
-        spec.is_none_or(|it| it.runs_lua() || it.name == "exec" || it.is_write() == is_apply)
+        spec.is_none_or(|it| it.runs_commands() || it.is_write() == is_apply)
     };
     let commands = profile.commands.ranked(|it| it.ns);
     let first = commands.into_iter().find(|it| runs_here(it.0));
@@ -223,8 +223,7 @@ fn running_ns(figures: &Figures, is_apply: bool, command: &str, cost: &Cost) -> 
     let prefix = if is_apply { "apply" } else { "io " };
     let threads = figures.threads().filter(|it| it.0.starts_with(prefix));
     let used = threads.map(|it| it.1).max_by_key(|it| it.running_us).unwrap_or_default();
-    let calls = figures.sum(|it| it.calls.get(command).copied().unwrap_or(0));
-    let mean_ns = cost.ns / calls.max(cost.calls).max(1);
+    let mean_ns = cost.ns / figures.calls(command).max(cost.calls).max(1);
     mean_ns.saturating_mul(used.running_us) / (used.running_us + used.ready_us).max(1)
 }
 

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use super::Cause;
 use super::figures::{Figures, Second, WINDOW_SECONDS};
+use crate::command::spec::Kind;
+use crate::command::table;
 use crate::proxy::symptoms::Symptoms;
 use crate::server::clients::tally::{Event, Events, Harm};
 use crate::server::statistics::experience::{Wait, Waited};
@@ -18,6 +20,8 @@ pub const LASTING_SECONDS: usize = 3;
 /// See [`Harm`].
 const FREQUENT_COUNT: u64 = 12;
 const COMMON_PERCENT: u64 = 2;
+/// The commands that load a script.
+const LOADS: [&str; 3] = ["eval", "eval_ro", "script|load"];
 /// A second is slow with this mean wait, or with one wait of [`STALL_US`].
 const SLOW_US: u64 = 25_000;
 const STALL_US: u64 = 100_000;
@@ -124,11 +128,15 @@ pub fn harmful(figures: &Figures, events: fn(&Second) -> &Events) -> Vec<Harmful
             Harm::Always => true,
             Harm::IfLasting => lasts,
             Harm::IfFrequent => lasts && count >= FREQUENT_COUNT,
+            // A library answers NOSCRIPT by sending the script.
+            Harm::IfCommon
+                if event.0 == "NOSCRIPT" && LOADS.iter().any(|it| figures.calls(it) > 0) =>
+            {
+                false
+            }
             Harm::IfCommon => {
-                lasts
-                    && count
-                        >= (figures.sum(|it| it.commands) * COMMON_PERCENT / 100)
-                            .max(FREQUENT_COUNT / 2)
+                let commands: BTreeSet<_> = seconds.iter().map(|(_, it)| it.1.as_deref()).collect();
+                lasts && count >= common_count(figures, &commands)
             }
         };
         is_harmful.then_some(Harmful { name: event.0, count, age_s, example: example.as_ref() })
@@ -138,9 +146,23 @@ pub fn harmful(figures: &Figures, events: fn(&Second) -> &Events) -> Vec<Harmful
     all
 }
 
+/// Returns how many errors of `commands` show harm. The traffic of other programs must not hide a command that
+/// mostly fails, unless it is one with which libraries and monitors probe a server.
+fn common_count(figures: &Figures, commands: &BTreeSet<Option<&str>>) -> u64 {
+    let calls = commands.iter().map(|name| {
+        let (_, spec) = table::find_with_index((*name)?.as_bytes())?;
+        let uses_data = spec.runs_commands() || !matches!(spec.kind, Kind::Connection(_));
+        uses_data.then(|| figures.calls(spec.name))
+    });
+    let of_own = calls.sum::<Option<u64>>().map_or(u64::MAX, |calls| calls / 2);
+    let of_all = figures.sum(|it| it.commands) * COMMON_PERCENT / 100;
+    of_all.min(of_own).max(FREQUENT_COUNT / 2)
+}
+
 fn advice(code: &str) -> &'static str {
     match code {
         "OOM" | "BUSY" => "",
+        "NOSCRIPT" => "A program does not send its script again. Load it with SCRIPT LOAD.",
         "MISCONF" => "Free disk space, or delete keys.",
         "IMPORTING" => "Let the import finish, or end it with AK.IMPORT FINISH or AK.IMPORT ABORT.",
         "NOAUTH" | "WRONGPASS" | "NOPERM" => {

@@ -62,7 +62,7 @@ impl Scene {
     }
 
     fn errors(self, text: &str, count: u64) -> Scene {
-        self.each(|it| it.errors.extend(failure(text).map(|event| (event, (count, None)))))
+        self.each(|it| it.errors.extend(failure(text, true).map(|event| (event, (count, None)))))
     }
 
     fn loses(self, event: Event) -> Scene {
@@ -148,7 +148,7 @@ impl Scene {
 #[test]
 fn healthy_clusters_have_no_finding() {
     for expected in ["NOSCRIPT", "BUSYGROUP", "LOCKED by a script", "ERR unknown subcommand 'x'"] {
-        master().errors(expected, 100).says("");
+        master().each(|it| it.calls = [("eval".into(), 100)].into()).errors(expected, 100).says("");
     }
     // A probe without a login, and rare mistakes.
     master().errors("NOAUTH", 1).errors("ERR syntax error", 1).says("");
@@ -184,6 +184,26 @@ fn symptoms_need_no_known_cause() {
     master().proxy(|it| it.unopened_connections = 9).says("lost_connections");
     master().proxy(|it| it.masterless_s = 4).says("waiting_requests");
     master().proxy(|it| it.round_trip_ms = 200).says("waiting_requests");
+}
+
+#[test]
+fn other_traffic_does_not_hide_a_command_that_mostly_fails() {
+    for (command, calls, text, expected) in [
+        ("fcall", 3, "ERR Function not found", "failing_requests"),
+        ("evalsha", 3, "NOSCRIPT No matching script", "failing_requests"),
+        ("ft.search", 3, "No such index books", "failing_requests"),
+        ("ft.info", 3, "Unknown index name", ""),
+        ("fcall", 3, "locked", ""),
+        ("incr", 100, "ERR value is not an integer", ""),
+        ("auth", 3, "ERR AUTH called without any password configured", ""),
+    ] {
+        let event = failure(text, command == "fcall");
+        let scene = master().each(|it| {
+            (it.commands, it.calls) = (50_000, [(command.to_owned(), calls)].into());
+            it.errors.extend(event.map(|event| (event, (3, Some(command.to_uppercase())))));
+        });
+        scene.says(expected);
+    }
 }
 
 #[test]

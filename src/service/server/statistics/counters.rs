@@ -153,8 +153,9 @@ impl Counters {
     #[cold]
     pub(in crate::server) fn error_of(&self, index: Option<usize>, text: &str) {
         self.error(text);
-        if let Some(event) = failure(text) {
-            self.failures.add(event, || Some(table::at(index?)?.name.to_uppercase()));
+        let spec = index.and_then(table::at);
+        if let Some(event) = failure(text, spec.is_none_or(|it| it.runs_commands())) {
+            self.failures.add(event, || Some(spec?.name.to_uppercase()));
         }
     }
 

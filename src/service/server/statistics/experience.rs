@@ -12,9 +12,9 @@ use crate::server::clients::tally::{Event, Harm};
 const PROXY_REPORT_US: u64 = 3_000_000;
 const PROXIES_MAX: usize = 256;
 
-/// The error codes that can mean harm. The others, such as NOSCRIPT, BUSYGROUP and those of scripts, are
+/// The error codes that can mean harm. The others, such as BUSYGROUP and those of scripts, are
 /// answers that programs expect.
-const FAILURES: [Event; 20] = [
+const FAILURES: [Event; 21] = [
     ("OOM", Harm::Always),
     ("MISCONF", Harm::Always),
     ("BUSY", Harm::Always),
@@ -33,18 +33,23 @@ const FAILURES: [Event; 20] = [
     ("ERR", Harm::IfCommon),
     ("WRONGTYPE", Harm::IfCommon),
     ("EXECABORT", Harm::IfCommon),
+    ("NOSCRIPT", Harm::IfCommon),
     ("NOGROUP", Harm::IfCommon),
     ("CROSSSLOT", Harm::IfCommon),
 ];
-/// Libraries provoke these forms of ERR to find out whether a feature or an object exists.
-const EXPECTED: [&str; 3] = ["ERR unknown subcommand", "ERR no such key", "ERR item exists"];
+/// Libraries provoke these errors to find out whether a feature or an object exists.
+const EXPECTED: [&str; 4] =
+    ["Unknown index name", "ERR unknown subcommand", "ERR no such key", "ERR item exists"];
 
-/// Returns the kind of failure that an error reply is, if it can be one.
-pub fn failure(text: &str) -> Option<Event> {
+/// Returns the kind of failure that an error reply is, if it can be one. Errors without a code, as those of
+/// searches, count only if no script can have invented them.
+pub fn failure(text: &str, may_be_invented: bool) -> Option<Event> {
     let code = text.split(' ').next()?;
     let is_expected =
         EXPECTED.iter().any(|it| text.starts_with(it)) || text.ends_with("already exists");
-    FAILURES.into_iter().find(|it| it.0 == code && !is_expected)
+    let lacks_code = !may_be_invented && code.contains(char::is_lowercase);
+    let known = FAILURES.into_iter().find(|it| it.0 == code);
+    known.or(lacks_code.then_some(("an error", Harm::IfCommon))).filter(|_| !is_expected)
 }
 
 /// What has waited. A wait that a client asks for, as with BLPOP or WAIT, is not recorded.

@@ -298,6 +298,12 @@ impl Spec {
             .any(|it| matches!(it, RunsScript | RunsNamedScript | RunsFunction))
     }
 
+    /// Returns whether the command runs other commands: those of a script or of a transaction.
+    #[doc(hidden)]
+    pub fn runs_commands(&self) -> bool {
+        self.runs_lua() || matches!(self.kind, Kind::Connection(Connection::Exec))
+    }
+
     /// Returns whether a call counts as a use of its keys, for eviction. As in Redis, a read that
     /// only describes a key, such as EXISTS or TTL, does not.
     pub fn uses_keys(&self) -> bool {
