@@ -61,7 +61,9 @@ pub fn merge(reports: &[(&str, &[Finding])]) -> Vec<Finding> {
         let own = reports.iter().find(|it| it.0 == suspicion.node).map(|it| it.1);
         let replaces = |it: &Finding| {
             it.node == suspicion.node
-                && (it.cause == suspicion.cause || it.cause == "busy_processor")
+                && (it.cause == suspicion.cause
+                    || it.cause == "busy_processor"
+                    || it.cause == "slow_disk" && suspicion.cause == "slow_node")
         };
         if own.is_some_and(|all| all.iter().any(replaces)) {
             return None;
@@ -73,7 +75,7 @@ pub fn merge(reports: &[(&str, &[Finding])]) -> Vec<Finding> {
         Some(if is_unproven {
             Finding { cause, next_step, ..suspicion.clone() }
         } else {
-            suspicion.clone()
+            Finding { client: own.and(suspicion.client.clone()), ..suspicion.clone() }
         })
     };
     let mut merged = Vec::new();

@@ -32,6 +32,8 @@ const SLOW_US: u64 = 15_000;
 const FAR_US: u64 = 150_000;
 /// A node that answers even later may be too slow to report its own lack of a processor.
 const LINK_US_MAX: u64 = 600_000;
+/// A link of 8 Mbit/s needs about [`SLOW_US`] for this size.
+const LARGE_SYNC_BYTES: u64 = 16 << 10;
 
 /// `load` is what accounts for the waits of clients.
 pub fn examine(figures: &Figures, waits: &Waits, load: &[Found]) -> Vec<Finding> {
@@ -56,7 +58,11 @@ pub fn examine(figures: &Figures, waits: &Waits, load: &[Found]) -> Vec<Finding>
         found.push(SLOW_DISK.on(&figures.node, evidence));
     }
     found.extend(
-        figures.peers.iter().filter_map(|(name, it)| peer(&figures.node, name, it, is_explained)),
+        figures
+            .peers
+            .iter()
+            .filter_map(|(name, it)| peer(&figures.node, name, it, is_explained))
+            .map(|it| with_traffic(figures, waits, it)),
     );
     if found.is_empty() && !is_explained {
         found.extend(stalls(figures, waits));
@@ -106,6 +112,27 @@ fn stalls(figures: &Figures, waits: &Waits) -> Option<Finding> {
     }
     let evidence = format!("Its threads had no processor for {time} of the last ten seconds.");
     (processor_us >= needed_us).then(|| processor(figures, &evidence))
+}
+
+/// Adds the log's traffic to the suspicion of a peer, if the entries are large enough to fill a narrow link. The
+/// master cannot tell that from a slow disk.
+fn with_traffic(figures: &Figures, waits: &Waits, suspicion: Finding) -> Finding {
+    let rate = figures.rate(|it| it.log_bytes);
+    let is_large =
+        figures.sum(|it| it.log_bytes) > LARGE_SYNC_BYTES * figures.sum(|it| it.sync.count);
+    if !is_large || suspicion.cause == SLOW_LINK.0 {
+        return suspicion;
+    }
+    let sender =
+        figures.by_input.as_ref().filter(|it| waits.writes.is_some() && 2 * it.rate >= rate);
+    let most =
+        sender.map(|it| format!(", mostly {}", it.command.to_uppercase())).unwrap_or_default();
+    let evidence =
+        format!("{} The writes take {} KiB a second{most}.", suspicion.evidence, rate >> 10);
+    Finding {
+        client: sender.map(|it| it.client.clone()),
+        ..SLOW_NODE.on(&suspicion.node, evidence)
+    }
 }
 
 fn peer(master: &str, name: &str, peer: &Peer, is_explained: bool) -> Option<Finding> {

@@ -301,6 +301,16 @@ fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
 }
 
 #[test]
+fn the_sender_that_fills_a_narrow_link_is_named_while_writes_wait() {
+    let narrow = || {
+        let sending = master().peer(1, 700, 0).with(|it| it.by_input = heavy("set", 200_000));
+        sending.each(|it| (it.log_bytes, it.sync.count) = (200_000, 4))
+    };
+    narrow().says("slow_node");
+    narrow().waits(Wait::Write, 700).says("waiting_requests slow_node:heavy");
+}
+
+#[test]
 fn the_blame_does_not_move_when_the_load_ends() {
     let (diagnosis, expected) = (&mut Diagnosis::default(), "waiting_requests background_job");
     master()
@@ -324,6 +334,7 @@ fn a_suspicion_is_checked_against_the_suspect() {
         ("slow_link", Some("busy_processor"), "busy_processor"),
         ("slow_link", None, "slow_node"),
         ("slow_disk", Some("slow_disk"), "slow_disk"),
+        ("slow_node", Some("slow_disk"), "slow_disk"),
         ("slow_disk", Some(""), "slow_node"),
     ] {
         let (suspected, own) = (on_n2(suspected), own.map(on_n2));
