@@ -110,7 +110,7 @@ async function watchOwnNodeDie() {
   await keepPicture("outage");
   await page.locator("#outage a", { hasText: other.name }).click();
   await expectText("#source", `Seen from ${other.name}`);
-  await expectText("#verdict", "No master");
+  await expectText("#verdict", "No majority in reach");
   await expectText("#nodes tr", /Follows no master/);
   await keepPicture("no-master", "dark");
 }

@@ -176,7 +176,9 @@ function show(overview) {
  */
 function verdict({ master, nodes, suspended_zones, findings }) {
   if (!master) {
-    return ["No master", "bad"];
+    // The nodes that this one cannot reach may have elected a master.
+    const isCutOff = 2 * nodes.filter((node) => node.is_connected).length <= nodes.length;
+    return [isCutOff ? "No majority in reach" : "No master", "bad"];
   }
   if (nodes.find((node) => node.name === master)?.report?.not_ready) {
     return ["Writes are refused", "bad"];
