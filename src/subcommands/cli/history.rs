@@ -185,5 +185,5 @@ fn undo_command(
         options.extend(narrows.then(|| ("--match", pattern.to_string())));
     }
     let words = options.iter().map(|(name, value)| format!(" {name} {}", shell_word(value)));
-    format!("    arakoon restore-keys{}", words.collect::<String>())
+    format!("    arakoon restore-keys{} --strict", words.collect::<String>())
 }

@@ -12,7 +12,7 @@ use clap::builder::{NonEmptyStringValueParser, OsStringValueParser, TypedValuePa
 use self::advice::Advice;
 use super::{KEYS, Listing, RestoreKeysArgs, unchanged, write_if_confirmed};
 use crate::backup::restore_keys::Pattern;
-use crate::backup::restore_keys::undo::{Action, IndexRange, Plan, WriteUndo, Writes};
+use crate::backup::restore_keys::undo::{Action, IndexRange, Plan, Reason, WriteUndo, Writes};
 use crate::backup::{self, Filter};
 use crate::cli::import::spool_dir;
 use crate::client::Master;
@@ -61,6 +61,9 @@ pub struct UndoArgs {
     /// name. With --replace, the present value gets the prefix, and the old one the name.
     #[arg(long, value_name = "PREFIX", requires = "undo", conflicts_with = "until", value_parser = NonEmptyStringValueParser::new())]
     keep_both: Option<String>,
+    /// Exit with 1 after any incomplete undo, even if it has left only keys that others have written since.
+    #[arg(long, requires = "undo", conflicts_with = "until")]
+    strict: bool,
 }
 
 /// Shows what the writes have changed, asks, and sets it back.
@@ -73,7 +76,7 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
              and --match instead"
         );
     }
-    let UndoArgs { undo, by_command, by_user, by_key, keep_both } = &args.writes;
+    let UndoArgs { undo, by_command, by_user, by_key, keep_both, strict } = &args.writes;
     let (user, key) = (by_user.clone().map(Into::into), by_key.clone().map(|it| it.0));
     let filter = Filter { commands: by_command.clone(), user, key, ..Filter::default() };
     let (writes, spool) = (Writes::new(undo.clone(), filter), spool_dir(args.spool_dir.clone()));
@@ -102,11 +105,13 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
     if let Some(left) = &left {
         print(&advice.explain(left, "is"))?;
     }
-    let remaining = advice::remaining(left.as_ref().unwrap_or(plan.left()));
+    let left = left.as_ref().unwrap_or(plan.left());
+    // Scripts rely on exit code 0 if all keys are set back that no other client has written.
+    let fails = left.keys().any(|it| it.is_incomplete() && (*strict || *it != Reason::InUse));
     anyhow::ensure!(
-        remaining == 0 || args.dry_run || code != ExitCode::SUCCESS,
+        !fails || args.dry_run || code != ExitCode::SUCCESS,
         "the undo is incomplete for {}; continue with a command from above",
-        KEYS.amount(remaining)
+        KEYS.amount(advice::remaining(left))
     );
     Ok(code)
 }

@@ -257,5 +257,5 @@ fn the_undo_of_a_time_that_occurred_twice_leaves_out_the_writes_between() {
     scene.node.correct_clock(4 * MINUTE_MS as i64);
     scene.minutes(4);
     let line = "history --from backup --since 2031-05-17T14:02Z --until 2031-05-17T14:03Z";
-    arakoon(&scene.cluster, line).succeeds_with(&["--undo 2-3,7-8\n"]);
+    arakoon(&scene.cluster, line).succeeds_with(&["--undo 2-3,7-8 --strict\n"]);
 }

@@ -71,6 +71,7 @@ impl Advice<'_> {
         line.extend(writes.by_key.iter().map(|it| option("--by-key", it)));
         line.extend(args.renew_ttls.then_some(" --renew-ttls"));
         line.extend(args.skip_failed_commands.then_some(" --skip-failed-commands"));
+        line.extend(writes.strict.then_some(" --strict"));
         line
     }
 }

@@ -92,6 +92,17 @@ fn the_undo_of_a_later_deletion_spares_an_earlier_undo() {
 }
 
 #[test]
+fn a_key_in_use_fails_only_a_strict_undo_unless_it_holds_back_another() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET a 1 b 2 c 3");
+    let (deletion, rename) = (undo_after(&cluster, "DEL a"), undo_after(&cluster, "RENAME b c"));
+    run(&cluster, "INCR a; INCR b");
+    arakoon(&cluster, &deletion).fails_with(&["INCOMPLETE"]);
+    arakoon(&cluster, &deletion.replace(" --strict", "")).succeeds_with(&["INCOMPLETE"]);
+    arakoon(&cluster, &rename.replace(" --strict", "")).fails_with(&["INCOMPLETE"]);
+}
+
+#[test]
 fn a_retry_of_the_mistake_is_no_second_deletion() {
     let cluster = Cluster::single_node();
     run(&cluster, "SET a 1");
