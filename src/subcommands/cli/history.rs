@@ -107,7 +107,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         for (write, position) in writes.iter().zip(positions) {
             let position = args.positions.then_some(*position);
             listing::push_write_at(&mut text, moment, position, write, &filter, keys_max);
-            has_deletion |= may_only_delete(write);
+            has_deletion |= is_bulk_deletion(write);
             count += 1;
         }
         if text.len() >= PRINT_BYTES || !text.is_empty() && printed_at.elapsed() > PRINT_EVERY {
@@ -159,10 +159,9 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns whether `write` may be a mere deletion, the only kind of which an undo restores a part.
-fn may_only_delete(write: &LoggedWrite) -> bool {
-    write.prefix.is_some() && write.command != "swapdb"
-        || ["del", "unlink"].contains(&write.command)
+/// Returns whether `write` deletes keys that it does not name, which therefore do not belong together.
+fn is_bulk_deletion(write: &LoggedWrite) -> bool {
+    write.prefix.is_some() && write.command != "swapdb" && write.script.is_none()
 }
 
 /// Returns the command line that undoes the listed writes, or with `narrows` their matching keys.

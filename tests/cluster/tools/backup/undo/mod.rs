@@ -124,7 +124,9 @@ fn feeds_see_the_restored_keys_and_lost_indexes_are_named() {
 fn a_pattern_narrows_a_deletion_but_does_not_split_a_rename() {
     let cluster = Cluster::single_node();
     run(&cluster, "MSET old 1 a 2 b 3; RENAME old new; DEL a b");
-    arakoon(&cluster, &undo_of(&cluster, "--key a --command del")).succeeds_with(&[
+    let whole = undo_of(&cluster, "--key a --command del");
+    arakoon(&cluster, &format!("{whole} --dry-run")).succeeds_with(&["changed 2 keys"]);
+    arakoon(&cluster, &format!("{whole} --match a")).succeeds_with(&[
         "only in part",
         r#"key "b""#,
         "Restored 1 key.",
