@@ -94,8 +94,6 @@ fn describe(reason: Reason) -> &'static str {
         Reason::PartnerExpired => {
             "may hold the only copy of data from a key that has expired since"
         }
-        Reason::SourceLost => {
-            "may hold the only copy of a key that was deleted or overwritten since"
-        }
+        Reason::SourceLost => "may hold the only copy of data that its source has lost since",
     }
 }

@@ -73,7 +73,7 @@ pub enum Reason {
     PartnerNotSelected,
     /// The old value of a key of its group has expired, so data that came from there cannot go back.
     PartnerExpired,
-    /// Its group holds a copy of a key that is gone.
+    /// Its group holds a copy of data that its source may have lost.
     SourceLost,
 }
 
@@ -143,6 +143,14 @@ impl Policy {
             return Step::StayAbsent;
         } else if key.record.is_undone && !(self.discards() && key.is_written()) {
             return Step::Leave(Reason::Undone);
+        }
+        // A deleted key does not return with its group. Its old value may be the only copy of moved data.
+        if group.moves && key.later >= Later::Deleted && key.old_value.is_some() {
+            if key.record.is_copied && !self.discards() {
+                return Step::Leave(Reason::KeptBoth);
+            } else if self.replaces && self.keeps_both && !group.is_cut {
+                return Step::Copy;
+            }
         }
         let reason = match key.later {
             Later::Nothing => obstacle,

@@ -1,5 +1,7 @@
 //! Enters the effects of each write into the ledger.
 
+use std::hash::Hasher;
+
 use bytes::Bytes;
 
 use super::groups::ALONE;
@@ -44,6 +46,7 @@ impl Effects {
         self.indexes.extend(lost.filter(|(db, _)| self.selection.has_database(*db)));
         let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
         let (mut first, mut omitted, mut has_several, mut stores) = (None, None, false, false);
+        let mut creates = false;
         let mut note_key = |db: u8, name: &[u8]| {
             let (first_db, first_name) = first.get_or_insert_with(|| (db, name.to_vec()));
             has_several |= (*first_db, &first_name[..]) != (db, name);
@@ -59,6 +62,7 @@ impl Effects {
             }
             note_key(key.db, key.name);
             stores |= key.after.is_some();
+            creates = creates || !intent.read.is_empty() && key.before.row_of(key.name)?.is_none();
             if !is_selected {
                 omitted.get_or_insert_with(owned);
                 return Ok(());
@@ -68,15 +72,19 @@ impl Effects {
             }
             self.add_changed(write, group, &key)
         })?;
-        for &(db, name) in intent.copied.iter().filter(|_| stores) {
+        let copied = intent.copied.iter().filter(|_| stores).map(|key| (*key, None));
+        let read =
+            intent.read.iter().filter(|_| creates).map(|(key, it)| (*key, Some(it.finish())));
+        for ((db, name), calls) in copied.chain(read) {
             let (before, after) = difference.views(db);
             let row = before.row_of(name)?;
-            if row.is_some() && row == after.row_of(name)? {
+            // A key with a TTL that a script reads, such as a lock, is meant to disappear.
+            let counts = row.as_ref().is_some_and(|(it, _)| calls.is_none() || it.gone_ms() == 0);
+            if counts
+                && row == after.row_of(name)?
+                && self.add_source(write, group, db, name, calls)?
+            {
                 note_key(db, name);
-                let source = Record { is_source: true, ..Record::new(write, group) };
-                let mut record = self.ledger.get(db, name)?.unwrap_or(source);
-                record.group = self.ledger.groups.join(record.group, group);
-                self.ledger.set(db, name, &record)?;
             }
         }
         if has_several && stores && group != ALONE {
@@ -88,6 +96,25 @@ impl Effects {
             self.omitted = omitted;
         }
         Ok(())
+    }
+
+    /// Adds a key from which `write` may have copied, and returns whether it has joined the group. A
+    /// repeated `read` copies nothing new, so scripts that only share a setting stay independent.
+    fn add_source(
+        &mut self,
+        write: WriteId,
+        group: u32,
+        db: u8,
+        name: &[u8],
+        read: Option<u64>,
+    ) -> anyhow::Result<bool> {
+        let source = Record { is_source: true, ..Record::new(write, group) };
+        let record = self.ledger.get(db, name)?.unwrap_or(source);
+        if read.is_some() && read == record.read && record.later == Later::Nothing {
+            return Ok(false);
+        }
+        let group = self.ledger.groups.join(record.group, group);
+        self.ledger.set(db, name, &Record { group, read, ..record }).map(|()| true)
     }
 
     fn add_changed(&mut self, write: WriteId, group: u32, key: &ChangedKey) -> anyhow::Result<()> {
@@ -127,6 +154,9 @@ impl Effects {
         for (&(db, name), _) in intent.named.iter().filter(|(_, it)| **it == Later::Deleted) {
             self.ledger.edit(db, name, |it| it.note_deletion(write))?;
         }
+        for &(db, name) in &intent.removals {
+            self.ledger.edit(db, name, |it| it.has_removal = true)?;
+        }
         for (db, range) in &intent.ranges {
             self.ledger.edit_range(*db, range, &|record| {
                 if record.later < Later::Deleted {
@@ -142,6 +172,12 @@ impl Effects {
                     let mut new = NewValue::of(header, key.before.clock());
                     new.polled = entry_counts(key.before, key.name)?;
                     record.new = Some(new);
+                }
+                (named, _)
+                    if record.is_source
+                        && (named.is_none() || intent.reduced.contains(&(key.db, key.name))) =>
+                {
+                    record.note_change(write, Later::Overwritten);
                 }
                 (named, _) => {
                     let later = named.map_or(Later::Edited, |it| Later::Edited.max(*it));

@@ -3,7 +3,8 @@
 //! A command that is not named here counts as an edit of the keys that it changes, which is the
 //! cautious reading.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash};
 
 use bytes::Bytes;
 
@@ -22,6 +23,12 @@ pub(super) struct Intent<'a> {
     pub ranges: Vec<(Option<u8>, KeyRange)>,
     /// The keys of the commands that copy from some keys to another.
     pub copied: Vec<(u8, &'a [u8])>,
+    /// The keys whose data its scripts read, each with a hash of those calls.
+    pub read: BTreeMap<(u8, &'a [u8]), DefaultHasher>,
+    /// The named keys that may lose data.
+    pub reduced: BTreeSet<(u8, &'a [u8])>,
+    /// The keys from which it removes elements by name.
+    pub removals: Vec<(u8, &'a [u8])>,
     pub markers: Vec<(u8, Marker<'a>)>,
     /// Whether it only deletes keys that it does not name.
     pub is_bulk_deletion: bool,
@@ -31,16 +38,25 @@ pub(super) struct Intent<'a> {
 impl<'a> Intent<'a> {
     pub fn of(calls: &'a [(u8, Vec<Bytes>)]) -> Intent<'a> {
         let (mut intent, mut writes, mut drops, mut swaps) = (Intent::default(), 0, 0, 0);
+        let mut has_script = false;
         for (db, args) in calls {
             let spec = table::find(&args[0]);
             let Some(spec) = spec.filter(|spec| spec.check_arity(args).is_ok()) else { continue };
+            let keys = || spec.keys_of(args).map(|key| (*db, &key[..]));
+            has_script |= spec.runs_lua();
             if spec.name == "ak.assert" {
                 intent.markers.extend(Marker::parse(&args[1]).map(|marker| (*db, marker)));
                 continue;
             } else if !spec.is_write() {
+                if has_script && READING.iter().any(|part| spec.name.contains(*part)) {
+                    // What an MGET reads of one key does not depend on its other keys.
+                    let call = if keys().count() > 1 { &args[..1] } else { &args[..] };
+                    for key in keys() {
+                        call.hash(intent.read.entry(key).or_default());
+                    }
+                }
                 continue;
             }
-            let keys = || spec.keys_of(args).map(|key| (*db, &key[..]));
             writes += 1;
             match spec.name {
                 "flushall" => intent.ranges.push((None, KeyRange::all())),
@@ -48,6 +64,9 @@ impl<'a> Intent<'a> {
                 "ak.delprefix" => intent.ranges.push((Some(*db), KeyRange::of_prefix(&args[1]))),
                 "ak.delrange" => {
                     intent.ranges.extend(bounds(&args[1], &args[2]).ok().map(|it| (Some(*db), it)));
+                }
+                "hdel" | "hgetdel" | "srem" | "zrem" | "lrem" | "xdel" => {
+                    intent.removals.extend(keys())
                 }
                 "swapdb" => swaps += 1,
                 name if name.starts_with("ft.drop") => drops += 1,
@@ -58,6 +77,9 @@ impl<'a> Intent<'a> {
             }
             // The calls of a script are in `calls` too.
             if !spec.runs_lua() {
+                if !is_addition(spec.name) {
+                    intent.reduced.extend(keys());
+                }
                 let effect = effect_of(spec.name, args);
                 for key in keys() {
                     let known = intent.named.entry(key).or_insert(effect);
@@ -73,6 +95,16 @@ impl<'a> Intent<'a> {
 
 /// The commands that copy, besides those whose names end with STORE.
 const COPYING: [&str; 6] = ["copy", "sort", "bitop", "pfmerge", "georadius", "georadiusbymember"];
+
+/// Parts of the names of the reads that return data, and not only facts about it.
+const READING: [&str; 9] =
+    ["get", "range", "scan", "dump", "members", "hkeys", "hvals", "lindex", "union"];
+
+/// Returns whether a command only adds to a value or updates a part of it.
+fn is_addition(command: &str) -> bool {
+    ["add", "incr", "decr", "append"].into_iter().any(|part| command.contains(part))
+        || ["lpush", "rpush", "hset", "hmset", "setbit", "expire", "pexpire"].contains(&command)
+}
 
 fn effect_of(command: &str, args: &[Bytes]) -> Later {
     let is_condition = |option: &Bytes| {

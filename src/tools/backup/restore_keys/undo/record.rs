@@ -21,6 +21,10 @@ pub(super) struct Record {
     pub later: Later,
     /// Whether the selected writes have only copied from the key.
     pub is_source: bool,
+    /// A hash of the calls with which a selected script has last read it.
+    pub read: Option<u64>,
+    /// Whether another write has asked to remove some of its elements, even if it found none.
+    pub has_removal: bool,
     /// Whether an undo has set the key back. `later` then counts from that undo.
     pub is_undone: bool,
     /// Whether an undo has restored the old value under another name.
@@ -80,6 +84,8 @@ impl Record {
             first_other: None,
             later: Later::Nothing,
             is_source: false,
+            read: None,
+            has_removal: false,
             is_undone: false,
             is_copied: false,
         }

@@ -196,6 +196,11 @@ fn risks_of(decided: &Decided, key: &Observed, step: Step) -> impl Iterator<Item
         (matches!(step, Step::SetBack { .. }), step == Step::SetBack { saves: false });
     let risks = [
         (
+            sets_back && key.record.has_removal && key.old_value.is_some(),
+            "elements return even if clients have asked to remove them since; `arakoon history --command \
+             hdel,hgetdel,srem,zrem,lrem,xdel` lists those requests",
+        ),
+        (
             drops && key.is_written(),
             "--replace discards the later writes of others, even if they have changed further keys too",
         ),

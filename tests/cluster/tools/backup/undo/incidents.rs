@@ -27,6 +27,8 @@ fn a_write_stays_whole_until_the_later_one_is_undone_too() {
         ("SET a 1", "MOVE a 1", "SET a 2"),
         ("MSET a 1 b 2; SELECT 1; SET a 3", "SWAPDB 0 1", "INCR a"),
         ("SET a 1", "COPY a b", "DEL a"),
+        ("MSET a 1 c 2", "COPY a b", "RENAME c a"),
+        ("SET a 1", "EVAL redis.call('hset','b','f',redis.call('get','a')) 0", "DEL a"),
         ("SADD a 1; SADD b 2", "SUNIONSTORE b a", "SET a 1"),
         ("MSET a 100 b 100", "MULTI; DECRBY a 60; INCRBY b 60; EXEC", "SET b 161"),
         ("SET a 1; RPUSH b 1", "DEL a b", "RPUSH b 2"),
@@ -100,6 +102,31 @@ fn a_key_in_use_fails_only_a_strict_undo_unless_it_holds_back_another() {
     arakoon(&cluster, &deletion).fails_with(&["INCOMPLETE"]);
     arakoon(&cluster, &deletion.replace(" --strict", "")).succeeds_with(&["INCOMPLETE"]);
     arakoon(&cluster, &rename.replace(" --strict", "")).fails_with(&["INCOMPLETE"]);
+}
+
+#[test]
+fn a_shared_setting_and_a_growing_source_hold_back_no_undo() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET rate 1; RPUSH list 1");
+    let eval = "EVAL redis.call('set',KEYS[1],redis.call('get','rate')) 1";
+    let undo = undo_after(&cluster, &format!("{eval} a; {eval} b; COPY list c"));
+    run(&cluster, "INCR b; RPUSH list 2");
+    arakoon(&cluster, &undo).fails_with(&["is INCOMPLETE for 1 key"]);
+    assert_eq!(shown(&cluster, "EXISTS a c; GET b"), r#":0 "2""#);
+}
+
+#[test]
+fn a_deleted_key_does_not_return_with_its_group_and_removed_elements_cause_a_warning() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET session 1; SADD admins ann eve");
+    let undo = undo_after(&cluster, "MULTI; DEL session admins; INCR runs; EXEC");
+    run(&cluster, "DEL session; SREM admins eve");
+    let both = format!("{undo} --replace --keep-both kept:");
+    arakoon(&cluster, &both).succeeds_with(&["elements return"]);
+    for line in [&both, &undo] {
+        arakoon(&cluster, line).succeeds_with(&["Nothing was changed"]);
+    }
+    assert_eq!(shown(&cluster, "EXISTS session runs; EXISTS kept:session admins"), ":0 :2");
 }
 
 #[test]
