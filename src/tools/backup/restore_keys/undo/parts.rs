@@ -16,6 +16,7 @@ use crate::store::{FrozenView, Rows};
 pub(super) const PART_KEYS_MAX: usize = 20_000;
 const PART_NAME_BYTES_MAX: usize = 1 << 20;
 
+#[derive(Clone)]
 pub(super) struct Key {
     pub db: u8,
     pub name: Bytes,
@@ -30,6 +31,21 @@ pub(super) struct Part {
     /// Whether these are all keys of the group.
     pub is_whole: bool,
     name_bytes: usize,
+}
+
+impl Part {
+    /// Divides the keys between two parts, unless they all have one name.
+    pub fn halves(&self) -> Option<[Part; 2]> {
+        let borders =
+            (1..self.keys.len()).filter(|at| self.keys[at - 1].name != self.keys[*at].name);
+        let middle = borders.min_by_key(|at| at.abs_diff(self.keys.len() / 2))?;
+        Some([&self.keys[..middle], &self.keys[middle..]].map(|keys| Part {
+            group: self.group,
+            keys: keys.to_vec(),
+            is_whole: false,
+            name_bytes: keys.iter().map(|key| key.name.len()).sum(),
+        }))
+    }
 }
 
 /// The order of the keys and their old values, which no later write changes.

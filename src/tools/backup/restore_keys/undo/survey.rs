@@ -58,6 +58,11 @@ impl<'a> Observer<'a> {
         Ok(observer)
     }
 
+    /// Notes that a part is divided, so that its facts hold for each piece.
+    pub fn divide(&mut self, decided: &Decided) {
+        self.large.entry(decided.part.group).or_default().extend(decided.facts.iter().copied());
+    }
+
     pub fn decide<'k>(
         &mut self,
         master: &mut Master,

@@ -25,6 +25,8 @@ const PATIENCE: Duration = Duration::from_secs(120);
 const ATTEMPTS_MIN: u32 = 10;
 /// This many attempts assert the version of a polled stream too, which also notices a late delivery.
 const EXACT_ATTEMPTS: u32 = 3;
+/// A part of the error for a transaction that takes too many steps or too much memory.
+const OVER_BUDGET: &str = "limit exceeded: one command or transaction may";
 
 impl WriteUndo {
     /// Sets back the keys that `plan` has announced, and returns what has become of those. It prints
@@ -112,6 +114,19 @@ impl Writer<'_> {
                 }
             };
             self.stage.clear(self.master)?;
+            if refusal.as_ref().is_some_and(|text| text.contains(OVER_BUDGET))
+                && let Some(halves) = parts[0].halves()
+            {
+                if parts[0].is_whole {
+                    self.tally.progress.note(
+                        "WARNING: keys that belong together exceed a limit of one write, so they take \
+                         several transactions",
+                    );
+                }
+                self.observer.divide(&batch[0]);
+                halves.chunks(1).try_for_each(|half| self.write_all(half))?;
+                return Ok(1);
+            }
             batch.iter().try_for_each(|it| self.count(it, refusal.as_deref(), is_in_doubt))?;
             return Ok(batch.len());
         }
