@@ -51,7 +51,7 @@ impl Advice<'_> {
         format!(
             "{text}To keep the keys that are in use, and get their old values under other names:\n\
              {command}{selection} --keep-both old:{first}:\n\
-             To set them back, and keep their present values under other names:\n\
+             To set back those and any overwritten keys, and keep their present values under other names:\n\
              {command}{selection} --replace --keep-both new:{first}:\n"
         )
     }
