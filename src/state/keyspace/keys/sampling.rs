@@ -15,6 +15,8 @@ const LISTED_KEYS_MAX: usize = 8;
 const REFINING_STEPS: u64 = 4000;
 /// A script estimates only in this many first calls, because a draw takes ten times the work of a descent.
 const ESTIMATING_CALLS_MAX: u64 = 2000;
+/// A transaction estimates only until it has done this much work, a tenth of the limit of a read.
+const ESTIMATING_STEPS_MAX: u64 = 20_000_000;
 
 /// A range of keys.
 struct Part {
@@ -136,7 +138,9 @@ impl Sampler<'_, '_> {
 impl View<'_> {
     /// Returns whether [`View::sample_key`] may be used. A log entry may not, because all writes would wait.
     pub(crate) fn may_sample(&self) -> bool {
-        !self.is_in_entry() && self.script_call.get() <= ESTIMATING_CALLS_MAX
+        !self.is_in_entry()
+            && self.script_call.get() <= ESTIMATING_CALLS_MAX
+            && self.meter().steps() < ESTIMATING_STEPS_MAX
     }
 
     /// Returns a random key, or `None` if there is none.
