@@ -257,3 +257,30 @@ fn claim_costs_what_it_returns_however_many_entries_are_pending() {
     let (few, many, old) = (steps(6, 4000), steps(6, 24_000), steps(5, 24_000));
     assert!(many <= few * 3 / 2 && many * 4 < old, "{few}, {many} and {old} steps");
 }
+
+#[test]
+fn a_script_whose_claim_fits_at_cluster_version_5_can_build_a_schedule() {
+    let mut client = Client::new();
+    client.node.set_version(5);
+    backlog(&mut client, "a", 4000, 1);
+    for group in 1..=12 {
+        assert_eq!(client.run(&format!("XGROUP CREATE a {group} 0")), Reply::OK);
+        client.run(&format!("XREADGROUP GROUP {group} c STREAMS a >"));
+    }
+    assert_eq!(client.run("CONFIG SET script-max-written-bytes 1mb"), Reply::OK);
+    let claims = "for group = 1, 12 do \
+        redis.call('XREADGROUP', 'GROUP', group, 'c', 'COUNT', 1, 'CLAIM', 0, 'STREAMS', 'a', '>') end";
+    let and_write = |bytes: u32| {
+        format!(
+            "{claims} redis.call('SETRANGE', 'b', {bytes}, 'x') redis.call('BITOP', 'NOT', 'b', 'b') return 1"
+        )
+    };
+    for version in [5, 6] {
+        client.node.set_version(version);
+        client.run("DEL b");
+        let [large, small] =
+            [2_000_000, 500_000].map(|it| client.run_with("EVAL", &[and_write(it).as_str(), "0"]));
+        assert!(is_error(&large, "script-max-written-bytes"), "version {version}: {large:?}");
+        assert_eq!(small, Reply::Integer(1), "version {version}");
+    }
+}

@@ -265,7 +265,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 
     /// Returns the size of the long values that the script has written.
     fn held_bytes(&self) -> u64 {
-        self.context.script_rows().map_or(0, |rows| rows.bytes)
+        self.context.script_rows().map_or(0, |rows| rows.limited_bytes())
     }
 
     /// Returns the failure that stopped the script, or `None` if the script was stopped for writing

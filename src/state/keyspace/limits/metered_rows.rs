@@ -40,6 +40,7 @@ type RowSizes = foldhash::HashMap<u64, u64>;
 #[derive(Default)]
 pub struct ScriptRows {
     long_values: RowSizes,
+    exempt_bytes: u64,
     /// The total size of the long values. The limit on a script's arguments does not bound it,
     /// because a short command can create a long value.
     pub bytes: u64,
@@ -48,6 +49,11 @@ pub struct ScriptRows {
 }
 
 impl ScriptRows {
+    /// Returns the part of `bytes` that counts towards the script's limit.
+    pub(crate) fn limited_bytes(&self) -> u64 {
+        self.bytes.saturating_sub(self.exempt_bytes)
+    }
+
     fn set(&mut self, row: &[u8], length: usize) {
         self.bytes -= self.long_values.remove(&xxh3_64(row)).unwrap_or(0);
         if length >= SCRIPT_VALUE_BYTES_MIN {
@@ -170,6 +176,17 @@ impl<'a> MeteredRows<'a> {
         let hash = xxh3_64(row);
         self.row_sizes.contains_key(&hash)
             || self.script_rows.as_ref().is_some_and(|it| it.long_values.contains_key(&hash))
+    }
+
+    /// Leaves rows of this size out of a script's limit, and adds them to the item's quota until that has
+    /// grown by `growth_bytes_max`.
+    pub fn exempt(&mut self, bytes: u64, growth_bytes_max: u64) {
+        if let Some(script_rows) = &mut self.script_rows {
+            script_rows.exempt_bytes += bytes;
+        }
+        let raised = self.meter.quota().bytes.saturating_add(bytes);
+        self.meter
+            .raise(Quota { steps: 0, bytes: raised.min(Quota::ITEM.bytes + growth_bytes_max) });
     }
 
     fn count(&self, value: &[u8]) {

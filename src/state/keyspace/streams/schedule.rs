@@ -5,6 +5,9 @@
 //! Every pending entry that exists has a record, except in the ranges that [`Schedule`] names. A command
 //! that would break that rule adds the record, or drops the schedule.
 //!
+//! Cluster version 5 has no schedule, and what fits a limit on bytes there must still fit. So the records do
+//! not count towards those limits, and a write that holds much memory adds only a few.
+//!
 //! All nodes must use the same constants.
 
 use std::collections::BTreeMap;
@@ -17,6 +20,12 @@ use crate::store::StoreError;
 
 /// The most records that one call adds, which take about 32 MiB.
 const SCHEDULED_AT_ONCE_MAX: usize = if cfg!(test) { 100 } else { 1 << 20 };
+/// A call adds only this many once its write holds [`BUILDING_BYTES_MAX`].
+const SCHEDULED_AT_ONCE_MIN: usize = if cfg!(test) { 10 } else { 1024 };
+const BUILDING_BYTES_MAX: u64 = 64 << 20;
+/// The memory of a record, and that of the existing tree nodes which adjacent records rewrite.
+const RECORD_BYTES: u64 = 40;
+const PATH_BYTES: u64 = 8 << 10;
 const MERGED_RECORDS: usize = 4096;
 /// Building a schedule again is cheaper than correcting a quarter of it. These bound that number of records.
 const OUTDATED_MIN: u64 = 256;
@@ -85,6 +94,8 @@ impl Collection<'_, '_> {
             ([&prefix[..], &time_ms.to_be_bytes(), &id.bytes()].concat(), Vec::new())
         };
         for batch in records.chunks(MERGED_RECORDS) {
+            let exempt_bytes = batch.len() as u64 * RECORD_BYTES + PATH_BYTES;
+            self.keyspace.rows.exempt(exempt_bytes, BUILDING_BYTES_MAX);
             self.merge_records(&batch.iter().map(element).collect::<Vec<Element>>())?;
         }
         Ok(())
@@ -115,6 +126,9 @@ impl Collection<'_, '_> {
     ) -> Result<Schedule, StoreError> {
         let old = old.unwrap_or(Schedule { delivered: group.last, built: StreamId::MIN });
         let (mut records, mut built) = (Vec::new(), StreamId::MAX);
+        let free_bytes = BUILDING_BYTES_MAX.saturating_sub(self.keyspace.rows.meter.bytes());
+        let records_max = ((free_bytes / RECORD_BYTES) as usize)
+            .clamp(SCHEDULED_AT_ONCE_MIN, SCHEDULED_AT_ONCE_MAX);
         for (mut after, last) in
             [(old.delivered, group.last.min(old.built)), (old.built, StreamId::MAX)]
         {
@@ -123,7 +137,7 @@ impl Collection<'_, '_> {
                 if pending.id > last {
                     return Ok(false);
                 }
-                if records.len() == SCHEDULED_AT_ONCE_MAX {
+                if records.len() == records_max {
                     built = built.min(after);
                     return Ok(false);
                 }
