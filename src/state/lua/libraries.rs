@@ -18,6 +18,10 @@ use super::interpreter::{Interpreter, LoadCost, VALUE_COST, function, pay};
 use super::redis::{self, refuse};
 use super::{Dialect, Limits};
 
+/// The limit on a Lua state's memory does not see the copies in [`Loaded`]. So a library is kept without its
+/// descriptions, and only if the names of its functions have at most this size.
+const KEPT_NAME_BYTES_MAX: usize = 64 << 10;
+
 /// The names of the function flags, in bit order.
 pub const FLAGS: [&str; 6] =
     ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys", "atomic"];
@@ -121,7 +125,12 @@ impl Loader {
         }
         let (loaded, cost) = match library.kept.take().filter(|(_, cost)| cost.fits(lua, limits)) {
             Some((loaded, cost)) => interpreter.skip_load(cost).map(|()| (loaded, Some(cost)))?,
-            None => interpreter.measure_load(lua, load)?,
+            None => {
+                let (loaded, cost) = interpreter.measure_load(lua, load)?;
+                let name_bytes: usize = loaded.positions.keys().map(String::len).sum();
+                let cost = cost.filter(|_| name_bytes <= KEPT_NAME_BYTES_MAX);
+                (Loaded { functions: Vec::new(), ..loaded }, cost)
+            }
         };
         let result = call(&loaded).and_then(finish);
         if !interpreter.has_changed_library()? {

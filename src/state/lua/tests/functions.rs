@@ -70,3 +70,19 @@ fn a_kept_library_counts_towards_the_limits() {
         assert_eq!(call(&mut warm, 0, limits).0.err(), stop, "{limits:?}");
     }
 }
+
+#[test]
+fn a_library_that_takes_much_memory_is_not_kept() {
+    for top in [
+        "local t = ('x'):rep(1024):rep(50) for i = 1, 100 do local _ = t .. i end",
+        "redis.register_function(('x'):rep(70000), function() end)",
+    ] {
+        let code = format!("{top} redis.register_function('f', function() return 1 end)");
+        let (mut engine, program) =
+            (Engine::new(), Program::Function { name: "f", library: code.as_bytes() });
+        for _ in 0..3 {
+            assert_eq!(engine.run(program, &[], &[], ROOMY, &mut Echo), Ok(Reply::Integer(1)));
+        }
+        assert_eq!(engine.loader.loads.get(), 3, "{top}");
+    }
+}
