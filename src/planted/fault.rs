@@ -15,6 +15,14 @@ pub enum Fault {
     ReturningSubscriberNotCounted,
     /// A replica drops the messages of an entry unless the latest announcement names it.
     UnannouncedMessagesDropped,
+    /// A function library stays loaded although a call has changed its variables.
+    ChangedLibraryKept,
+    /// The total of a query includes the deleted texts whose words are still stored.
+    DeletedTextsCounted,
+    /// `XREADGROUP CLAIM` does not learn that an entry has got an earlier delivery time.
+    BackdatedEntryNotScheduled,
+    /// A reply that waits for a debt is not sent when that is repaid.
+    RepaidReplyStaysHeld,
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,
     /// The replicated clock follows the master's wall clock against those of the majority.

@@ -12,6 +12,7 @@ use arakoon::node::{Applier, Outcome, Respond, TrackingClients};
 use arakoon::paxos::{Ballot, Entry, Index, Value};
 use arakoon::store::{Store, StoreLocation, StoreOptions};
 use arakoon_replication::node::Waiter;
+use arakoon_state::planted::{Fault, plant_fault};
 use bytes::BytesMut;
 
 use crate::support::client::request;
@@ -217,6 +218,15 @@ fn expiring(prefix: &str, count: usize, ms: u64) -> String {
 
 #[test]
 fn a_high_debt_delays_each_client_by_what_it_has_added() {
+    assert_eq!(waits_during_a_high_debt(), [None, Some(4), Some(1), Some(0)]);
+    plant_fault(Some(Fault::RepaidReplyStaysHeld));
+    let waits = waits_during_a_high_debt();
+    plant_fault(None);
+    assert_eq!(waits, [None, None, None, Some(0)]);
+}
+
+/// Returns after how many clock entries four writes get their replies. Each owes less than the one before.
+fn waits_during_a_high_debt() -> [Option<usize>; 4] {
     let mut log = Log::new();
     log.applier.debtors().set_repaying(true);
     log.write(&expiring("old", 10_000, 10));
@@ -240,9 +250,9 @@ fn a_high_debt_delays_each_client_by_what_it_has_added() {
         }
         log.run_jobs(false);
     }
-    assert_eq!(waited_entries, [None, Some(4), Some(1), Some(0)]);
     log.applier.debtors().set_repaying(false);
     assert!(matches!(clients[0].try_recv(), Ok(Ok(_))), "a node that stops leading replies");
+    waited_entries
 }
 
 #[test]

@@ -45,10 +45,12 @@ pub enum Feature {
     Divergence,
     Dispute,
     Outage,
+    /// Kept libraries, the schedule of CLAIM, and large deletions of texts with their debts.
+    DeferredWork,
 }
 
 impl Feature {
-    pub const ALL: [Feature; 25] = [
+    pub const ALL: [Feature; 26] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -74,6 +76,7 @@ impl Feature {
         Feature::Divergence,
         Feature::Dispute,
         Feature::Outage,
+        Feature::DeferredWork,
     ];
 
     /// The features whose clients write data of their own, and check it.
@@ -123,6 +126,8 @@ impl Feature {
             Feature::Divergence | Feature::Dispute => other != Feature::Clients,
             // It checks the clock against real time, which other faults move.
             Feature::Outage => other != Feature::Clients,
+            // It expects the newest version, and that no other client removes its data.
+            Feature::DeferredWork => true,
             // These scripts choose all faults themselves.
             Feature::RollingRestart | Feature::PartialFailures | Feature::FullDisks => {
                 !is_data && other != Feature::Clients
@@ -146,6 +151,7 @@ impl Feature {
             Feature::Subscribers => Box::<crate::proxy::subscribers::SubscribersTest>::default(),
             Feature::Counts => Box::<crate::counts::CountsTest>::default(),
             Feature::Pipelines => Box::<crate::pipelines::PipelinesTest>::default(),
+            Feature::DeferredWork => Box::<crate::deferred_work::DeferredWorkTest>::default(),
             Feature::Search => Box::<search::SearchTest>::default(),
             Feature::Eviction => Box::<eviction::EvictionTest>::default(),
             Feature::Users => Box::<users::UsersTest>::default(),

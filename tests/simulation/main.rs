@@ -10,6 +10,7 @@ mod checker;
 mod clients;
 mod connections;
 mod counts;
+mod deferred_work;
 mod disaster;
 mod divergence;
 mod eviction;

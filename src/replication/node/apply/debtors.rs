@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 
 use crate::keyspace::{Debts, JobStatus};
 use crate::node::submission::{SubmissionReplies, Waiter};
+use crate::planted::{Fault, has_fault};
 
 /// A submission that has been applied, and what it still owes.
 pub(super) struct Answered {
@@ -56,6 +57,9 @@ impl Debtors {
     pub(super) fn repay(&self, mut repaid: Debts, jobs: JobStatus) {
         let mut state = self.0.lock();
         state.jobs = jobs;
+        if has_fault(Fault::RepaidReplyStaysHeld) {
+            return;
+        }
         let count = state.held.len();
         for (at, held) in state.held.iter_mut().enumerate() {
             held.debts.take_share(&mut repaid, count - at);
