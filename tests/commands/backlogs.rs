@@ -256,6 +256,32 @@ fn waits_during_a_high_debt() -> [Option<usize>; 4] {
 }
 
 #[test]
+fn clients_that_do_not_wait_for_their_replies_cannot_raise_a_debt_for_ever() {
+    let mut log = Log::new();
+    let debtors = log.applier.debtors();
+    debtors.set_repaying(true);
+    log.write(&expiring("old", 10_000, 10));
+    log.stamp_ms += 50;
+    log.write(&expiring("first", 9000, 99_000));
+    let admitted = (0..40).position(|round| {
+        let write = |client: usize| {
+            let mut item = BytesMut::new();
+            encode_command(
+                &mut item,
+                0,
+                &request(&format!("SET {round}:{client} 1 EX 99")).arguments,
+            );
+            item
+        };
+        log.submit(&(0..500).map(write).collect::<Vec<_>>());
+        debtors.are_too_many()
+    });
+    assert_eq!(admitted, Some(33), "16,000 clients may wait, and 16,500 may not");
+    (0..4).for_each(|_| log.run_jobs(false));
+    assert!(!debtors.are_too_many() && log.jobs.entries_owed() > 16);
+}
+
+#[test]
 fn a_debt_counts_the_cost_of_indexed_texts() {
     let mut log = Log::new();
     log.write("FT.CREATE texts PREFIX 1 doc: SCHEMA body TEXT");

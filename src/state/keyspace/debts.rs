@@ -74,6 +74,13 @@ impl Debts {
         }
     }
 
+    /// Returns how many clock entries it takes to repay these debts, rounded up.
+    pub fn entries(self) -> u64 {
+        let entries =
+            |it: Account| (self.0[it as usize].max(0) as u64).div_ceil(it.per_entry() as u64);
+        Account::ALL.into_iter().map(entries).max().unwrap_or(0)
+    }
+
     /// Returns whether any of these debts is part of one that is high in `jobs`.
     pub fn must_wait(self, jobs: &JobStatus) -> bool {
         let waits =

@@ -3,12 +3,19 @@
 //! A connection has one submission at a time, so that slows down exactly the clients that incur the debt.
 //! They share each repayment equally, and a small write therefore waits for about one clock entry. A write
 //! that finds the debt low is never held, however much it owes.
+//!
+//! A client that gives up and reconnects is not slowed down by that. As a last resort, the master therefore
+//! proposes no writes while too many replies are held.
 
 use parking_lot::Mutex;
 
-use crate::keyspace::{Debts, JobStatus};
+use crate::keyspace::{Debts, JobStatus, OWED_ENTRIES_MAX};
 use crate::node::submission::{SubmissionReplies, Waiter};
 use crate::planted::{Fault, has_fault};
+
+/// The most clock entries that the held replies may owe. Each counts at most [`OWED_ENTRIES_MAX`], so that
+/// a few large writes never stop the others.
+const HELD_ENTRIES_MAX: u64 = 1024 * OWED_ENTRIES_MAX;
 
 /// A submission that has been applied, and what it still owes.
 pub(super) struct Answered {
@@ -33,6 +40,8 @@ struct State {
     /// The status after the latest entry that began with a high debt.
     jobs: JobStatus,
     held: Vec<Answered>,
+    /// What they counted towards [`HELD_ENTRIES_MAX`] after that entry.
+    held_entries: u64,
 }
 
 impl std::fmt::Debug for Debtors {
@@ -65,14 +74,21 @@ impl Debtors {
             held.debts.take_share(&mut repaid, count - at);
         }
         let free: Vec<_> = state.held.extract_if(.., |it| !it.debts.must_wait(&jobs)).collect();
+        state.held_entries =
+            state.held.iter().map(|it| it.debts.entries().min(OWED_ENTRIES_MAX)).sum();
         drop(state);
         free.into_iter().for_each(Answered::send);
+    }
+
+    /// Returns whether all writes must wait until more is repaid.
+    pub fn are_too_many(&self) -> bool {
+        self.0.lock().held_entries > HELD_ENTRIES_MAX
     }
 
     /// Records whether this node proposes the entries that repay debts. No reply is held unless it does.
     pub fn set_repaying(&self, is_repaying: bool) {
         let mut state = self.0.lock();
-        state.is_repaying = is_repaying;
+        (state.is_repaying, state.held_entries) = (is_repaying, 0);
         let free = if is_repaying { Vec::new() } else { std::mem::take(&mut state.held) };
         drop(state);
         free.into_iter().for_each(Answered::send);

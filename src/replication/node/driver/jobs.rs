@@ -48,6 +48,11 @@ impl Driver {
         others.chain(is_tight.then(|| self.node())).collect()
     }
 
+    /// Returns whether all writes wait until the jobs have deleted more.
+    pub(super) fn holds_writes_for_jobs(&self) -> bool {
+        self.applied.jobs.entries_owed() > OWED_ENTRIES_MAX && self.repayment.debtors.are_too_many()
+    }
+
     /// Ensures that no reply waits for a clock entry that may never come.
     pub(super) fn watch_repayment(&mut self, environment: &dyn Environment) {
         if self.applied.jobs.entries_owed() <= OWED_ENTRIES_MAX

@@ -98,7 +98,7 @@ impl Driver {
             && last - self.replica.chosen().0 < UNCHOSEN_ENTRIES_MAX
             && last - self.applied.index.0 < UNAPPLIED_ENTRIES_MAX
             && environment.admits_writes()
-            && (self.stopping() || !self.eviction.holds_writes())
+            && (self.stopping() || !self.eviction.holds_writes() && !self.holds_writes_for_jobs())
     }
 
     /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
