@@ -1,7 +1,7 @@
 //! Reads from the commands of a write what its changes do not show, such as a DEL of a missing key.
 //!
-//! A command that is not named here counts as an edit of the keys that it changes, which is the
-//! cautious reading.
+//! Most of that is in the specs. They are released types that gain no member, so two tables here name
+//! commands. Any other command counts as an edit of the keys that it changes, which is the cautious reading.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash};
@@ -11,6 +11,7 @@ use bytes::Bytes;
 use super::marker::Marker;
 use super::record::Later;
 use crate::command::arakoon::ranges::bounds;
+use crate::command::spec::{Behaviour, Group, KeyFlag, Spec};
 use crate::command::table;
 use crate::keyspace::{Elements, KeyRange, ReadError, ReadStream, StreamGroup, Type, View};
 
@@ -21,13 +22,13 @@ pub(super) struct Intent<'a> {
     pub named: BTreeMap<(u8, &'a [u8]), Later>,
     /// The ranges that it deletes, in one database or in all.
     pub ranges: Vec<(Option<u8>, KeyRange)>,
-    /// The keys of the commands that copy from some keys to another.
+    /// The inputs of the commands that copy from some keys to another.
     pub copied: Vec<(u8, &'a [u8])>,
     /// The keys whose data its scripts read, each with a hash of those calls.
     pub read: BTreeMap<(u8, &'a [u8]), DefaultHasher>,
     /// The named keys that may lose data.
     pub reduced: BTreeSet<(u8, &'a [u8])>,
-    /// The keys from which it removes elements by name.
+    /// The keys from which it removes elements without reading them.
     pub removals: Vec<(u8, &'a [u8])>,
     pub markers: Vec<(u8, Marker<'a>)>,
     /// Whether it only deletes keys that it does not name.
@@ -42,68 +43,70 @@ impl<'a> Intent<'a> {
         for (db, args) in calls {
             let spec = table::find(&args[0]);
             let Some(spec) = spec.filter(|spec| spec.check_arity(args).is_ok()) else { continue };
-            let keys = || spec.keys_of(args).map(|key| (*db, &key[..]));
-            has_script |= spec.runs_lua();
-            if spec.name == "ak.assert" {
-                intent.markers.extend(Marker::parse(&args[1]).map(|marker| (*db, marker)));
-                continue;
-            } else if !spec.is_write() {
-                if has_script && READING.iter().any(|part| spec.name.contains(*part)) {
-                    // What an MGET reads of one key does not depend on its other keys.
-                    let call = if keys().count() > 1 { &args[..1] } else { &args[..] };
-                    for key in keys() {
-                        call.hash(intent.read.entry(key).or_default());
-                    }
-                }
-                continue;
-            }
-            writes += 1;
-            match spec.name {
-                "flushall" => intent.ranges.push((None, KeyRange::all())),
-                "flushdb" => intent.ranges.push((Some(*db), KeyRange::all())),
-                "ak.delprefix" => intent.ranges.push((Some(*db), KeyRange::of_prefix(&args[1]))),
-                "ak.delrange" => {
-                    intent.ranges.extend(bounds(&args[1], &args[2]).ok().map(|it| (Some(*db), it)));
-                }
-                "hdel" | "hgetdel" | "srem" | "zrem" | "lrem" | "xdel" => {
-                    intent.removals.extend(keys())
-                }
-                "swapdb" => swaps += 1,
-                name if name.starts_with("ft.drop") => drops += 1,
-                name if COPYING.contains(&name) || name.ends_with("store") => {
-                    intent.copied.extend(keys());
-                }
-                _ => {}
-            }
-            // The calls of a script are in `calls` too.
-            if !spec.runs_lua() {
-                if !is_addition(spec.name) {
-                    intent.reduced.extend(keys());
-                }
-                let effect = effect_of(spec.name, args);
-                for key in keys() {
-                    let known = intent.named.entry(key).or_insert(effect);
-                    *known = effect.max(*known);
-                }
+            if spec.is_assertion() {
+                let markers = spec.keys_of(args).filter_map(|key| Marker::parse(key));
+                intent.markers.extend(markers.map(|marker| (*db, marker)));
+            } else if spec.runs_lua() {
+                // The calls of a script follow in `calls`.
+                has_script = true;
+                writes += usize::from(spec.is_write());
+            } else if spec.is_write() {
+                writes += 1;
+                drops += usize::from(spec.group == Group::Search && spec.does(Behaviour::Deletes));
+                swaps += usize::from(spec.keys.is_empty() && spec.does(Behaviour::ChangesDatabase));
+                intent.add_write(*db, spec, args);
+            } else if has_script {
+                intent.add_read(*db, spec, args);
             }
         }
         intent.is_bulk_deletion = writes > 0 && writes == drops + intent.ranges.len();
         intent.is_swap = writes > 0 && writes == swaps;
         intent
     }
+
+    fn add_write(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
+        self.ranges.extend(deleted_range(spec.name, db, args));
+        let effect = effect_of(spec.name, args);
+        for keys in spec.keys {
+            let flags = keys.flags_for(args);
+            let has = |flag: KeyFlag| flags.contains(&flag);
+            let overwrites =
+                has(KeyFlag::Overwrite) || has(KeyFlag::Update) && spec.group == Group::String;
+            for key in keys.positions(args).map(|at| (db, &args[at][..])) {
+                let known = self.named.entry(key).or_insert(effect);
+                *known = effect.max(*known);
+                if has(KeyFlag::ReadOnly) && spec.keys.len() > 1 {
+                    self.copied.push(key);
+                }
+                if overwrites || has(KeyFlag::Delete) {
+                    self.reduced.insert(key);
+                }
+                if has(KeyFlag::ReadWrite) && has(KeyFlag::Delete) && !has(KeyFlag::Access) {
+                    self.removals.push(key);
+                }
+            }
+        }
+    }
+
+    fn add_read(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
+        if spec.keys.iter().any(|keys| keys.flags.contains(&KeyFlag::Access)) {
+            // What an MGET reads of one key does not depend on its other keys.
+            let call = if spec.keys_of(args).count() > 1 { &args[..1] } else { args };
+            for key in spec.keys_of(args) {
+                call.hash(self.read.entry((db, &key[..])).or_default());
+            }
+        }
+    }
 }
 
-/// The commands that copy, besides those whose names end with STORE.
-const COPYING: [&str; 6] = ["copy", "sort", "bitop", "pfmerge", "georadius", "georadiusbymember"];
-
-/// Parts of the names of the reads that return data, and not only facts about it.
-const READING: [&str; 9] =
-    ["get", "range", "scan", "dump", "members", "hkeys", "hvals", "lindex", "union"];
-
-/// Returns whether a command only adds to a value or updates a part of it.
-fn is_addition(command: &str) -> bool {
-    ["add", "incr", "decr", "append"].into_iter().any(|part| command.contains(part))
-        || ["lpush", "rpush", "hset", "hmset", "setbit", "expire", "pexpire"].contains(&command)
+fn deleted_range(command: &str, db: u8, args: &[Bytes]) -> Option<(Option<u8>, KeyRange)> {
+    match command {
+        "flushall" => Some((None, KeyRange::all())),
+        "flushdb" => Some((Some(db), KeyRange::all())),
+        "ak.delprefix" => Some((Some(db), KeyRange::of_prefix(&args[1]))),
+        "ak.delrange" => Some((Some(db), bounds(&args[1], &args[2]).ok()?)),
+        _ => None,
+    }
 }
 
 fn effect_of(command: &str, args: &[Bytes]) -> Later {

@@ -202,8 +202,8 @@ fn risks_of(decided: &Decided, key: &Observed, step: Step) -> impl Iterator<Item
     let risks = [
         (
             sets_back && key.record.has_removal && key.old_value.is_some(),
-            "elements return even if clients have asked to remove them since; `arakoon history --command \
-             hdel,hgetdel,srem,zrem,lrem,xdel` lists those requests",
+            "elements return even if clients have asked to remove them since, as with SREM; \
+             `arakoon history` lists those requests",
         ),
         (
             drops && key.is_written(),
