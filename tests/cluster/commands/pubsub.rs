@@ -160,7 +160,7 @@ fn many_subscribers_receive_all_messages_in_order() {
     let mut subscribers: Vec<Client> = (0..450).map(|_| subscriber(&cluster, master)).collect();
     let messages: Vec<String> = (0..20).map(|number| number.to_string()).collect();
     let mut client =
-        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
+        Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect to the node");
     for message in &messages {
         let reply = client.call(&["PUBLISH", CHANNEL, message]).expect("a reply");
         assert_eq!(reply, Reply::Integer(450));
