@@ -2,6 +2,7 @@
 
 mod incidents;
 mod invariants;
+mod limits;
 mod model;
 
 use std::fs::File;

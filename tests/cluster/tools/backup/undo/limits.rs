@@ -1,0 +1,68 @@
+//! An undo whose transaction exceeds the limits of one write. A relay gives that reply, because a real
+//! one needs 512 MiB of rows.
+
+use std::io::{self, BufRead, BufReader, Write};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use arakoon_state::command::limits::{over_budget, rolled_back};
+use arakoon_state::keyspace::{Limit, Quota};
+use resp::Reply;
+use test_support::Cluster;
+
+use super::{arakoon, run, shown, undo_of};
+
+/// Relays one connection line by line, and refuses each transaction with more than two RESTOREs.
+fn relay(client: TcpStream, mut node: TcpStream) -> io::Result<()> {
+    let cause = over_budget(Limit::Bytes, Quota { steps: 1, bytes: 1 });
+    let Reply::Error(refusal) = rolled_back(2, "restore", &cause) else { panic!("not an error") };
+    let (replies, mut back) = (BufReader::new(node.try_clone()?), client.try_clone()?);
+    let refuses = Arc::new(AtomicBool::new(false));
+    let is_refused = refuses.clone();
+    std::thread::spawn(move || -> io::Result<()> {
+        for line in replies.split(b'\n') {
+            let mut line = line?;
+            if line == b"+OK\r" && is_refused.swap(false, Ordering::SeqCst) {
+                line = format!("-{refusal}\r").into_bytes();
+            }
+            line.push(b'\n');
+            back.write_all(&line)?;
+        }
+        Ok(())
+    });
+    let (mut pending, mut restores) = (Vec::new(), 0);
+    for line in BufReader::new(client).split(b'\n') {
+        let line = line?;
+        pending.extend_from_slice(&line);
+        pending.push(b'\n');
+        restores += usize::from(line == b"RESTORE\r");
+        if line == b"EXEC\r" && std::mem::take(&mut restores) > 2 {
+            refuses.store(true, Ordering::SeqCst);
+            pending = b"$7\r\nDISCARD\r\n".to_vec();
+        }
+        // This may be the length of an EXEC that is replaced.
+        if line != b"$4\r" {
+            node.write_all(&std::mem::take(&mut pending))?;
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn keys_that_exceed_the_limits_of_one_write_take_several() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET a 1 b 2 c 3 d 4 e 5; DEL a b c d e");
+    let (listener, server) =
+        (TcpListener::bind("127.0.0.1:0").expect("bind"), cluster.address(0).to_owned());
+    let connect = format!("--connect {}", listener.local_addr().expect("an address"));
+    std::thread::spawn(move || -> io::Result<()> {
+        loop {
+            let (client, node) = (listener.accept()?.0, TcpStream::connect(&server)?);
+            std::thread::spawn(move || relay(client, node));
+        }
+    });
+    let undo = undo_of(&cluster, "--command del").replace("--config cluster.toml", &connect);
+    arakoon(&cluster, &undo).succeeds_with(&["exceed a limit of one write", "Restored 5 keys"]);
+    assert_eq!(shown(&cluster, "MGET a b c d e"), r#"["1", "2", "3", "4", "5"]"#);
+}
