@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use resp::Reply;
 use tempfile::TempDir;
-use test_support::{Client, Cluster, eventually, program, run};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, program, run};
 
 /// Returns the config text with only the nodes in `order`, in that order.
 pub fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
@@ -162,6 +162,8 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     cluster.wait_until_healthy();
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
+    let count = ["eval", "return redis.call('publish', 'news', 1)", "0"];
+    assert_eq!(cluster.redis_cli(master, &count), "0", "subscriptions need the log from now on");
     let dead = cluster.replica();
     let rack = format!("rack{}", dead + 1);
     cluster.kill(dead);
@@ -170,6 +172,13 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
         answer.starts_with("NOREPLICAS ").then_some(answer)
     });
     assert!(refused.contains(&rack), "{refused}");
+    let mut client = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
+    let subscribe = vec!["subscribe", "news"];
+    let commands = [vec!["multi"], subscribe.clone(), vec!["exec"], subscribe];
+    let replies = client.pipeline(&commands).expect("the connection stays open");
+    for reply in &replies[2..] {
+        assert!(matches!(reply, Reply::Error(it) if it.contains(rack.as_str())), "{reply:?}");
+    }
     assert_eq!(cluster.redis_cli(master, &["get", "a"]), "1", "reads are still served");
     let other = (0..3)
         .find(|member_id| *member_id != master && *member_id != dead)

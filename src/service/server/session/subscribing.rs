@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use resp::Request;
 
+use super::commands::subscribe::needs_log;
 use super::context::{Context, Wait};
 use super::respond::Responder;
 use super::state::SessionState;
 use super::transaction::TransactionState;
 use super::turn::Step;
 use crate::command::acl::Budget;
+use crate::command::admission::Admitted;
 use crate::command::connection::Connection;
 use crate::command::glob::matches_channel;
 use crate::command::spec::Kind;
@@ -39,6 +41,14 @@ fn change_of(request: &Request) -> Option<Changing> {
         }
         _ => None,
     }
+}
+
+/// Returns the refusal of a command whose change of subscriptions would wait for the log in vain.
+pub fn refusal_of(cx: Context, call: Admitted) -> Option<ClientRefusal> {
+    if !call.spec().changes_subscriptions() || !needs_log(&cx.shared.pubsub, cx.client, call) {
+        return None;
+    }
+    cx.backend.may_write().err().filter(|it| matches!(it, ClientRefusal::NoReplicas { .. }))
 }
 
 /// Makes EXEC wait until the log has the transaction's subscriptions. The client would otherwise miss the

@@ -8,7 +8,6 @@ use crate::command::admission::Admitted;
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::users::DeniedIn;
-use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::commands::{self, cluster, debug, member, subscribe};
 use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
@@ -16,6 +15,7 @@ use crate::server::session::export::Exporting;
 use crate::server::session::parked::{save, wait};
 use crate::server::session::reply_mode::ReplyMode;
 use crate::server::session::state::SessionState;
+use crate::server::session::subscribing;
 use crate::server::session::transaction::TransactionState;
 
 pub fn run(
@@ -61,10 +61,7 @@ pub fn run(
             return Err(Wait::Park(None, Some(Duration::ZERO)));
         }
     }
-    if call.spec().changes_subscriptions()
-        && subscribe::needs_log(&cx.shared.pubsub, cx.client, call)
-        && let Err(refusal @ ClientRefusal::NoReplicas { .. }) = cx.backend.may_write()
-    {
+    if let Some(refusal) = subscribing::refusal_of(cx, call) {
         return Ok(cx.refuse(&refusal, None).into());
     }
     Ok(match command {

@@ -210,17 +210,22 @@ pub fn wait_for_counts(cx: Context, state: &SessionState, call: Admitted) -> Res
     Ok(())
 }
 
-/// Makes a transaction that subscribes wait until the subscription table has its subscriptions.
+/// Makes a transaction wait until the log has its changes of subscriptions, or refuses it if the log
+/// cannot take them.
 #[inline]
-pub fn wait_for_subscriptions(
-    cx: Context,
-    state: &SessionState,
-    call: Admitted,
-) -> Result<(), Wait> {
+pub fn wait_for_subscriptions(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
     if matches!(call.spec().kind, Kind::Connection(Connection::Exec))
         && state.transaction.has_queued(Spec::changes_subscriptions)
     {
-        return subscribing::begin_ahead(cx, state);
+        let refusal =
+            state.transaction.calls(0).find_map(|(_, it)| subscribing::refusal_of(cx, it));
+        if let Some(refusal) = refusal {
+            state.pipeline.require_empty()?;
+            state.accounting.begin_command(cx, *call);
+            state.transaction.discard();
+            return answer(cx.refuse(&refusal, None));
+        }
+        subscribing::begin_ahead(cx, state)?;
     }
     Ok(())
 }
