@@ -125,3 +125,23 @@ fn a_transaction_that_subscribes_misses_no_later_message() {
         ask(&mut client, "UNSUBSCRIBE a");
     }
 }
+
+#[test]
+fn a_transaction_that_unsubscribes_neither_counts_nor_gets_its_later_message() {
+    let cluster = Cluster::start();
+    let (master, proxy) = (cluster.master(), Proxy::start(&cluster, "1m"));
+    for mut client in [connect(cluster.address(master)), connect(&proxy.address)] {
+        ask(&mut client, "HELLO 3");
+        for (begin, commands, end) in [
+            ("SUBSCRIBE a", "UNSUBSCRIBE a; PUBLISH a 1", ":0], :0]"),
+            ("SUBSCRIBE a", "UNSUBSCRIBE a; PUBSUB NUMSUB a", r#"["a", :0]]"#),
+            ("PSUBSCRIBE a*", "PUNSUBSCRIBE a*; PUBLISH a 2", ":0], :0]"),
+            ("SSUBSCRIBE a", "SUNSUBSCRIBE a; SPUBLISH a 3", ":0], :0]"),
+        ] {
+            assert!(ask(&mut client, begin).ends_with(":1]"));
+            let replies = ask(&mut client, &format!("MULTI; {commands}; EXEC"));
+            assert!(replies.ends_with(end), "{commands}: {replies}");
+            assert_eq!(ask(&mut client, "PING"), "+PONG");
+        }
+    }
+}

@@ -84,7 +84,7 @@ pub(in crate::server) struct Mailbox {
     is_exempt: AtomicBool,
     /// A [`Changing`], or 0. Only the client's session uses this field and the next.
     changing: AtomicU8,
-    /// Whether the messages wait for a SUBSCRIBE that the proxy must repeat, or that a transaction holds.
+    /// Whether the messages wait for a SUBSCRIBE that the proxy must repeat, or for a transaction's change.
     is_withheld: AtomicBool,
     /// The user whose key permissions decide which key names a message may reveal; `None` while the
     /// client is not logged in.

@@ -51,18 +51,18 @@ pub fn refusal_of(cx: Context, call: Admitted) -> Option<ClientRefusal> {
     cx.backend.may_write().err().filter(|it| matches!(it, ClientRefusal::NoReplicas { .. }))
 }
 
-/// Makes EXEC wait until the log has the transaction's subscriptions. The client would otherwise miss the
-/// messages between the transaction's reads and their entry.
+/// Makes EXEC wait until the log has the transaction's changes of subscriptions. The client would otherwise
+/// miss the messages that follow its reads, or be counted after its UNSUBSCRIBE.
 #[cold]
 pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
-    let names = names_ahead(cx, &state.transaction);
-    if names.is_empty() || !cx.shared.pubsub.is_counting() || !may_wait(cx) {
+    let Some((names, subscribes)) = changes_ahead(cx, &state.transaction) else { return Ok(()) };
+    if !cx.shared.pubsub.is_counting() || !may_wait(cx) {
         return Ok(());
     }
     state.pipeline.require_empty()?;
     let confirmation = cx.shared.pubsub.with_registrar(|registrar, local| {
         for (kind, name) in &names {
-            registrar.subscribe_ahead(cx.client, (*kind, &name[..]));
+            registrar.change_ahead(cx.client, (*kind, &name[..]), subscribes);
         }
         registrar.confirm(local, cx.client)
     });
@@ -72,24 +72,27 @@ pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
     }
 }
 
-/// Returns the subscriptions that can begin before their transaction. There are none if it is conditional,
-/// because a count cannot be taken back, or if its earlier commands would notice them.
-fn names_ahead(cx: Context, transaction: &TransactionState) -> Vec<Name> {
+/// Returns the subscriptions that change before their transaction, and whether they begin. There are none
+/// if it is conditional, because a count cannot be taken back, or if its earlier commands would notice them.
+fn changes_ahead(cx: Context, transaction: &TransactionState) -> Option<(Vec<Name>, bool)> {
+    use subscribers::Kind::{Channel, Pattern, ShardChannel};
     if !transaction.has_no_watches() || transaction.runs_once() {
-        return Vec::new();
+        return None;
     }
     let (user, mut budget) = (cx.rights.user(), Budget::default());
     let (mut names, mut published, mut has_asked) = (Vec::new(), Vec::new(), false);
+    let mut first_subscribes = None;
     for (_, call) in transaction.calls(0) {
         if user.as_ref().is_none_or(|it| it.check_within(&call, &mut budget).is_err()) {
-            return Vec::new();
+            return None;
         }
-        let kind = match call.spec().kind {
-            Kind::Connection(Connection::Subscribe) => subscribers::Kind::Channel,
-            Kind::Connection(Connection::PSubscribe) => subscribers::Kind::Pattern,
-            _ if call.spec().is_assertion() || call.spec().changes_subscriptions() => {
-                return Vec::new();
-            }
+        let (kind, subscribes) = match call.spec().kind {
+            Kind::Connection(Connection::Subscribe) => (Channel, true),
+            Kind::Connection(Connection::PSubscribe) => (Pattern, true),
+            Kind::Connection(Connection::Unsubscribe) => (Channel, false),
+            Kind::Connection(Connection::PUnsubscribe) => (Pattern, false),
+            Kind::Connection(Connection::SUnsubscribe) => (ShardChannel, false),
+            _ if call.spec().is_assertion() || call.spec().changes_subscriptions() => return None,
             _ => {
                 published.extend(call.message().map(|it| it.channel));
                 has_asked |= is_query(call);
@@ -97,15 +100,19 @@ fn names_ahead(cx: Context, transaction: &TransactionState) -> Vec<Name> {
             }
         };
         let name = &call.args()[1];
-        if has_asked
+        if *first_subscribes.get_or_insert(subscribes) != subscribes
+            || has_asked
             || published.len() > COMPARED_MAX
             || published.iter().any(|it| it == name || matches_channel(name, it))
         {
-            return Vec::new();
+            return None;
         }
         names.push((kind, name.clone()));
     }
-    names
+    let (subscribes, counts) = (first_subscribes?, has_asked || !published.is_empty());
+    // A client that left before its reads or writes would miss the messages that precede them.
+    let uses_data = transaction.has_queued(|spec| !matches!(spec.kind, Kind::Connection(_)));
+    (subscribes || counts && !uses_data).then_some((names, subscribes))
 }
 
 fn may_wait(cx: Context) -> bool {

@@ -40,6 +40,14 @@ pub(in crate::server) enum Departure {
     Temporary,
 }
 
+fn edit_of(group: Group, subscribes: bool) -> Edit {
+    match (subscribes, group) {
+        (true, _) => Edit::Add,
+        (false, Group::Node(_)) => Edit::Delete,
+        (false, Group::Proxies) => Edit::End,
+    }
+}
+
 impl Registrar {
     /// Returns a client's group and its id there. The ids of direct clients begin again at each start.
     fn id_of(&self, client: u64, mailbox: &Mailbox) -> (Group, u64) {
@@ -108,31 +116,39 @@ impl Registrar {
         let mut outdated =
             if is_first { std::mem::take(&mut subscriber.ended) } else { Vec::new() };
         outdated.retain(|it| !subscriber.unclaimed.contains(it));
-        let edit = match (subscribes, group) {
-            (true, _) => Edit::Add,
-            (false, Group::Node(_)) => Edit::Delete,
-            (false, Group::Proxies) => {
-                subscriber.ended.push(name.clone());
-                Edit::End
-            }
-        };
+        let edit = edit_of(group, subscribes);
+        if edit == Edit::End {
+            subscriber.ended.push(name.clone());
+        }
         if !subscriber.unclaimed.remove(&name) {
             roster.push(id, name, edit);
         } else if subscriber.unclaimed.is_empty() {
             roster.deadlines_us.remove(&id);
             mailbox.withhold(false);
+            if !subscribes && !roster.has_queued(id) {
+                // The index forgets a resumable subscriber only once its mailbox has no name.
+                local.subscriptions().set_listening(&name, client, mailbox, false);
+            }
         }
         for name in outdated.into_iter().filter(|it| !mailbox.has(it.0, &it.1)) {
             roster.push(id, name, Edit::Delete);
         }
     }
 
-    /// Logs a subscription before the transaction that holds it. The client's messages wait until
+    /// Logs a change before the transaction that holds it. The client's messages wait until
     /// [`Registrar::change`] claims it, and the client is closed if that does not happen.
-    pub fn subscribe_ahead(&mut self, client: &ClientState, (kind, name): (Kind, &[u8])) {
+    pub fn change_ahead(
+        &mut self,
+        client: &ClientState,
+        (kind, name): (Kind, &[u8]),
+        subscribes: bool,
+    ) {
         let (client, mailbox, now_us) =
             (client.id(), client.mailbox_for_subscribing(), self.now_us);
-        if !self.needs_log(mailbox, kind, name) || mailbox.has(kind, name) || mailbox.is_cut_off() {
+        if !self.needs_log(mailbox, kind, name)
+            || mailbox.has(kind, name) == subscribes
+            || mailbox.is_cut_off()
+        {
             return;
         }
         let (group, id) = self.id_of(client, mailbox);
@@ -142,7 +158,7 @@ impl Registrar {
         let subscriber =
             roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
         if subscriber.unclaimed.insert(name.clone()) {
-            roster.push(id, name, Edit::Add);
+            roster.push(id, name, edit_of(group, subscribes));
         }
     }
 

@@ -156,7 +156,9 @@ impl Roster {
             };
             local.subscriptions().set_listening(&name, it.client, &it.mailbox, edit == Edit::Add);
             (it.is_listed, it.missing) = (true, it.missing.saturating_sub(1));
-            if edit == Edit::Delete && !it.mailbox.has(name.0, &name.1) {
+            if edit == Edit::Delete
+                && (!it.mailbox.has(name.0, &name.1) || it.unclaimed.contains(&name))
+            {
                 it.rows.remove(&name);
             }
             if left == 0 {
