@@ -154,9 +154,6 @@ impl Effects {
         for (&(db, name), _) in intent.named.iter().filter(|(_, it)| **it == Later::Deleted) {
             self.ledger.edit(db, name, |it| it.note_deletion(write))?;
         }
-        for &(db, name) in &intent.removals {
-            self.ledger.edit(db, name, |it| it.has_removal = true)?;
-        }
         for (db, range) in &intent.ranges {
             self.ledger.edit_range(*db, range, &|record| {
                 if record.later < Later::Deleted {

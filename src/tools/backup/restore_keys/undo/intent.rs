@@ -28,8 +28,6 @@ pub(super) struct Intent<'a> {
     pub read: BTreeMap<(u8, &'a [u8]), DefaultHasher>,
     /// The named keys that may lose data.
     pub reduced: BTreeSet<(u8, &'a [u8])>,
-    /// The keys from which it removes elements without reading them.
-    pub removals: Vec<(u8, &'a [u8])>,
     pub markers: Vec<(u8, Marker<'a>)>,
     /// Whether it only deletes keys that it does not name.
     pub is_bulk_deletion: bool,
@@ -80,9 +78,6 @@ impl<'a> Intent<'a> {
                 }
                 if overwrites || has(KeyFlag::Delete) {
                     self.reduced.insert(key);
-                }
-                if has(KeyFlag::ReadWrite) && has(KeyFlag::Delete) && !has(KeyFlag::Access) {
-                    self.removals.push(key);
                 }
             }
         }

@@ -23,8 +23,6 @@ pub(super) struct Record {
     pub is_source: bool,
     /// A hash of the calls with which a selected script has last read it.
     pub read: Option<u64>,
-    /// Whether another write has asked to remove some of its elements, even if it found none.
-    pub has_removal: bool,
     /// Whether an undo has set the key back. `later` then counts from that undo.
     pub is_undone: bool,
     /// Whether an undo has restored the old value under another name.
@@ -85,7 +83,6 @@ impl Record {
             later: Later::Nothing,
             is_source: false,
             read: None,
-            has_removal: false,
             is_undone: false,
             is_copied: false,
         }

@@ -201,11 +201,6 @@ fn risks_of(decided: &Decided, key: &Observed, step: Step) -> impl Iterator<Item
         (matches!(step, Step::SetBack { .. }), step == Step::SetBack { saves: false });
     let risks = [
         (
-            sets_back && key.record.has_removal && key.old_value.is_some(),
-            "elements return even if clients have asked to remove them since, as with SREM; \
-             `arakoon history` lists those requests",
-        ),
-        (
             drops && key.is_written(),
             "--replace discards the later writes of others, even if they have changed further keys too",
         ),
