@@ -25,16 +25,22 @@ pub fn plan(seed: u64) -> Plan {
 impl World {
     pub fn run_outages(&mut self) {
         let count = self.plan.member_count;
-        for _ in 0..3 {
+        for round in 0..3 {
             if !self.await_all_ready() {
                 break;
             }
             let mut nodes: Vec<usize> = (0..count).collect();
             self.rng.shuffle(&mut nodes);
-            let offset_ms = if self.rng.bool() { 2 * HOUR_MS } else { -2 * HOUR_MS };
+            // Only the witness keeps the doubtful time while the slow machine restarts. That is rare by chance.
+            let is_staged = round == 0 && self.plan.has_witness && count == 3;
+            if is_staged {
+                nodes = vec![0, 2, 1];
+            }
+            let offset_ms = if !is_staged && self.rng.bool() { 2 * HOUR_MS } else { -2 * HOUR_MS };
             // The election waits for the deciding voter only in the second case.
-            let last_us = [0, 3_000_000, 14_000_000][self.rng.usize(..3)];
-            let is_repaired = last_us > REPAIR_US && self.rng.bool();
+            let last_us =
+                [0, 3_000_000, 14_000_000][if is_staged { 2 } else { self.rng.usize(..3) }];
+            let is_repaired = is_staged || last_us > REPAIR_US && self.rng.bool();
             let (all_run_us, wrong) = (self.now_us + OUTAGE_US + last_us, nodes[0]);
             for (position, node) in nodes.into_iter().enumerate() {
                 self.crash(node, false);
@@ -82,6 +88,6 @@ impl World {
 
 #[test]
 fn wrong_clocks_of_a_minority_do_not_set_the_time_after_an_outage() {
-    let Some(counts) = run_seeds(14, plan) else { return };
+    let Some(counts) = run_seeds(16, plan) else { return };
     assert!(counts.contains_key("outages"), "{counts:?}");
 }
