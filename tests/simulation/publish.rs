@@ -98,6 +98,10 @@ impl FeatureTest for PublishTest {
             world.require_progress(4, "a subscriber gets no message");
             return world.poll_after(POLL_US);
         }
+        // The scripts in pipelines wait for the counting to start, and only this test runs the brokers.
+        if world.plan.has(Feature::Pipelines) && !world.tests.are_others_done() {
+            return world.poll_after(POLL_US);
+        }
         let publishers = self.publishers.iter().flatten().map(|publisher| &publisher.link);
         for link in publishers.chain(self.subscribers.iter().flatten()) {
             world.close_by_client(link.connection);
