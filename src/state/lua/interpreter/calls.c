@@ -242,6 +242,7 @@ static int used_seconds(lua_State *L) {
 }
 
 static int begin_load(lua_State *L) {
+    (void)L;
     meter.birth_mark = LIBRARY_MARK;
     return 0;
 }
