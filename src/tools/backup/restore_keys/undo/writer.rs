@@ -1,6 +1,6 @@
 //! Writes the keys of an undo to the cluster.
 //!
-//! Each attempt decides its parts anew, and writes whole parts in one transaction that asserts their
+//! Each attempt decides its parts again, and writes whole parts in one transaction that asserts their
 //! versions. So neither a concurrent write, a repeated request nor a crash splits a part.
 
 use std::collections::{BTreeMap, BTreeSet};
