@@ -7,7 +7,9 @@
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use parking_lot::Mutex;
 
@@ -39,13 +41,25 @@ impl Registry {
                 // Other threads go on writing during the first pass, which can be long.
                 registry.paths.iter().chain(&registry.paths).for_each(|path| remove(path));
                 registry.farewell.into_iter().for_each(print_line);
-                std::process::exit(if registry.farewell.is_some() { 1 } else { 130 })
+                exit_without(&registry.paths, if registry.farewell.is_some() { 1 } else { 130 })
             })
             .map_err(io::Error::other)?;
             self.is_watched = true;
         }
         Ok(())
     }
+}
+
+/// Ends the process, and removes what its other threads have created again at `paths`.
+///
+/// A store that opens creates its missing parent directories. Only `exec` ends those threads and still
+/// allows a removal after them. On a system without a shell, the next run removes what is left.
+fn exit_without(paths: &[PathBuf], code: i32) -> ! {
+    if !paths.is_empty() {
+        let script = format!(r#"command -p rm -rf -- "$@"; exit {code}"#);
+        let _ = Command::new("/bin/sh").args(["-c", &script, "arakoon"]).args(paths).exec();
+    }
+    std::process::exit(code)
 }
 
 /// Makes a signal remove the tools' temporary files, and end the process. This lasts until the process
