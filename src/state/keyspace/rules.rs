@@ -124,7 +124,7 @@ rules! {
     /// The counts of a script's PUBLISH and WAIT, and the use of a key, are answers of the master. An
     /// item of a pipeline that lacks an answer is returned.
     has_more_questions: V5,
-    /// PUBLISH and PUBSUB read the subscription table, once that counts.
+    /// PUBLISH and PUBSUB read the subscription table once that counts, and transactions change it.
     has_subscription_table: V6,
     /// A key is not idle if it was written after the master measured its idle time.
     checks_idle_times: V6,

@@ -2,7 +2,7 @@
 //!
 //! The table does not exist until a request needs a count. The master then opens it, the nodes report
 //! their subscriptions, and the master starts the counting. An [`Update`] takes effect at the end of its
-//! entry, so a subscription covers whole entries.
+//! entry, and a [`TransactionChange`] at its place in its transaction.
 //!
 //! ```text
 //! row:  space 0, tag `p`                                               Summary
@@ -19,7 +19,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::{Keyspace, View, after_prefix};
+use super::{KeyEvent, Keyspace, Published, View, after_prefix};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'p'];
@@ -28,6 +28,7 @@ const PREFIX_BYTES: usize = ROW.len() + 3;
 /// A long name is stored as this many of its bytes and its hash. No pattern matches such a name.
 const NAME_BYTES_KEPT: usize = 1024;
 const LITERAL_BYTES_MAX: usize = 128;
+const ROWS_PER_CHANGE: u64 = 3;
 
 /// The kinds of subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -106,7 +107,7 @@ pub enum Edit {
 pub struct Change {
     /// Identifies the client within its group.
     pub subscriber: u64,
-    /// In the log, it is the result of [`stored_name`].
+    /// In a report, it is the result of [`stored_name`].
     pub name: Name,
     /// What happens.
     pub edit: Edit,
@@ -143,6 +144,33 @@ impl Update {
     /// Decodes the result of [`Update::encode`]. Returns `None` if it is malformed.
     pub fn decode(bytes: &[u8]) -> Option<Update> {
         decode(bytes).ok()
+    }
+}
+
+/// A change of a subscription within a transaction. In the log, it is the only argument of its command.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct TransactionChange {
+    /// The group of its subscriber.
+    pub group: Group,
+    /// The change, with the full name.
+    pub change: Change,
+}
+
+impl TransactionChange {
+    /// Returns the change as the log holds it.
+    pub fn encode(&self) -> Bytes {
+        encode(self)
+    }
+
+    /// Decodes the result of [`TransactionChange::encode`]. Returns `None` if it is malformed.
+    pub fn decode(bytes: &[u8]) -> Option<TransactionChange> {
+        decode(bytes).ok()
+    }
+
+    /// Returns the change that has taken effect at the place of `item`, if there is one.
+    pub fn at(item: &Published) -> Option<TransactionChange> {
+        let Published::Event(event) = item else { return None };
+        TransactionChange::decode(event.subscription()?)
     }
 }
 
@@ -276,6 +304,24 @@ fn subscription_in(row: &[u8]) -> Result<(u64, Name), StoreError> {
 }
 
 impl Keyspace<'_> {
+    /// Applies a change at once. It is rolled back with its transaction.
+    pub(crate) fn change_subscription(
+        &mut self,
+        logged: &TransactionChange,
+    ) -> Result<(), StoreError> {
+        let (index, encoded) = (self.version.index, logged.encode());
+        self.meter().spend(ROWS_PER_CHANGE);
+        self.meter().hold(ROWS_PER_CHANGE * encoded.len() as u64);
+        let rows: &mut dyn RowsMut = &mut *self.rows.unmetered;
+        let mut summary = Table(&*rows).summary()?.unwrap_or_default();
+        let has_changed = summary.apply(rows, logged.group, &logged.change, index)?;
+        rows.put(&ROW, encode(&summary));
+        if has_changed {
+            self.effects.published.push(Published::Event(KeyEvent::of_subscription(encoded)));
+        }
+        Ok(())
+    }
+
     /// Applies an update, after all items of its entry.
     pub(crate) fn update_subscriptions(&mut self, update: Update) -> Result<(), StoreError> {
         let index = self.version.index;
@@ -306,13 +352,14 @@ impl Summary {
         self.groups.get(&group).copied().unwrap_or_default()
     }
 
+    /// Returns whether the subscription has begun or ended.
     fn apply(
         &mut self,
         rows: &mut dyn RowsMut,
         group: Group,
         change: &Change,
         index: u64,
-    ) -> Result<(), StoreError> {
+    ) -> Result<bool, StoreError> {
         let name = stored_name(&change.name);
         let row = span_row(group, change.subscriber, &name);
         let old: Option<Span> = read(&*rows, &row)?;
@@ -334,7 +381,7 @@ impl Summary {
             let patterns = adjusted(patterns, before > 0, after > 0);
             self.patterns.extend((patterns > 0).then_some((length, patterns)));
         }
-        Ok(())
+        Ok(before != after)
     }
 }
 

@@ -145,3 +145,29 @@ fn a_transaction_that_unsubscribes_neither_counts_nor_gets_its_later_message() {
         }
     }
 }
+
+#[test]
+fn subscriptions_change_at_their_place_in_a_transaction_and_not_if_it_fails() {
+    let cluster = Cluster::start();
+    let (master, proxy) = (cluster.master(), Proxy::start(&cluster, "1m"));
+    for mut client in [connect(cluster.address(master)), connect(&proxy.address)] {
+        ask(&mut client, "HELLO 3; WATCH k");
+        let replies = ask(&mut client, "MULTI; PUBLISH a 1; SUBSCRIBE a; PUBLISH a 2; EXEC");
+        assert!(replies.contains("[:0, ") && replies.ends_with(":1], :1]"), "{replies}");
+        assert!(next(&mut client).ends_with(r#""a", "2"]"#));
+
+        for (before, last) in [("WATCH k; INCR k", "GET k"), ("PING", "AK.ASSERT none PRESENT")] {
+            ask(&mut client, &format!("{before}; MULTI; UNSUBSCRIBE a; SUBSCRIBE b; {last}; EXEC"));
+            assert_eq!(ask(&mut connect(&proxy.address), "PUBLISH b 3; PUBLISH a 4"), ":0 :1");
+            assert!(next(&mut client).ends_with(r#""a", "4"]"#));
+        }
+
+        ask(&mut client, "MULTI; INCR k; UNSUBSCRIBE a; PUBLISH a 5; SUBSCRIBE a; PUBLISH a 6");
+        ask(&mut client, "UNSUBSCRIBE a; PUBLISH a 7");
+        assert!(ask(&mut client, "EXEC").ends_with(r#""a", "6"]"#));
+        let reply = next(&mut client);
+        assert!(reply.contains(":0], :0, ") && reply.contains(":1], :1, "), "{reply}");
+        assert!(reply.ends_with(":0], :0]"), "{reply}");
+        assert_eq!(ask(&mut client, "PUBLISH a 8"), ":0");
+    }
+}

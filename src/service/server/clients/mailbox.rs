@@ -82,7 +82,7 @@ pub(in crate::server) struct Mailbox {
     /// Whether the client stays out of the subscription table, because it is on the `sentinel` port or its
     /// proxy is still restoring it.
     is_exempt: AtomicBool,
-    /// A [`Changing`], or 0. Only the client's session uses this field and the next.
+    /// A [`Changing`], or 0. Only the client's session uses this field.
     changing: AtomicU8,
     /// Whether the messages wait for a SUBSCRIBE that the proxy must repeat, or for a transaction's change.
     is_withheld: AtomicBool,

@@ -115,7 +115,8 @@ impl Incoming {
                 Ready::Batch(batch) => deliver_batch(local, batch),
                 Ready::Entry(Entry { publication, is_from_log, summary }) => {
                     if !local.sequence.pass(&publication) {
-                        local.sequence.add_entry(publication, is_from_log);
+                        let switches = self.registrar.observe_changes(&publication.items);
+                        local.sequence.add_entry(publication, is_from_log, &switches);
                     }
                     if let Some(summary) = summary {
                         self.registrar.observe(local, summary);

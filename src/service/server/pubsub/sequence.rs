@@ -6,6 +6,7 @@
 //! Invariant: a resumable mailbox has its messages up to a position, or is interrupted, before
 //! `Sequence::position` returns that position.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -36,6 +37,14 @@ pub(in crate::server) enum NotResumed {
     Behind,
     /// It would not get exactly the messages that it has missed, for this reason.
     Inexact(&'static str),
+}
+
+/// The start or the end of one subscription between two messages of an entry.
+pub(super) struct Switch {
+    pub name: Name,
+    pub client: u64,
+    pub mailbox: Arc<Mailbox>,
+    pub listens: bool,
 }
 
 /// The subscriptions of a node, and what has been published to them.
@@ -77,8 +86,13 @@ impl Sequence {
     }
 
     /// Delivers the messages and events of an applied entry. Unless `is_from_log` is set, the subscribers
-    /// that are not resumable get the messages from the proposer.
-    pub(super) fn add_entry(&self, publication: Publication, is_from_log: bool) {
+    /// that are not resumable get the messages from the proposer. The keys of `switches` are positions of items.
+    pub(super) fn add_entry(
+        &self,
+        publication: Publication,
+        is_from_log: bool,
+        switches: &BTreeMap<usize, Switch>,
+    ) {
         let Publication { index, items, is_proposer, is_replayed } = publication;
         let recent = &mut *self.recent.lock();
         if index != self.position().entry + 1 {
@@ -86,7 +100,10 @@ impl Sequence {
             self.subscriptions.interrupt_resumable();
         }
         let mut delivery = self.subscriptions.begin_delivery();
-        for item in &items {
+        for (position, item) in items.iter().enumerate() {
+            if let Some(it) = switches.get(&position) {
+                delivery.set_listening(&it.name, it.client, &it.mailbox, it.listens);
+            }
             let is_sent = matches!(item, Published::Message(_)) && !is_from_log;
             let is_for_all = if is_sent { is_proposer } else { !is_replayed };
             delivery.post_item(item, if is_for_all { Audience::All } else { Audience::Resumable });

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use resp::Request;
 
-use super::commands::subscribe::needs_log;
+use super::commands::subscribe::{needs_log, queued_change};
 use super::context::{Context, Wait};
 use super::respond::Responder;
 use super::state::SessionState;
@@ -16,19 +16,16 @@ use super::turn::Step;
 use crate::command::acl::Budget;
 use crate::command::admission::Admitted;
 use crate::command::connection::Connection;
-use crate::command::glob::matches_channel;
 use crate::command::spec::Kind;
 use crate::command::subscribers::is_query;
 use crate::command::table;
-use crate::keyspace::subscribers::{self, Name};
+use crate::keyspace::subscribers::Name;
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Changing;
 use crate::server::pubsub::registrar::Confirmation;
 
 /// No further command joins a change whose replies have this size.
 const HELD_BYTES_MAX: usize = 256 << 10;
-/// A subscription is compared with at most this many earlier messages of its transaction.
-const COMPARED_MAX: usize = 16;
 /// How often a waiting client of a proxy checks that its node is still the master.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -51,12 +48,12 @@ pub fn refusal_of(cx: Context, call: Admitted) -> Option<ClientRefusal> {
     cx.backend.may_write().err().filter(|it| matches!(it, ClientRefusal::NoReplicas { .. }))
 }
 
-/// Makes EXEC wait until the log has the transaction's changes of subscriptions. The client would otherwise
-/// miss the messages that follow its reads, or be counted after its UNSUBSCRIBE.
+/// Makes EXEC on a replica, which cannot log a transaction, wait until the log has its changes of
+/// subscriptions. The client would otherwise miss the messages that follow its reads.
 #[cold]
 pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
     let Some((names, subscribes)) = changes_ahead(cx, &state.transaction) else { return Ok(()) };
-    if !cx.shared.pubsub.is_counting() || !may_wait(cx) {
+    if !cx.shared.pubsub.is_counting() || cx.check_master().is_ok() || !may_wait(cx) {
         return Ok(());
     }
     state.pipeline.require_empty()?;
@@ -75,44 +72,30 @@ pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
 /// Returns the subscriptions that change before their transaction, and whether they begin. There are none
 /// if it is conditional, because a count cannot be taken back, or if its earlier commands would notice them.
 fn changes_ahead(cx: Context, transaction: &TransactionState) -> Option<(Vec<Name>, bool)> {
-    use subscribers::Kind::{Channel, Pattern, ShardChannel};
     if !transaction.has_no_watches() || transaction.runs_once() {
         return None;
     }
     let (user, mut budget) = (cx.rights.user(), Budget::default());
-    let (mut names, mut published, mut has_asked) = (Vec::new(), Vec::new(), false);
+    let (mut names, mut has_asked) = (Vec::new(), false);
     let mut first_subscribes = None;
     for (_, call) in transaction.calls(0) {
         if user.as_ref().is_none_or(|it| it.check_within(&call, &mut budget).is_err()) {
             return None;
         }
-        let (kind, subscribes) = match call.spec().kind {
-            Kind::Connection(Connection::Subscribe) => (Channel, true),
-            Kind::Connection(Connection::PSubscribe) => (Pattern, true),
-            Kind::Connection(Connection::Unsubscribe) => (Channel, false),
-            Kind::Connection(Connection::PUnsubscribe) => (Pattern, false),
-            Kind::Connection(Connection::SUnsubscribe) => (ShardChannel, false),
-            _ if call.spec().is_assertion() || call.spec().changes_subscriptions() => return None,
-            _ => {
-                published.extend(call.message().map(|it| it.channel));
-                has_asked |= is_query(call);
-                continue;
-            }
-        };
-        let name = &call.args()[1];
-        if *first_subscribes.get_or_insert(subscribes) != subscribes
-            || has_asked
-            || published.len() > COMPARED_MAX
-            || published.iter().any(|it| it == name || matches_channel(name, it))
-        {
+        if call.spec().is_assertion() || call.spec().publishes() {
             return None;
         }
-        names.push((kind, name.clone()));
+        has_asked |= is_query(call);
+        let Some((name, subscribes)) = queued_change(call) else { continue };
+        if *first_subscribes.get_or_insert(subscribes) != subscribes || has_asked {
+            return None;
+        }
+        names.push(name);
     }
-    let (subscribes, counts) = (first_subscribes?, has_asked || !published.is_empty());
-    // A client that left before its reads or writes would miss the messages that precede them.
+    let subscribes = first_subscribes?;
+    // A client that left before its reads would miss the messages that precede them.
     let uses_data = transaction.has_queued(|spec| !matches!(spec.kind, Kind::Connection(_)));
-    (subscribes || counts && !uses_data).then_some((names, subscribes))
+    (subscribes || has_asked && !uses_data).then_some((names, subscribes))
 }
 
 fn may_wait(cx: Context) -> bool {

@@ -14,6 +14,7 @@ use crate::command::limits::{Rollback, rolled_back};
 use crate::command::spec::Behaviour;
 use crate::command::users::DeniedIn;
 use crate::keyspace::ReadError;
+use crate::keyspace::subscribers::TransactionChange;
 use crate::store::StoreError;
 
 impl Applying<'_> {
@@ -45,7 +46,11 @@ impl Applying<'_> {
                 // same version.
                 self.keyspace.next_item();
             }
-            match self.client_command(call, DeniedIn::Transaction)? {
+            let verdict = match spec.changes_subscriptions() {
+                true => self.change_subscription(call)?,
+                false => self.client_command(call, DeniedIn::Transaction)?,
+            };
+            match verdict {
                 Verdict::Keep(error @ Reply::Error(_)) if spec.is_assertion() => {
                     return Ok(Verdict::RollBack(error));
                 }
@@ -59,6 +64,15 @@ impl Applying<'_> {
             self.trace(Boundary::Command);
         }
         Ok(Verdict::Keep(Reply::Array(replies)))
+    }
+
+    /// Runs SUBSCRIBE or one of its relatives. The client's session checks the rights and builds the reply.
+    #[cold]
+    fn change_subscription(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
+        let encoded = call.args.get(1).filter(|_| self.keyspace.rules().has_subscription_table);
+        let change = encoded.and_then(|it| TransactionChange::decode(it));
+        self.keyspace.change_subscription(&change.ok_or_else(|| unknown(call))?)?;
+        self.enforce_limits(Ok(Reply::Null))
     }
 
     /// Returns whether every watched key is unchanged since WATCH.

@@ -150,6 +150,17 @@ pub struct KeyEvent {
 }
 
 impl KeyEvent {
+    /// Returns an event without messages, which gives an encoded change of a subscription its place among
+    /// the messages of an entry. [`Published`] cannot gain a variant.
+    pub(in crate::keyspace) fn of_subscription(change: Bytes) -> KeyEvent {
+        KeyEvent { db: 0, event: "", key: change, classes: EventClasses::NONE }
+    }
+
+    /// Returns the argument of [`KeyEvent::of_subscription`], if that has created this event.
+    pub(in crate::keyspace) fn subscription(&self) -> Option<&Bytes> {
+        (self.classes == EventClasses::NONE).then_some(&self.key)
+    }
+
     /// Returns the key's name.
     pub fn key(&self) -> &[u8] {
         &self.key

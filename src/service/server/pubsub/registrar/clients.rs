@@ -7,7 +7,9 @@ use bytes::Bytes;
 
 use super::roster::Subscriber;
 use super::{GRACE_US, Local, Registrar};
-use crate::keyspace::subscribers::{Edit, Group, Kind, Name, Span, stored_name};
+use crate::keyspace::subscribers::{
+    Change, Edit, Group, Kind, Name, Span, TransactionChange, stored_name,
+};
 use crate::planted::{Fault, has_fault};
 use crate::proxy::resumption::{Place, Position};
 use crate::server::clients::mailbox::{Changing, Mailbox};
@@ -115,12 +117,12 @@ impl Registrar {
             roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
         let mut outdated =
             if is_first { std::mem::take(&mut subscriber.ended) } else { Vec::new() };
-        outdated.retain(|it| !subscriber.unclaimed.contains(it));
+        outdated.retain(|it| !subscriber.unclaimed.contains_key(it));
         let edit = edit_of(group, subscribes);
         if edit == Edit::End {
             subscriber.ended.push(name.clone());
         }
-        if !subscriber.unclaimed.remove(&name) {
+        if !subscriber.claim(&name) {
             roster.push(id, name, edit);
         } else if subscriber.unclaimed.is_empty() {
             roster.deadlines_us.remove(&id);
@@ -135,7 +137,28 @@ impl Registrar {
         }
     }
 
-    /// Logs a change before the transaction that holds it. The client's messages wait until
+    /// Returns a change as a logged transaction holds it, if it belongs there. [`Registrar::change`] must
+    /// follow once that transaction is applied.
+    pub fn prepare_change(
+        &mut self,
+        client: &ClientState,
+        name: Name,
+        subscribes: bool,
+    ) -> Option<TransactionChange> {
+        let (client, mailbox) = (client.id(), client.mailbox_for_subscribing());
+        if !self.is_counting() || !self.needs_log(mailbox, name.0, &name.1) {
+            return None;
+        }
+        let (group, id) = self.id_of(client, mailbox);
+        self.roster(group)
+            .subscribers
+            .entry(id)
+            .or_insert_with(|| Subscriber::new(client, mailbox));
+        let change = Change { subscriber: id, name, edit: edit_of(group, subscribes) };
+        Some(TransactionChange { group, change })
+    }
+
+    /// Logs a change before a replica runs its transaction. The client's messages wait until
     /// [`Registrar::change`] claims it, and the client is closed if that does not happen.
     pub fn change_ahead(
         &mut self,
@@ -157,7 +180,7 @@ impl Registrar {
         mailbox.withhold(true);
         let subscriber =
             roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
-        if subscriber.unclaimed.insert(name.clone()) {
+        if subscriber.unclaimed.insert(name.clone(), 1).is_none() {
             roster.push(id, name, edit_of(group, subscribes));
         }
     }
@@ -320,6 +343,6 @@ fn compare(
         subscriber.rows.insert(name);
     }
     toggled.sort_unstable();
-    subscriber.unclaimed = toggled.iter().map(|(_, name)| name.clone()).collect();
+    subscriber.unclaimed = toggled.iter().map(|(_, name)| (name.clone(), 1)).collect();
     Ok(Comparison { subscriber, toggled, missing })
 }

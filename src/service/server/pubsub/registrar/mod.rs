@@ -5,7 +5,7 @@
 //! node starts or stops the delivery when it has applied that entry. The client's reply waits until then.
 //!
 //! Invariant: once the table counts, a connected subscriber gets a logged message exactly if the table had
-//! its subscription at that entry. A subscriber for which that may not hold is closed. Timeouts decide only
+//! its subscription at that point. A subscriber for which that may not hold is closed. Timeouts decide only
 //! which subscribers are closed, and how long those that have gone are still counted.
 //!
 //! `clients.rs` has what sessions call, and `roster.rs` the reports of one group.
@@ -19,9 +19,10 @@ use std::sync::Arc;
 pub(in crate::server) use self::clients::{Confirmation, Departure};
 use self::roster::Roster;
 use super::links::Links;
-use super::sequence::Sequence;
+use super::sequence::{Sequence, Switch};
 use super::subscriptions::Subscriptions;
-use crate::keyspace::subscribers::{Group, Summary, Update};
+use crate::keyspace::Published;
+use crate::keyspace::subscribers::{Group, Summary, TransactionChange, Update};
 use crate::node::{PeerMessage, Role, Status};
 use crate::paxos::{Ballot, NodeId};
 use crate::planted::{Fault, has_fault};
@@ -129,6 +130,16 @@ impl Registrar {
             self.propose_at_us = self.now_us + REPEAT_US;
             local.links.propose(&update.encode());
         }
+    }
+
+    /// Takes the changes of an entry's transactions, before its messages are delivered. Returns those that
+    /// concern this node's clients, by their positions in `items`.
+    pub(super) fn observe_changes(&mut self, items: &[Published]) -> BTreeMap<usize, Switch> {
+        let observe = |(position, item): (usize, &Published)| {
+            let TransactionChange { group, change } = TransactionChange::at(item)?;
+            Some((position, self.rosters.get_mut(&group)?.observe_change(change, self.now_us)?))
+        };
+        items.iter().enumerate().filter_map(observe).collect()
     }
 
     /// Takes the table's summary after an entry whose messages have been delivered.

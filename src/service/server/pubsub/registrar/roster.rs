@@ -13,6 +13,7 @@ use crate::keyspace::subscribers::{
     Change, Edit, Group, GroupState, Kind, Name, Update, stored_name,
 };
 use crate::server::clients::mailbox::Mailbox;
+use crate::server::pubsub::sequence::Switch;
 
 /// The most changes in a report, and the most rows that one step of a sweep reads.
 const CHANGES_MAX: usize = 2048;
@@ -32,7 +33,8 @@ pub(super) struct Subscriber {
     /// Those whose subscriptions have ended.
     pub ended: Vec<Name>,
     /// The names whose change was logged before its request, by an earlier master or for a transaction.
-    pub unclaimed: BTreeSet<Name>,
+    /// Each has the number of its changes.
+    pub unclaimed: BTreeMap<Name, usize>,
     /// Whether the table has had any of its subscriptions.
     pub is_listed: bool,
     /// How many of its queued changes the table needs to have its subscriptions from before the table.
@@ -46,6 +48,15 @@ impl Subscriber {
         let (rows, ended, unclaimed, is_listed, missing, is_absent) = Default::default();
         let mailbox = mailbox.clone();
         Subscriber { client, mailbox, rows, ended, unclaimed, is_listed, missing, is_absent }
+    }
+
+    /// Takes one change of `name` that the log already has. Returns false if there is none.
+    pub fn claim(&mut self, name: &Name) -> bool {
+        let Some((name, count)) = self.unclaimed.remove_entry(name) else { return false };
+        if count > 1 {
+            self.unclaimed.insert(name, count - 1);
+        }
+        true
     }
 }
 
@@ -157,7 +168,7 @@ impl Roster {
             local.subscriptions().set_listening(&name, it.client, &it.mailbox, edit == Edit::Add);
             (it.is_listed, it.missing) = (true, it.missing.saturating_sub(1));
             if edit == Edit::Delete
-                && (!it.mailbox.has(name.0, &name.1) || it.unclaimed.contains(&name))
+                && (!it.mailbox.has(name.0, &name.1) || it.unclaimed.contains_key(&name))
             {
                 it.rows.remove(&name);
             }
@@ -165,6 +176,33 @@ impl Roster {
                 it.mailbox.connection().into_iter().for_each(|connection| connection.notify());
             }
         }
+    }
+
+    /// Takes a change that a transaction has made, and returns what it means for the delivery. The
+    /// subscriber is closed unless its session learns that outcome and claims the change.
+    pub fn observe_change(&mut self, change: Change, now_us: u64) -> Option<Switch> {
+        let Change { subscriber: id, name, edit } = change;
+        let Some(it) = self.subscribers.get_mut(&id) else {
+            self.sweep = Some(FIRST_ROW);
+            return None;
+        };
+        match edit {
+            Edit::Add | Edit::End => it.rows.insert(name.clone()),
+            Edit::Delete => it.rows.remove(&name),
+        };
+        if it.is_absent {
+            return None;
+        }
+        it.is_listed = true;
+        *it.unclaimed.entry(name.clone()).or_default() += 1;
+        it.mailbox.withhold(true);
+        self.deadlines_us.insert(id, now_us + GRACE_US);
+        Some(Switch {
+            name,
+            client: it.client,
+            mailbox: it.mailbox.clone(),
+            listens: edit == Edit::Add,
+        })
     }
 
     /// Gives up the subscribers that have waited, or have been awaited, for too long.

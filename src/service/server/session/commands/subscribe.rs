@@ -11,15 +11,15 @@ use crate::command::connection::Connection;
 use crate::command::parse::is;
 use crate::command::subscribers::Query;
 use crate::keyspace::ChannelMessage;
+use crate::keyspace::subscribers::Name;
 use crate::server::clients::mailbox::Kind;
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::subscriptions::Subscriptions;
 
-/// Implements SUBSCRIBE, UNSUBSCRIBE and their variants. Returns one reply for each channel or
-/// pattern, or a single reply if there are none.
-pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Reply> {
-    let (kind, subscribes) = match call.action() {
+/// Returns the kind of the subscriptions that a command changes, and whether they begin.
+fn effect_of(call: Admitted) -> (Kind, bool) {
+    match call.action() {
         Action::Connection(Connection::Subscribe) => (Kind::Channel, true),
         Action::Connection(Connection::PSubscribe) => (Kind::Pattern, true),
         Action::Connection(Connection::SSubscribe) => (Kind::ShardChannel, true),
@@ -27,7 +27,28 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
         Action::Connection(Connection::PUnsubscribe) => (Kind::Pattern, false),
         Action::Connection(Connection::SUnsubscribe) => (Kind::ShardChannel, false),
         _ => unreachable!("{} does not change subscriptions", call.spec().name),
-    };
+    }
+}
+
+/// Returns the subscription that a command of a transaction changes, and whether it begins.
+pub fn queued_change(call: Admitted) -> Option<(Name, bool)> {
+    let effect = call.spec().changes_subscriptions().then(|| effect_of(call));
+    // SSUBSCRIBE fails in a transaction.
+    let (kind, subscribes) = effect.filter(|it| *it != (Kind::ShardChannel, true))?;
+    Some(((kind, call.args()[1].clone()), subscribes))
+}
+
+/// Returns the arguments with which a transaction logs a command, if that changes the subscription table.
+pub fn logged_form(broker: &Broker, client: &ClientState, call: Admitted) -> Option<Vec<Bytes>> {
+    let (name, subscribes) = queued_change(call)?;
+    let change = broker.with_registrar(|it, _| it.prepare_change(client, name, subscribes))?;
+    Some(vec![call.args()[0].clone(), change.encode()])
+}
+
+/// Implements SUBSCRIBE, UNSUBSCRIBE and their variants. Returns one reply for each channel or
+/// pattern, or a single reply if there are none.
+pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Reply> {
+    let (kind, subscribes) = effect_of(call);
     let (mailbox, names) = (client.mailbox(), &call.args()[1..]);
     // UNSUBSCRIBE without names ends all subscriptions of its kind.
     let all = if names.is_empty() { mailbox.names(kind) } else { Vec::new() };

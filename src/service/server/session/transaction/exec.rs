@@ -17,7 +17,7 @@ use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::Backend;
 use crate::server::parameters::NewSettings;
-use crate::server::session::commands::cluster;
+use crate::server::session::commands::{cluster, subscribe};
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
 use crate::server::session::data::questions::Asking;
 use crate::server::session::data::write::{once_mark, unless_deleting};
@@ -111,6 +111,14 @@ fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
     writes.all(|call| call.spec().runs_lua() && scripts::should_try_on_view(cx, call))
 }
 
+/// Returns whether only the log can make a transaction's changes of subscriptions atomic with the rest.
+fn must_log_changes(cx: Context, transaction: &Transaction, watched: &Watches) -> bool {
+    let mut changes = transaction.calls().filter(|call| call.spec().changes_subscriptions());
+    changes.any(|call| subscribe::needs_log(&cx.shared.pubsub, cx.client, call))
+        && (!watched.is_unused() || transaction.any(|spec| !spec.changes_subscriptions()))
+        && cx.check_master().is_ok()
+}
+
 /// Returns whether a transaction joins the batch as a tentative item, because it would otherwise
 /// split a pipeline into further rounds of consensus.
 fn is_tentative(data: &mut DataContext, transaction: &Transaction, lookahead: Lookahead) -> bool {
@@ -149,7 +157,7 @@ fn run_queued(
 ) -> Handled {
     let cx = data.cx;
     let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
-    let tries_view = may_only_read(cx, transaction);
+    let tries_view = may_only_read(cx, transaction) && !must_log_changes(cx, transaction, watched);
     if transaction.calls().any(cluster::scans_all_keys) {
         cx.require_long_step()?;
     }

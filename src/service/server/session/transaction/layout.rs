@@ -22,7 +22,7 @@ use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
 use crate::planted::{Bug, plants};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
-use crate::server::session::commands::{self, acl, cluster};
+use crate::server::session::commands::{self, acl, cluster, subscribe};
 use crate::server::session::context::Context;
 use crate::server::session::data::{ClientTracking, scan};
 use crate::server::session::parked::wait::{self, BatchedWaits, Copies, Wanted};
@@ -77,6 +77,10 @@ enum Source {
     },
     /// A command of the connection or the node, which runs only if the transaction is applied.
     Deferred(OwnedCall),
+    /// A deferred change of a subscription, which the transaction's log entry makes in the table.
+    Change(OwnedCall),
+    /// The reply to such a change.
+    Changed(Reply),
     /// A TIME command below cluster version 5, where the log cannot hold it. It replies with the
     /// timestamp of the transaction's log entry, so that it agrees with the stream ids and scripts in
     /// the same transaction.
@@ -93,7 +97,14 @@ impl Source {
     }
 
     fn is_logged(&self) -> bool {
-        matches!(self, Source::Log | Source::LogScan | Source::Publish(..))
+        matches!(
+            self,
+            Source::Log
+                | Source::LogScan
+                | Source::Publish(..)
+                | Source::Change(_)
+                | Source::Changed(_)
+        )
     }
 }
 
@@ -163,7 +174,7 @@ impl Layout {
                 Source::Wait { with_local, copies, .. } => {
                     Reply::Set(vec![wait::reply(*with_local, *copies)])
                 }
-                Source::Deferred(_) => return None,
+                Source::Deferred(_) | Source::Change(_) | Source::Changed(_) => return None,
             })
         };
         let numbers =
@@ -221,6 +232,13 @@ impl Layout {
             let source = match spec.kind {
                 Kind::Connection(Connection::Time) if cx.has_cluster_version(V5) => Source::Log,
                 _ if is_query(call) && cx.shared.pubsub.is_counting() => Source::Log,
+                _ if let Some(form) =
+                    subscribe::logged_form(&cx.shared.pubsub, cx.client, call) =>
+                {
+                    args = Cow::Owned(form);
+                    earlier.is_deferred = true;
+                    Source::Change(OwnedCall::new(call))
+                }
                 Kind::Connection(command) => match call.message() {
                     Some(message) => Source::of_message(cx, message),
                     None if !runs_early(command, call, earlier) => {
@@ -269,12 +287,14 @@ impl Layout {
 
     pub fn changes_subscriptions(&self) -> bool {
         let changes = |call: &OwnedCall| call.get().spec().changes_subscriptions();
-        self.sources.iter().any(|source| matches!(source, Source::Deferred(call) if changes(call)))
+        self.sources
+            .iter()
+            .any(|it| matches!(it, Source::Deferred(call) | Source::Change(call) if changes(call)))
     }
 
     /// Returns whether [`Layout::run_deferred`] must be called if the transaction is applied.
     pub fn has_deferred(&self) -> bool {
-        self.sources.iter().any(|source| matches!(source, Source::Deferred(_)))
+        self.sources.iter().any(|source| matches!(source, Source::Deferred(_) | Source::Change(_)))
     }
 
     /// Runs the commands that have waited until the transaction was applied.
@@ -283,6 +303,8 @@ impl Layout {
         for source in &mut self.sources {
             if let Source::Deferred(call) = source {
                 *source = Source::Known(run_in_session(cx, tracking, call.get(), &meter));
+            } else if let Source::Change(call) = source {
+                *source = Source::Changed(commands::reply_in_transaction(cx, tracking, call.get()));
             }
         }
     }
@@ -329,6 +351,8 @@ impl Layout {
         let is_assumed =
             plants(Bug::WaitIgnoresOutcome) && matches!(self.sources[..], [Source::Wait { .. }]);
         let reply = if is_assumed { Reply::Array(Vec::new()) } else { reply };
+        // AK.ONCE may have stored the reply before the subscription table counted.
+        let has_all_parts = self.fits(&reply);
         let Reply::Array(applied) = reply else {
             // The transaction had no effect, because a watched key had changed or it was rolled
             // back. Undo its SELECT commands too.
@@ -339,7 +363,7 @@ impl Layout {
             return Reply::Array(applied);
         }
         let mut applied = applied.into_iter();
-        let mut next = || applied.next().expect("the log returns one reply for each command");
+        let mut next = || applied.next().unwrap_or(Reply::Null);
         let mut replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
             Source::Time => commands::time(self.time_ms.saturating_mul(1000)),
@@ -351,7 +375,15 @@ impl Layout {
                 next();
                 Reply::Integer(shared.pubsub.count_receivers(&message) as i64)
             }
-            Source::Deferred(_) => unreachable!("the deferred commands have run"),
+            Source::Changed(reply) => {
+                if has_all_parts {
+                    next();
+                }
+                reply
+            }
+            Source::Deferred(_) | Source::Change(_) => {
+                unreachable!("the deferred commands have run")
+            }
         });
         match self.is_single {
             true => replies.next().unwrap_or(Reply::Null),
