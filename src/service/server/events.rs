@@ -15,10 +15,8 @@ use crate::paxos::NodeId;
 pub fn attach_broker(shared: &Arc<Shared>, node: &Handle, own_id: NodeId) {
     shared.pubsub.attach(node.clone(), own_id);
     let shared = Arc::downgrade(shared);
-    node.counts().count_receivers_with(move |message| {
-        let shared = shared.upgrade()?;
-        (!shared.pubsub.is_counting()).then(|| shared.pubsub.count_receivers(message))
-    });
+    node.counts()
+        .count_receivers_with(move |message| shared.upgrade()?.pubsub.count_delivered(message));
 }
 
 /// Passes an event of the node to the part of the server that handles it. The node must call this

@@ -308,8 +308,9 @@ impl Applier {
                     &mut effects.repeated_scripts,
                 )));
             }
+            let needs_counts = wanted == Replies::Wanted
+                && effects.published.iter().any(|it| matches!(it, Published::Message(_)));
             if wanted == Replies::Wanted {
-                self.count_receivers(&entry, &mut effects)?;
                 self.emit(NodeEvent::ProposedUnder(entry.ballot));
             }
             self.emit(NodeEvent::Published(Publication {
@@ -318,6 +319,9 @@ impl Applier {
                 is_proposer: wanted == Replies::Wanted,
                 is_replayed,
             }));
+            if needs_counts {
+                self.count_receivers(&entry, &mut effects)?;
+            }
             let filled = std::mem::take(&mut effects.filled);
             let (answers, debtors) = (self.distribute(effects, debts, waiters), self.debtors());
             let send_replies = move || {
@@ -342,9 +346,7 @@ impl Applier {
     /// Gives the entry's PUBLISH commands their counts. A session cannot count when it replies, because
     /// a subscriber may have left by then in response to that very message.
     fn count_receivers(&self, entry: &Entry, effects: &mut Effects) -> Result<(), ApplyError> {
-        if let (Value::Batch(batch), Some(counter)) = (&entry.value, self.counts.receivers.get())
-            && effects.published.iter().any(|it| matches!(it, Published::Message(_)))
-        {
+        if let (Value::Batch(batch), Some(counter)) = (&entry.value, self.counts.receivers.get()) {
             insert_counts(batch, &mut effects.outcomes, &*counter.0)?;
         }
         Ok(())

@@ -187,6 +187,13 @@ impl Broker {
         self.subscriptions().count_receivers(message) + elsewhere
     }
 
+    /// Returns the number of deliveries of a message in the entry that [`Broker::publish_applied`] has just
+    /// got, unless the subscription table has counted them.
+    pub(in crate::server) fn count_delivered(&self, message: &ChannelMessage) -> Option<u64> {
+        let channel = (message.sharded, message.channel.clone());
+        self.outgoing.lock().delivered.as_ref().map(|it| it.get(&channel).copied().unwrap_or(0))
+    }
+
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of deliveries.
     pub(in crate::server) fn publish_all(&self, messages: &[ChannelMessage]) -> u64 {
         if messages.is_empty() {
@@ -218,6 +225,9 @@ impl Broker {
             let (ballot, version) = (incoming.ballot.take(), incoming.read_version(links));
             if let Some(outgoing) = &mut outgoing {
                 outgoing.version = outgoing.version.max(version);
+                let count = || outgoing.count_channels(self.subscriptions(), &publication.items);
+                let delivered = (!incoming.registrar.is_counting()).then(count);
+                outgoing.delivered = delivered;
                 match ballot.filter(|_| !legacy::sends_content(version, &publication.items)) {
                     Some(ballot) => outgoing.announce(links, ballot, index, false),
                     None => outgoing.send_to_interested(links, messages_in(&publication.items)),

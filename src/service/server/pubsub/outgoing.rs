@@ -20,9 +20,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::census::Census;
+use super::history::messages_in;
 use super::links::Links;
 use super::sequence::Sequence;
-use crate::keyspace::{ChannelMessage, V5, V6};
+use super::subscriptions::Subscriptions;
+use crate::keyspace::{ChannelMessage, Published, V5, V6};
 use crate::node::NodeMessage;
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::server::clients::registry::Client;
@@ -48,6 +50,9 @@ pub(super) struct Outgoing {
     /// A cluster version that has been reached. Batches of several messages need version 5.
     pub version: u16,
     pub census: Census,
+    /// The deliveries for each channel of this node's last entry with messages, unless the subscription table
+    /// has counted them. The flag marks a shard channel.
+    pub delivered: Option<BTreeMap<(bool, Bytes), u64>>,
     /// The nodes that want only the messages that they must acknowledge.
     pub uninterested: HashSet<NodeId>,
     next: u64,
@@ -157,6 +162,20 @@ impl Outgoing {
         if self.window_bytes < WINDOW_BYTES {
             self.held.drain(..).for_each(|publisher| publisher.notify());
         }
+    }
+
+    /// Returns the value for [`Outgoing::delivered`]. No subscription may change before the delivery.
+    pub fn count_channels(
+        &self,
+        own: &Subscriptions,
+        items: &[Published],
+    ) -> BTreeMap<(bool, Bytes), u64> {
+        let mut counts = BTreeMap::new();
+        for message in messages_in(items) {
+            let count = || own.count_receivers(message) + self.census.count_receivers(message);
+            counts.entry((message.sharded, message.channel.clone())).or_insert_with(count);
+        }
+        counts
     }
 
     /// Tells the nodes with subscribers, or all, that an entry is chosen and that its messages are next.

@@ -193,3 +193,17 @@ fn a_lost_request_for_messages_ends_in_a_timeout_and_is_repeated() {
     pair.tick(SECOND_US);
     assert_eq!(pair.apply_entry(), 1);
 }
+
+#[test]
+fn a_logged_message_counts_its_receivers_and_not_the_subscribers_at_its_reply() {
+    let (broker, mailbox) = (Broker::new(7), Arc::new(Mailbox::default()));
+    let messages =
+        ["early", "early", "late"].map(|it| ChannelMessage::new(false, it.as_bytes(), b"x"));
+    broker.subscriptions().subscribe(Kind::Channel, b"early", 1, &mailbox);
+    let items = messages.iter().cloned().map(Published::Message).collect();
+    broker.publish_applied(Publication { index: 1, items, is_proposer: true, is_replayed: false });
+    broker.subscriptions().subscribe(Kind::Channel, b"late", 1, &mailbox);
+    broker.subscriptions().unsubscribe(Kind::Channel, b"early", 1, &mailbox);
+    assert_eq!(messages.map(|it| broker.count_delivered(&it)), [Some(1), Some(1), Some(0)]);
+    assert_eq!(mailbox.take().0.len(), 2);
+}
