@@ -58,9 +58,13 @@ fn subscriptions_cost_no_entry_before_a_count_and_other_channels_none_afterwards
         &mut client,
         "EVAL redis.call('del','k')redis.call('incr','k')redis.call('publish','c',0) 0",
     );
+    let notify = "MULTI; SET k 1; PUBLISH user:1 x; EXEC";
+    assert!(ask(&mut client, notify).ends_with("[+OK, :0]"));
     let before = log_index(&mut client);
     ask(&mut subscriber, &all("SUBSCRIBE"));
     assert_eq!(log_index(&mut client), before);
+    assert!(ask(&mut client, notify).ends_with("[+OK, :1]"));
+    assert_eq!(next(&mut subscriber), r#"["message", "user:1", "x"]"#);
 
     let dispatch = eval("'publish','user:'..redis.call('incr','n'),0");
     assert_eq!(ask(&mut client, &dispatch), ":1");

@@ -16,7 +16,7 @@ use super::turn::Step;
 use crate::command::acl::Budget;
 use crate::command::admission::Admitted;
 use crate::command::connection::Connection;
-use crate::command::spec::Kind;
+use crate::command::spec::{Kind, Spec};
 use crate::command::subscribers::is_query;
 use crate::command::table;
 use crate::keyspace::subscribers::Name;
@@ -46,6 +46,26 @@ pub fn refusal_of(cx: Context, call: Admitted) -> Option<ClientRefusal> {
         return None;
     }
     cx.backend.may_write().err().filter(|it| matches!(it, ClientRefusal::NoReplicas { .. }))
+}
+
+/// Returns whether a transaction must wait until the subscription table counts.
+pub fn awaits_table(cx: Context, transaction: &TransactionState) -> bool {
+    let broker = &cx.shared.pubsub;
+    if broker.is_counting() {
+        return false;
+    }
+    if transaction.calls(0).any(|(_, call)| is_query(call)) {
+        return true;
+    }
+    let publishes = transaction.has_queued(Spec::publishes);
+    if transaction.has_queued(Spec::changes_subscriptions) {
+        return publishes || broker.with_registrar(|it, _| it.has_table());
+    }
+    // Only the table puts the count into a reply that the log stores.
+    let is_stored = || cx.client.is_proxied() || transaction.runs_once();
+    publishes
+        && cx.counts_by_table()
+        && (is_stored() || !broker.with_registrar(|it, local| it.count_alone(local)))
 }
 
 /// Makes EXEC on a replica, which cannot log a transaction, wait until the log has its changes of

@@ -256,6 +256,11 @@ impl Registrar {
             mailbox.set_exempt(false);
             return Ok(());
         }
+        if self.has_counted_alone && spans.is_empty() {
+            // With the table, its next subscriptions survive a reconnection.
+            self.open_table(local);
+            return Err(NOT_COUNTED);
+        }
         let mailbox = client.mailbox_for_subscribing();
         let counts_after = self.summary.as_ref().and_then(|it| it.counts_after);
         let Comparison { subscriber, toggled, missing } =

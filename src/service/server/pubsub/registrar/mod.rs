@@ -89,6 +89,8 @@ pub(in crate::server) struct Registrar {
     opened_us: u64,
     /// When the master may next propose an update of its own.
     propose_at_us: u64,
+    /// Whether [`Registrar::count_alone`] has succeeded.
+    has_counted_alone: bool,
 }
 
 fn mix(one: u64, other: u64) -> u64 {
@@ -116,6 +118,21 @@ impl Registrar {
     fn roster(&mut self, group: Group) -> &mut Roster {
         let state = self.summary.as_ref().map(|it| it.group(group)).unwrap_or_default();
         self.rosters.entry(group).or_insert_with(|| Roster::new(group, state))
+    }
+
+    /// Returns whether the table exists, even if it does not count yet.
+    pub fn has_table(&self) -> bool {
+        self.summary.is_some()
+    }
+
+    /// Returns whether this node's deliveries are an exact count, because no other node and no proxy has
+    /// subscribers. One that a proxy brings back afterwards is closed.
+    pub fn count_alone(&mut self, local: Local) -> bool {
+        let status = local.links.node.get().and_then(|node| node.status());
+        let is_alone = status.is_some_and(|it| it.membership.other_ids().next().is_none())
+            && local.subscriptions().count_resumable() == 0;
+        self.has_counted_alone |= is_alone;
+        is_alone
     }
 
     /// Opens the table, unless it exists. The cluster must have version 6.

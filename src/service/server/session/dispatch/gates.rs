@@ -11,7 +11,6 @@ use crate::command::admission::{Admitted, Resolved};
 use crate::command::connection::Connection;
 use crate::command::scripting;
 use crate::command::spec::{Behaviour, Kind, Spec};
-use crate::command::subscribers::is_query;
 use crate::keyspace::{ChannelMessage, View};
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
@@ -201,7 +200,7 @@ pub fn wait_for_messages(cx: Context, state: &SessionState, call: Admitted) -> R
 #[inline]
 pub fn wait_for_counts(cx: Context, state: &SessionState, call: Admitted) -> Result<(), Wait> {
     if matches!(call.spec().kind, Kind::Connection(Connection::Exec))
-        && state.transaction.calls(0).any(|(_, it)| it.spec().publishes() || is_query(it))
+        && subscribing::awaits_table(cx, &state.transaction)
         && let Err(wait) = cx.await_counts()
     {
         state.pipeline.require_empty()?;

@@ -100,10 +100,12 @@ fn is_like_write(cx: Context, transaction: &Transaction) -> bool {
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
 fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
+    let counts_in_log =
+        || cx.shared.pubsub.is_counting() || cx.counts_by_table() && cx.check_writable().is_ok();
     if transaction
         .calls()
         .filter_map(|call| call.message())
-        .any(|it| cx.shared.pubsub.is_counting() || cx.must_log(&it))
+        .any(|it| counts_in_log() || cx.must_log(&it))
     {
         return false;
     }
