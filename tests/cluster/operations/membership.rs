@@ -164,6 +164,8 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
     let count = ["eval", "return redis.call('publish', 'news', 1)", "0"];
     assert_eq!(cluster.redis_cli(master, &count), "0", "subscriptions need the log from now on");
+    let mut leaving = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
+    leaving.pipeline(&[vec!["subscribe", "news"]]).expect("it subscribes");
     let dead = cluster.replica();
     let rack = format!("rack{}", dead + 1);
     cluster.kill(dead);
@@ -173,6 +175,7 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     });
     assert!(refused.contains(&rack), "{refused}");
     let mut client = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
+    assert_eq!(leaving.pipeline(&[vec!["quit"]]).expect("QUIT needs no log"), [Reply::OK]);
     let subscribe = vec!["subscribe", "news"];
     let commands = [vec!["multi"], subscribe.clone(), vec!["exec"], subscribe];
     let replies = client.pipeline(&commands).expect("the connection stays open");

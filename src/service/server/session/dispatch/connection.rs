@@ -8,6 +8,7 @@ use crate::command::admission::Admitted;
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::users::DeniedIn;
+use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::commands::{self, cluster, debug, member, subscribe};
 use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
@@ -58,6 +59,13 @@ pub fn run(
     if matches!(command, Connection::Reset | Connection::Quit) {
         subscribe::unsubscribe_all(&cx.shared.pubsub, cx.client);
         if cx.client.is_changing_subscriptions() {
+            if let Err(refusal @ ClientRefusal::NoReplicas { .. }) = cx.backend.may_write() {
+                // The log cannot take the change, but a closed connection may stay counted.
+                cx.client.mailbox().end_change();
+                let is_quit = command == Connection::Quit;
+                let reply = if is_quit { Reply::OK } else { cx.refuse(&refusal, None) };
+                return Ok(Response::Close(Some(reply)));
+            }
             return Err(Wait::Park(None, Some(Duration::ZERO)));
         }
     }
