@@ -11,6 +11,8 @@ pub enum Fault {
     SubscriptionConfirmedEarly,
     /// A client stops getting messages as soon as it sends UNSUBSCRIBE, while it is still counted.
     UnsubscribedBeforeLog,
+    /// A transaction's subscription is counted, but gets no messages.
+    LoggedChangeIgnored,
     /// A new master deletes the subscriptions of proxies' clients, and still lets them continue.
     ReturningSubscriberNotCounted,
     /// A replica drops the messages of an entry unless the latest announcement names it.

@@ -24,6 +24,8 @@ const TIMEOUT_US: u64 = 2_000_000;
 const WRITE_EVERY_US: u64 = 1_300_000;
 /// How long the run may take after healing, which includes the master's wait for absent subscribers.
 const FINISH_US_MAX: u64 = 30_000_000;
+/// From this seed on, clients also subscribe in transactions.
+const TRANSACTIONS_FROM: u64 = 100;
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
@@ -41,6 +43,16 @@ pub fn plan(seed: u64) -> Plan {
             .only(&faults[..3]),
         _ => plan.only(&faults),
     }
+}
+
+/// Like [`plan`], for the runs in which clients also subscribe in transactions.
+pub fn plan_with_transactions(seed: u64) -> Plan {
+    plan(TRANSACTIONS_FROM + seed)
+}
+
+/// Returns whether the clients of a run subscribe in transactions.
+pub fn has_transactions(plan: &Plan) -> bool {
+    plan.features.contains(&Feature::Counts) && plan.seed >= TRANSACTIONS_FROM
 }
 
 /// A connection, whose number is also that of its channel.
@@ -241,7 +253,12 @@ impl CountsTest {
             let (prefix, un) = (prefix_of(channel), if is_active { "UN" } else { "" });
             let star = if prefix == "P" { "*" } else { "" };
             let line = format!("{prefix}{un}SUBSCRIBE c{channel}.{star}");
-            subscriber.link.send(world, &[words(&line)], TIMEOUT_US);
+            let mut requests = vec![words(&line)];
+            if has_transactions(&world.plan) && !is_active && prefix != "S" {
+                let command = ["INCR m", "GET n"][slot % 2];
+                requests = ["MULTI", command, line.as_str(), "EXEC"].map(words).into();
+            }
+            subscriber.link.send(world, &requests, TIMEOUT_US);
             subscriber.sent_us = now_us;
         }
         Some(subscriber)
@@ -286,4 +303,11 @@ fn counts_and_idle_times_are_true_at_their_place_in_the_order() {
     // Closing every subscriber would satisfy the checker.
     let closed = counts.get("subscriber closed").copied().unwrap_or(0);
     assert!(10 * closed < counts["subscription changed"], "{counts:?}");
+}
+
+#[test]
+fn a_subscription_of_a_transaction_is_counted_exactly_if_it_is_served() {
+    let Some(counts) = run_seeds(2, plan_with_transactions) else { return };
+    let closed = counts.get("subscriber closed").copied().unwrap_or(0);
+    assert!(5 * closed < counts["subscription changed"], "{counts:?}");
 }

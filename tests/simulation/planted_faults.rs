@@ -16,6 +16,7 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::IdleTimeIgnoresLaterWrite, crate::counts::plan),
     (Fault::SubscriptionConfirmedEarly, crate::counts::plan),
     (Fault::UnsubscribedBeforeLog, crate::counts::plan),
+    (Fault::LoggedChangeIgnored, crate::counts::plan_with_transactions),
     (Fault::ReturningSubscriberNotCounted, crate::counts::plan),
     (Fault::UnannouncedMessagesDropped, crate::counts::plan),
     (Fault::ChangedLibraryKept, crate::deferred_work::plan),

@@ -196,6 +196,10 @@ impl World {
                 (Action::Wait(_), None) => return,
                 // The features with subscribers decide whether that was necessary.
                 (Action::Close, _) if is_subscriber => return self.close_relay(front),
+                // The proxy cannot recover a logged transaction that subscribes.
+                (Action::Close, _) if crate::counts::has_transactions(&self.plan) => {
+                    return self.close_relay(front);
+                }
                 (Action::Close, _) => {
                     return self
                         .violate("hidden failovers", format!("connection {front} was closed"));

@@ -154,6 +154,8 @@ impl Registrar {
     pub(super) fn observe_changes(&mut self, items: &[Published]) -> BTreeMap<usize, Switch> {
         let observe = |(position, item): (usize, &Published)| {
             let TransactionChange { group, change } = TransactionChange::at(item)?;
+            let position =
+                if has_fault(Fault::LoggedChangeIgnored) { usize::MAX } else { position };
             Some((position, self.rosters.get_mut(&group)?.observe_change(change, self.now_us)?))
         };
         items.iter().enumerate().filter_map(observe).collect()
