@@ -20,11 +20,15 @@ pub enum Tally {
     Reserved,
     /// The limits that applied, in their own units.
     Limits,
+    /// The steps that were charged, but count towards no limit of their item.
+    ExemptSteps,
+    /// The same for bytes.
+    ExemptBytes,
 }
 
 #[cfg(feature = "planted-bugs")]
 thread_local! {
-    static TOTALS: [std::cell::Cell<u64>; 7] = const { [const { std::cell::Cell::new(0) }; 7] };
+    static TOTALS: [std::cell::Cell<u64>; 9] = const { [const { std::cell::Cell::new(0) }; 9] };
 }
 
 impl Tally {
@@ -39,7 +43,7 @@ impl Tally {
 
     /// Returns this thread's totals in the order of the variants, and resets them.
     #[cfg(feature = "planted-bugs")]
-    pub fn take_totals() -> [u64; 7] {
+    pub fn take_totals() -> [u64; 9] {
         TOTALS.with(|totals| totals.each_ref().map(std::cell::Cell::take))
     }
 }

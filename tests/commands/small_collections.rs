@@ -174,5 +174,5 @@ fn a_large_deletion_is_not_charged_for_each_leaf() {
         client.verify();
         charges
     });
-    assert!(new.steps <= old.steps && new.bytes <= old.bytes + (1 << 20), "{old:?} {new:?}");
+    assert!(new.steps <= old.steps && new.bytes <= old.bytes, "{old:?} {new:?}");
 }

@@ -507,6 +507,7 @@ impl<'a> Keyspace<'a> {
         let location = Location { space, id: allocation.id };
         allocation.id = self.new_id();
         let copy = Location { space: self.selected_space(), id: allocation.id };
+        let copied = self.copy_overhead(source.header.kind, &mut content, (location, copy))?;
         let (mut nodes, mut total, are_parts) = (Vec::new(), 0, content.has_order());
         content.all_nodes(self.rows.node_reader(are_parts), location, &mut |node, bytes| {
             total += if node == ORDER_NODE { 0 } else { bytes.len() as u64 };
@@ -522,6 +523,7 @@ impl<'a> Keyspace<'a> {
                 _ => self.rows.write_nodes(are_parts, |rows| rows.put(&copy.row(node), bytes)),
             }
         }
+        content.trees.extend(copied);
         Ok(content.encode().into())
     }
 
@@ -673,7 +675,8 @@ impl<'a> Keyspace<'a> {
         self.sizes().count_size(database, key, old, Some((&header, content)));
         let value = header.encode(content, &mut self.buffer);
         self.indexer().update_key(database, key, old, Some(&value))?;
-        with_key_row(space, key, |row| self.rows.put(row, value));
+        let overhead_bytes = self.overhead_bytes(&header, content);
+        with_key_row(space, key, |row| self.rows.put_with_overhead(row, value, overhead_bytes));
         Ok(())
     }
 

@@ -3,6 +3,7 @@
 //! `figures.txt` pins them. After an intended change, rewrite it with `UPDATE_GOLDENFILES=1`, and review the diff.
 
 mod calls;
+mod overhead;
 pub mod shapes;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,6 +39,10 @@ impl Reasons {
     }
 
     fn explain(&mut self, finding: &str, shape: &str, command: &str) -> bool {
+        // Nothing excuses a higher charge than at version 5.
+        if HIGHER_CHARGES[1].contains(&finding) {
+            return false;
+        }
         let reason = self.0.iter_mut().find(|([kind, shapes, commands], _)| {
             *kind == finding
                 && shapes.split("; ").any(|it| {
@@ -83,8 +88,11 @@ pub fn measure(client: &mut Client, line: &str) -> Option<(Traffic, Charges)> {
     Tally::take_totals();
     let ([.., reply], traffic) = traffic_of(|| ["MULTI", line, "EXEC"].map(|it| client.run(it)));
     let totals = Tally::take_totals();
-    let bytes = totals[Tally::Held as usize];
-    let charges = Charges { steps: totals[Tally::Steps as usize], bytes };
+    let net =
+        |all: Tally, exempt: Tally| totals[all as usize].saturating_sub(totals[exempt as usize]);
+    let (steps, bytes) =
+        (net(Tally::Steps, Tally::ExemptSteps), net(Tally::Held, Tally::ExemptBytes));
+    let charges = Charges { steps, bytes };
     let mut node = client.node.0.lock();
     (node.rows, node.index) = (rows, index);
     matches!(reply, Reply::Array(replies) if !is_error(&replies[0], ""))

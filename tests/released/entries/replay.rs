@@ -39,7 +39,12 @@ pub fn replay(release: &str) -> String {
     for log in &logs {
         Tally::take_totals();
         findings.replay(log, Replies::Wanted);
-        let totals = Tally::take_totals().map(|total| total.to_string());
+        let [totals @ .., exempt_steps, exempt_bytes] = Tally::take_totals();
+        let mut totals = Vec::from(totals.map(|total| total.to_string()));
+        // Only logs from cluster version 6 on have this column.
+        if (exempt_steps, exempt_bytes) != (0, 0) {
+            totals.push(format!("{exempt_steps}/{exempt_bytes}"));
+        }
         charges += &format!("{} {}\n", log.name, totals.join(" "));
         // A replica skips some of the master's work, and must reach the same state.
         findings.replay(log, Replies::Unwanted);

@@ -176,7 +176,7 @@ impl Applying<'_> {
     /// Charges a command's reply to the meter. Asks for a rollback if the command hit any limit.
     pub(super) fn enforce_limits(&self, outcome: Outcome) -> Result<Verdict, ApplyError> {
         let meter = self.keyspace.meter();
-        let exceeded = || meter.exceeded().map(|limit| over_budget(limit, meter.quota()));
+        let exceeded = || meter.exceeded().map(|limit| over_budget(limit, meter.stated_quota()));
         let reply = match outcome {
             Ok(reply) => reply,
             Err(Failure::Store(StoreError::OverBudget)) => {

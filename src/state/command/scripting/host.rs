@@ -228,6 +228,8 @@ pub(super) struct FromLog<'k, 'a> {
     /// The cost of the Redis commands that the script has called, in Lua instructions, that has not
     /// been charged to the interpreter yet; see [`Host::take_instructions`].
     uncounted_instructions: u64,
+    /// The overhead that costs no instructions. It can at most double the script's work.
+    exempt_steps_left: u64,
     seed: u64,
     failure: Option<Failure>,
 }
@@ -247,6 +249,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
             limits,
             uncounted_instructions: 0,
             seed,
+            exempt_steps_left: limits.instructions / STEP_COST,
             refuses_additions: context.maxmemory().is_out_of_memory && job.may_not_add_first(),
             context,
             read_only: job.read_only,
@@ -265,7 +268,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
 
     /// Returns the size of the long values that the script has written.
     fn held_bytes(&self) -> u64 {
-        self.context.script_rows().map_or(0, |rows| rows.limited_bytes())
+        self.context.script_rows().map_or(0, |rows| rows.bytes)
     }
 
     /// Returns the failure that stopped the script, or `None` if the script was stopped for writing
@@ -385,11 +388,16 @@ impl Admitting for FromLog<'_, '_> {
         self.commands += 1;
         trace::record(Some(self.context.selected()), args);
         let (changes, steps) = (self.context.changes(), self.context.meter().steps());
+        let exempt_before = self.context.meter().exempt_steps();
         let reply = self.run_within_limits(call, reads_reply).map_err(|error| {
             self.failure = Some(error);
             Stopped
         })?;
-        self.uncounted_instructions += (self.context.meter().steps() - steps) * STEP_COST;
+        let spent = self.context.meter().steps() - steps;
+        let exempt = self.context.meter().exempt_steps().saturating_sub(exempt_before);
+        let exempt = exempt.min(spent).min(self.exempt_steps_left);
+        self.exempt_steps_left -= exempt;
+        self.uncounted_instructions += (spent - exempt) * STEP_COST;
         let has_continued = || self.context.scripts().cursors.borrow().has_continued;
         if spec.does(Behaviour::Scans) && !(spec.does(Behaviour::HasCursor) && has_continued()) {
             let deletions = self.context.script_rows().map_or(0, |rows| rows.deletions);

@@ -206,7 +206,7 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
         stream.put_pending(group, &pending, before.as_ref())?;
         replies.push(claimed_reply(&stream, entry, call.just_id, &mut delivery)?);
     }
-    stream.reschedule(group, rescheduled)?;
+    stream.overhead(|it| it.reschedule(group, rescheduled))?;
     mark_seen(&mut stream, group, consumer, (now_ms, !replies.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(replies))

@@ -322,7 +322,7 @@ fn set_id(keyspace: &mut Keyspace, call: SetId) -> Outcome {
     stream.put_state(StreamState { last: call.last, deleted, added, ..state })?;
     if call.last < state.last && stream.rules().schedules_claims {
         // A trimmed entry that is still pending can now be added again.
-        for (_, group) in stream.groups()? {
+        for (_, group) in stream.overhead(|it| it.groups())? {
             stream.set_oldest_delivery(group, None)?;
         }
     }

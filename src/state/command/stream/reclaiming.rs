@@ -77,7 +77,7 @@ pub(super) fn find(
     if !stream.rules().schedules_claims {
         return find_in_v5(stream, group, (idle_ms, now_ms), wanted, idle);
     }
-    if let Some(found) = stream.take_idle(group, (idle_ms, now_ms), rest)? {
+    if let Some(found) = stream.overhead(|it| it.take_idle(group, (idle_ms, now_ms), rest))? {
         idle.extend(found);
         return Ok(idle);
     }

@@ -92,7 +92,7 @@ fn release(keyspace: &mut Keyspace, call: Release) -> Outcome {
             forced.extend(before.is_none().then_some((0, id)));
         }
     }
-    stream.reschedule(group, forced)?;
+    stream.overhead(|it| it.reschedule(group, forced))?;
     stream.finish()?;
     Ok(Reply::Integer(released))
 }

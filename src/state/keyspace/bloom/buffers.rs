@@ -117,7 +117,9 @@ impl Buffer {
         for bit in bits {
             value.extend_from_slice(&(bit - start).to_be_bytes()[8 - width..]);
         }
-        filter.put_element(self.tree(), &self.name(), &value).map(drop)
+        // The buffer needs room before its node is written.
+        filter.keyspace.meter().exempt(0, value.len() as u64);
+        filter.overhead(|it| it.put_element(self.tree(), &self.name(), &value)).map(drop)
     }
 
     /// Adds bits that the buffer covers.

@@ -473,6 +473,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     /// row.
     pub(super) fn write_nodes(mut self) -> (&'k mut Keyspace<'a>, Content) {
         self.write_order();
+        self.keyspace.rows.overhead(|rows| self.cache.write_overhead(rows));
         let are_parts = !matches!(self.order, OrderRow::Absent);
         let next_node = self.cache.next_node() | if self.has_order() { ORDER_NODE } else { 0 };
         let Collection { keyspace, bytes, stale, trees, cache, .. } = self;

@@ -41,11 +41,20 @@ impl Keyspace<'_> {
             self.indexer().keep_texts(database, key)?;
         }
         if !stored.header.is_paged {
-            return self.free_nodes(space, &Content::decode(&stored.content())?);
+            let content = Content::decode(&stored.content())?;
+            // Buffers and schedules also decide whether the other nodes are deleted at once or queued.
+            let before = self.meter().is_overhead.replace(self.has_overhead(stored.header.kind));
+            let freed = self.free_nodes(space, &content);
+            self.meter().is_overhead.set(before);
+            return freed;
         }
         let table = PageTable::decode(&stored.raw_content())?;
         match self.has_parts(&stored.header) {
-            true => self.free_parts(table.location(space), table.leaves()),
+            true => {
+                // A string in one row is freed without reading that row again.
+                self.meter().exempt(1, 0);
+                self.free_parts(table.location(space), table.leaves());
+            }
             false => self.free_subtrees(table.location(space), &table.leaves()),
         }
         Ok(())

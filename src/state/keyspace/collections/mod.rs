@@ -9,5 +9,6 @@ pub(super) mod garbage_queue;
 pub(super) mod layouts;
 pub(super) mod measuring;
 mod ordering;
+mod overhead;
 pub(super) mod reading;
 pub(super) mod stale_members;

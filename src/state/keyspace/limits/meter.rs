@@ -10,6 +10,9 @@
 //!   not counted, and the caller may repeat the read with a larger quota.
 //! - A write reports what it has done ([`Meter::spend`], [`Meter::hold`]). Once that exceeds the
 //!   quota, every later read fails with [`StoreError::OverBudget`], and the item is rolled back.
+//!
+//! Cluster version 6 keeps rows that earlier versions lack, and what fitted a quota must still fit. Their
+//! *overhead* is counted like all work, so it can end a log entry, but it raises its item's quota by as much.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -24,6 +27,10 @@ pub const ROW_BYTES_MAX: usize = 20 << 20;
 
 /// This many bytes of a value count as one step.
 pub(in crate::keyspace) const STEP_BYTES: usize = 8 << 10;
+
+/// The most overhead that is exempt in one item. The amounts are part of cluster version 6.
+const EXEMPT_MAX: Quota = Quota { steps: Quota::ITEM.steps, bytes: 128 << 20 };
+const NOTHING: Quota = Quota { steps: 0, bytes: 0 };
 
 /// Returns the work charged for reading a row with this value.
 pub(in crate::keyspace) fn steps_of(value: &[u8]) -> u64 {
@@ -111,6 +118,10 @@ pub struct Meter<'a> {
     is_tentative: Cell<bool>,
     /// Whether the item can still use [`Meter::begin_exemption`].
     has_exemption: Cell<bool>,
+    /// The part of `quota` that [`Meter::exempt`] has added.
+    exempted: Cell<Quota>,
+    /// Whether the steps and rows that are charged now are overhead.
+    pub(in crate::keyspace) is_overhead: Cell<bool>,
     /// The meter of the log entry that a read is part of. It counts the read's work too.
     pub(in crate::keyspace) outer: Option<&'a Meter<'a>>,
     /// A cancellation flag. Once it is true, no further work is allowed.
@@ -131,6 +142,7 @@ pub struct Checkpoint {
     query_steps: u64,
     bytes: u64,
     has_exemption: bool,
+    exempted: Quota,
 }
 
 impl Meter<'_> {
@@ -144,6 +156,8 @@ impl Meter<'_> {
             exceeded: Cell::new(None),
             is_tentative: Cell::new(false),
             has_exemption: Cell::new(false),
+            exempted: Cell::new(NOTHING),
+            is_overhead: Cell::new(false),
             outer: None,
             stop: None,
             pace: None,
@@ -156,6 +170,7 @@ impl Meter<'_> {
     pub fn allow(&self, quota: Quota) {
         Tally::Limits.add(quota.steps.wrapping_add(quota.bytes));
         self.quota.set(quota);
+        self.exempted.set(NOTHING);
         self.first_step.set(self.steps());
         self.bytes.set(0);
     }
@@ -188,7 +203,43 @@ impl Meter<'_> {
         Tally::Limits.add(quota.steps.wrapping_add(quota.bytes));
         if !self.is_tentative() {
             let Quota { steps, bytes } = self.quota();
-            self.quota.set(Quota { steps: steps.max(quota.steps), bytes: bytes.max(quota.bytes) });
+            let exempted = self.exempted.get();
+            self.quota.set(Quota {
+                steps: steps.max(quota.steps.saturating_add(exempted.steps)),
+                bytes: bytes.max(quota.bytes.saturating_add(exempted.bytes)),
+            });
+        }
+    }
+
+    /// Makes room for overhead, up to [`EXEMPT_MAX`]. A tentative item gets none, because it can be repeated.
+    pub(in crate::keyspace) fn exempt(&self, steps: u64, bytes: u64) {
+        let (quota, before) = (self.quota(), self.exempted.get());
+        if quota.steps == u64::MAX || self.is_tentative() {
+            return;
+        }
+        let steps = steps.min(EXEMPT_MAX.steps - before.steps);
+        let bytes = bytes.min(EXEMPT_MAX.bytes - before.bytes);
+        Tally::ExemptSteps.add(steps);
+        Tally::ExemptBytes.add(bytes);
+        let raised = |it: Quota| Quota {
+            steps: it.steps.saturating_add(steps),
+            bytes: it.bytes.saturating_add(bytes),
+        };
+        self.quota.set(raised(quota));
+        self.exempted.set(raised(before));
+    }
+
+    /// Returns the part of the item's work that was exempt.
+    pub(crate) fn exempt_steps(&self) -> u64 {
+        self.exempted.get().steps
+    }
+
+    /// Returns the quota that an error names, which leaves out the room for overhead.
+    pub(crate) fn stated_quota(&self) -> Quota {
+        let (quota, exempted) = (self.quota(), self.exempted.get());
+        Quota {
+            steps: quota.steps.saturating_sub(exempted.steps),
+            bytes: quota.bytes.saturating_sub(exempted.bytes),
         }
     }
 
@@ -340,6 +391,9 @@ impl Meter<'_> {
 
     /// Charges work that a write has done.
     pub fn spend(&self, steps: u64) {
+        if self.is_overhead.get() {
+            self.exempt(steps, 0);
+        }
         Tally::Steps.add(steps);
         self.steps.set(self.steps().saturating_add(steps));
         if self.steps() - self.first_step.get() > self.quota().steps {
@@ -389,7 +443,8 @@ impl Meter<'_> {
         let (quota, first_step) = (self.quota(), self.first_step.get());
         let (steps, query_steps) = (self.steps(), self.query_steps());
         let (bytes, has_exemption) = (self.bytes(), self.has_exemption.get());
-        Checkpoint { quota, steps, first_step, query_steps, bytes, has_exemption }
+        let exempted = self.exempted.get();
+        Checkpoint { quota, steps, first_step, query_steps, bytes, has_exemption, exempted }
     }
 
     /// Resets the counts to their saved values. A limit that was exceeded stays exceeded.
@@ -400,6 +455,7 @@ impl Meter<'_> {
         self.query_steps.set(checkpoint.query_steps);
         self.bytes.set(checkpoint.bytes);
         self.has_exemption.set(checkpoint.has_exemption);
+        self.exempted.set(checkpoint.exempted);
     }
 }
 
@@ -419,6 +475,25 @@ mod tests {
             assert_eq!(meter.exceeded(), Some(Limit::Steps));
             meter.end_item();
         }
+    }
+
+    #[test]
+    fn each_item_has_bounded_room_for_overhead() {
+        let meter = Meter::new(Quota::UNLIMITED);
+        for _ in 0..2 {
+            meter.begin_item(None);
+            let start = meter.checkpoint();
+            meter.exempt(5, 5);
+            meter.restore(&start);
+            (0..2).for_each(|_| meter.exempt(u64::MAX, u64::MAX));
+            meter.spend(EXEMPT_MAX.steps);
+            meter.hold(EXEMPT_MAX.bytes);
+            assert_eq!((meter.left(), meter.stated_quota()), (Quota::ITEM, Quota::ITEM));
+            meter.end_item();
+        }
+        meter.begin_item(Some(NOTHING));
+        meter.exempt(5, 5);
+        assert_eq!(meter.left(), NOTHING);
     }
 
     #[test]

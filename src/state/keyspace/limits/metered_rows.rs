@@ -3,7 +3,7 @@
 //!
 //! Cluster version 6 divides some values that were one row into *parts*: the leaves of an ordered hash or set,
 //! and the pages of a string of up to 128 KiB. What fitted a limit must still fit, so parts cost no steps,
-//! and together no more memory than that row. Only their tombstones count in full, because a loop can
+//! and together no more memory than that row. Their tombstones are overhead (`meter.rs`), because a loop can
 //! produce any number of them.
 
 use std::cell::Cell;
@@ -40,7 +40,6 @@ type RowSizes = foldhash::HashMap<u64, u64>;
 #[derive(Default)]
 pub struct ScriptRows {
     long_values: RowSizes,
-    exempt_bytes: u64,
     /// The total size of the long values. The limit on a script's arguments does not bound it,
     /// because a short command can create a long value.
     pub bytes: u64,
@@ -49,11 +48,6 @@ pub struct ScriptRows {
 }
 
 impl ScriptRows {
-    /// Returns the part of `bytes` that counts towards the script's limit.
-    pub(crate) fn limited_bytes(&self) -> u64 {
-        self.bytes.saturating_sub(self.exempt_bytes)
-    }
-
     fn set(&mut self, row: &[u8], length: usize) {
         self.bytes -= self.long_values.remove(&xxh3_64(row)).unwrap_or(0);
         if length >= SCRIPT_VALUE_BYTES_MIN {
@@ -94,6 +88,8 @@ pub(in crate::keyspace) struct MeteredRows<'a> {
     deleted_rows: Option<DeletedRows>,
     row_sizes: RowSizes,
     writes_parts: bool,
+    /// The overhead in the value that is being written.
+    overhead_bytes: usize,
 }
 
 impl<'a> MeteredRows<'a> {
@@ -109,6 +105,7 @@ impl<'a> MeteredRows<'a> {
             deleted_rows: None,
             row_sizes: RowSizes::default(),
             writes_parts: false,
+            overhead_bytes: 0,
         }
     }
 
@@ -178,15 +175,19 @@ impl<'a> MeteredRows<'a> {
             || self.script_rows.as_ref().is_some_and(|it| it.long_values.contains_key(&hash))
     }
 
-    /// Leaves rows of this size out of a script's limit, and adds them to the item's quota until that has
-    /// grown by `growth_bytes_max`.
-    pub fn exempt(&mut self, bytes: u64, growth_bytes_max: u64) {
-        if let Some(script_rows) = &mut self.script_rows {
-            script_rows.exempt_bytes += bytes;
-        }
-        let raised = self.meter.quota().bytes.saturating_add(bytes);
-        self.meter
-            .raise(Quota { steps: 0, bytes: raised.min(Quota::ITEM.bytes + growth_bytes_max) });
+    /// Calls `work`, whose steps and rows are overhead.
+    pub fn overhead<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.meter.is_overhead.replace(true);
+        let result = work(self);
+        self.meter.is_overhead.set(before);
+        result
+    }
+
+    /// Writes a value of which `overhead_bytes` are overhead.
+    pub fn put_with_overhead(&mut self, row: &[u8], value: Bytes, overhead_bytes: usize) {
+        self.overhead_bytes = overhead_bytes;
+        self.put(row, value);
+        self.overhead_bytes = 0;
     }
 
     fn count(&self, value: &[u8]) {
@@ -201,9 +202,12 @@ impl<'a> MeteredRows<'a> {
     fn hold_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
         let part_bytes = value_bytes.filter(|_| self.writes_parts);
         let part_bytes = part_bytes.map(|bytes| bytes.saturating_sub(PART_REFERENCE_BYTES));
+        let is_overhead =
+            self.meter.is_overhead.get() || self.writes_parts && value_bytes.is_none();
         if let Some(script_rows) = &mut self.script_rows {
-            script_rows.set(row, part_bytes.or(value_bytes).unwrap_or(0));
-            script_rows.deletions += u64::from(value_bytes.is_none() && !self.writes_parts);
+            let length = part_bytes.or(value_bytes).filter(|_| !is_overhead).unwrap_or(0);
+            script_rows.set(row, length.saturating_sub(self.overhead_bytes));
+            script_rows.deletions += u64::from(value_bytes.is_none() && !is_overhead);
         }
         if !self.meter.is_enforced() {
             return;
@@ -218,6 +222,10 @@ impl<'a> MeteredRows<'a> {
         let bytes = part_bytes.map_or(size as u64 + ROW_OVERHEAD_BYTES, |bytes| bytes as u64);
         let is_tracked = self.meter.bytes() + bytes > UNTRACKED_BYTES_MAX;
         let old = if is_tracked { self.row_sizes.insert(xxh3_64(row), bytes) } else { None };
+        let exempt_bytes = if is_overhead { bytes } else { self.overhead_bytes as u64 };
+        if exempt_bytes > 0 {
+            self.meter.exempt(0, exempt_bytes);
+        }
         self.meter.replace(old.unwrap_or(0), bytes);
     }
 }

@@ -152,6 +152,9 @@ impl Collection<'_, '_> {
             Some(time_ms) => {
                 self.put_element(GROUPS, &group.prefix(OLDEST), &time_ms.to_be_bytes()).map(drop)
             }
+            None if self.rules().schedules_claims => {
+                self.overhead(|it| it.remove_all(&group.prefix(OLDEST)))
+            }
             None => self.remove_all(&group.prefix(OLDEST)),
         }
     }

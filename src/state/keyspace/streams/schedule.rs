@@ -5,8 +5,8 @@
 //! Every pending entry that exists has a record, except in the ranges that [`Schedule`] names. A command
 //! that would break that rule adds the record, or drops the schedule.
 //!
-//! Cluster version 5 has no schedule, and what fits a limit on bytes there must still fit. So the records do
-//! not count towards those limits, and a write that holds much memory adds only a few.
+//! Cluster version 5 has no schedule, so the work on it is overhead (`limits/meter.rs`). A write that holds much
+//! memory adds only a few records.
 //!
 //! All nodes must use the same constants.
 
@@ -24,9 +24,8 @@ const SCHEDULED_AT_ONCE_MAX: usize = if cfg!(test) { 100 } else { 1 << 20 };
 /// A call adds only this many once its write holds [`BUILDING_BYTES_MAX`].
 const SCHEDULED_AT_ONCE_MIN: usize = if cfg!(test) { 10 } else { 1024 };
 const BUILDING_BYTES_MAX: u64 = 64 << 20;
-/// The memory of a record, and that of the existing tree nodes which adjacent records rewrite.
+/// The memory of a record.
 const RECORD_BYTES: u64 = 40;
-const PATH_BYTES: u64 = 8 << 10;
 const MERGED_RECORDS: usize = 4096;
 /// Building a schedule again is cheaper than correcting a quarter of it. These bound that number of records.
 const OUTDATED_MIN: u64 = 256;
@@ -95,8 +94,8 @@ impl Collection<'_, '_> {
             ([&prefix[..], &time_ms.to_be_bytes(), &id.bytes()].concat(), Vec::new())
         };
         for batch in records.chunks(MERGED_RECORDS) {
-            let exempt_bytes = batch.len() as u64 * RECORD_BYTES + PATH_BYTES;
-            self.keyspace.rows.exempt(exempt_bytes, BUILDING_BYTES_MAX);
+            // The records need room before their nodes are written.
+            self.keyspace.meter().exempt(0, batch.len() as u64 * RECORD_BYTES);
             self.merge_records(&batch.iter().map(element).collect::<Vec<Element>>())?;
         }
         Ok(())

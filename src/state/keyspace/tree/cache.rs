@@ -1,6 +1,6 @@
 //! Caches tree nodes while a collection is edited, so that each node is read and written once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
@@ -24,6 +24,9 @@ pub struct Cache {
     nodes: BTreeMap<u64, Option<Data>>,
     /// The total size in bytes of the cached nodes.
     bytes: usize,
+    /// Whether the nodes that are edited now are overhead (`limits/meter.rs`), and those that were.
+    pub(in crate::keyspace) is_overhead: bool,
+    overhead: BTreeSet<u64>,
 }
 
 impl Cache {
@@ -31,13 +34,34 @@ impl Cache {
     /// node.
     pub fn new(location: Location, next_node: u64, truncates_separators: bool) -> Cache {
         let (first_new, nodes, keeps_order) = (next_node, BTreeMap::new(), None);
-        Cache { location, next_node, first_new, truncates_separators, keeps_order, nodes, bytes: 0 }
+        Cache {
+            location,
+            next_node,
+            first_new,
+            truncates_separators,
+            keeps_order,
+            nodes,
+            bytes: 0,
+            is_overhead: false,
+            overhead: BTreeSet::new(),
+        }
     }
 
     /// Writes the changes and empties the cache.
     pub fn flush(&mut self, rows: &mut dyn RowsMut) {
         let empty = Cache::new(self.location, self.next_node, self.truncates_separators);
+        let empty = Cache { is_overhead: self.is_overhead, ..empty };
         std::mem::replace(self, empty).write(rows);
+    }
+
+    /// Writes the changed nodes that are overhead, and removes them from the cache.
+    pub(in crate::keyspace) fn write_overhead(&mut self, rows: &mut dyn RowsMut) {
+        while let Some(node) = self.overhead.pop_first() {
+            let old = self.nodes.remove(&node);
+            if let Some(data) = self.release(old) {
+                write_node(rows, self.location, node, data);
+            }
+        }
     }
 
     /// Returns the total size in bytes of the tree nodes that are held in memory.
@@ -70,6 +94,7 @@ impl Cache {
     }
 
     pub(super) fn put(&mut self, node: u64, data: Data) {
+        self.overhead.extend(self.is_overhead.then_some(node));
         self.bytes += data.len();
         let old = self.nodes.insert(node, Some(data));
         self.release(old);
@@ -89,6 +114,7 @@ impl Cache {
     }
 
     pub(super) fn delete(&mut self, node: u64) {
+        self.overhead.extend(self.is_overhead.then_some(node));
         let old = match node < self.first_new {
             true => self.nodes.insert(node, None),
             false => self.nodes.remove(&node),
@@ -99,13 +125,17 @@ impl Cache {
     /// Writes the modified B-tree nodes to the store, and removes the rows of deleted nodes.
     pub fn write(self, rows: &mut dyn RowsMut) {
         for (node, data) in self.nodes {
-            let row = self.location.row(node);
-            match data {
-                Some(Data::Owned(bytes)) => rows.put(&row, Bytes::from(bytes)),
-                Some(Data::Shared(_)) => {}
-                None => rows.delete(&row),
-            }
+            write_node(rows, self.location, node, data);
         }
+    }
+}
+
+fn write_node(rows: &mut dyn RowsMut, location: Location, node: u64, data: Option<Data>) {
+    let row = location.row(node);
+    match data {
+        Some(Data::Owned(bytes)) => rows.put(&row, Bytes::from(bytes)),
+        Some(Data::Shared(_)) => {}
+        None => rows.delete(&row),
     }
 }
 

@@ -251,6 +251,14 @@ impl Content {
         content.first() == Some(&LARGE) && next_node.is_some_and(|it| it & ORDER_NODE != 0)
     }
 
+    /// Returns the size of the roots from `tree` on, in an encoded content without stale members.
+    pub(in crate::keyspace) fn root_bytes_from(content: &[u8], tree: usize) -> Option<usize> {
+        let first = (content.first() == Some(&LARGE)).then_some(LARGE_BYTES)?;
+        let start =
+            (0..tree).try_fold(first, |at, _| string_at(content, at + 1).map(|it| it.end))?;
+        content.len().checked_sub(start)
+    }
+
     /// Returns the children of all roots, and the row with the insertion order as a further leaf.
     pub fn root_children(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
