@@ -10,7 +10,7 @@ use super::attachment::Phase;
 use super::audit::Reporter;
 use super::commands::admin;
 use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
-use super::large_reply::{LARGE_BYTES_MIN, append_bulk};
+use super::large_reply;
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
 use super::resolution::{Resolution, RoundState, resolve};
@@ -109,15 +109,13 @@ impl Responder<'_> {
 
     /// Like [`Responder::send`], but avoids a second copy of a very long string.
     fn send_owned(&mut self, reply: Reply) {
-        match reply {
-            Reply::Bulk(string)
-                if string.len() >= LARGE_BYTES_MIN
-                    && self.state.reply_mode.is_on()
-                    && !self.client.is_changing_subscriptions() =>
-            {
-                append_bulk(string, self.out);
-            }
-            reply => self.send(&reply),
+        if large_reply::has_large_string(&reply)
+            && self.state.reply_mode.is_on()
+            && !self.client.is_changing_subscriptions()
+        {
+            large_reply::append(reply, self.client.protocol(), self.out);
+        } else {
+            self.send(&reply);
         }
     }
 
@@ -458,7 +456,7 @@ impl Responder<'_> {
             Some(layout) if layout.has_deferred() && matches!(reply, Reply::Array(_)) => {
                 self.state.applied = Some((layout, reply));
             }
-            Some(layout) => self.send(&layout.finish(self.shared, self.client, reply)),
+            Some(layout) => self.send_owned(layout.finish(self.shared, self.client, reply)),
             None => self.send(&reply),
         }
     }
@@ -477,7 +475,7 @@ impl Responder<'_> {
             // its UNSUBSCRIBE.
             self.deliver();
         }
-        self.send(&reply);
+        self.send_owned(reply);
         self.deliver();
     }
 
