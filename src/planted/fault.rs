@@ -23,6 +23,10 @@ pub enum Fault {
     DeletedTextsCounted,
     /// `XREADGROUP CLAIM` does not learn that an entry has got an earlier delivery time.
     BackdatedEntryNotScheduled,
+    /// A full buffer of a Bloom filter overwrites the earlier bits of a block.
+    BufferOverwritesBlock,
+    /// A removed element stays in the insertion order of its hash or set.
+    RemovedElementStaysInOrder,
     /// A reply that waits for a debt is not sent when that is repaid.
     RepaidReplyStaysHeld,
     /// A restarted node does not index the stored list of deleted keys.

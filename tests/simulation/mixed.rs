@@ -62,6 +62,20 @@ pub fn plan_with(seed: u64, features: &[Feature]) -> Plan {
     if plan.has(Feature::Proxy) { crate::proxy::adjust(plan) } else { plan }
 }
 
+/// Returns the parameters of a run with buffered filters and ordered collections.
+pub fn plan_of_divided_values(seed: u64) -> Plan {
+    let plan = plan_with(seed, &[Feature::Collections, Feature::Filters]);
+    Plan { sizes: plan.sizes.for_divided_values(), ..plan }
+}
+
+#[test]
+fn divided_values_survive_faults() {
+    let Some(counts) = run_seeds(3, plan_of_divided_values) else { return };
+    for what in ["collection", "filter"] {
+        assert!(counts.get(what).is_some_and(|count| *count > 0), "never: {what}");
+    }
+}
+
 #[test]
 fn features_work_together() {
     let Some(counts) = run_seeds(12, plan) else { return };

@@ -22,6 +22,8 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::ChangedLibraryKept, crate::deferred_work::plan),
     (Fault::DeletedTextsCounted, crate::deferred_work::plan),
     (Fault::BackdatedEntryNotScheduled, crate::deferred_work::plan),
+    (Fault::BufferOverwritesBlock, crate::mixed::plan_of_divided_values),
+    (Fault::RemovedElementStaysInOrder, crate::mixed::plan_of_divided_values),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),
     (Fault::DoubtNotPassedOn, crate::outages::plan),

@@ -25,6 +25,8 @@ pub struct Sizes {
     pub script_bytes: usize,
     /// How much the cache of `eviction.rs` may hold beside the data of other features.
     pub cache_bytes: u64,
+    /// The capacity of a new Bloom filter.
+    pub filter_capacity: usize,
 }
 
 impl Sizes {
@@ -36,7 +38,13 @@ impl Sizes {
             databases: [16, 17, 256][rng.usize(..3)],
             script_bytes: [1 << 20, (1 << 20) + 1, 2 << 20][rng.usize(..3)],
             cache_bytes: [4_000, 12_000, 24_000][rng.usize(..3)],
+            filter_capacity: 8,
         }
+    }
+
+    /// Returns sizes at which filters have buffers, and hashes and sets keep their order in several leaves.
+    pub fn for_divided_values(self) -> Sizes {
+        Sizes { value_bytes: 62, elements: 48, filter_capacity: 2000, ..self }
     }
 
     /// Returns a text that begins with `start`, and is often about as long as the run's threshold.

@@ -24,7 +24,7 @@ impl Model for Filter {
     const FEED: &str = "MAXLEN 9999";
     const INDEX: &str = "ON HASH PREFIX 1 filter: SCHEMA field TAG";
 
-    fn edit(&mut self, key: &str, _: &Sizes, rng: &mut Rng) -> Request {
+    fn edit(&mut self, key: &str, sizes: &Sizes, rng: &mut Rng) -> Request {
         if rng.u8(..16) == 0 {
             self.0.clear();
             return words(&format!("DEL {key}"));
@@ -32,7 +32,8 @@ impl Model for Filter {
         let items: Vec<u16> = (0..rng.u8(1..20)).map(|_| rng.u16(..ITEMS)).collect();
         self.0.extend(&items);
         let items: String = items.iter().map(|item| format!(" {item}")).collect();
-        words(&format!("BF.INSERT {key} CAPACITY 8 ERROR {ERROR_RATE} ITEMS{items}"))
+        let capacity = sizes.filter_capacity;
+        words(&format!("BF.INSERT {key} CAPACITY {capacity} ERROR {ERROR_RATE} ITEMS{items}"))
     }
 
     fn read(key: &str) -> Request {
