@@ -35,7 +35,9 @@ impl Advice<'_> {
              the next command.\n",
             KEYS.amount(remaining(left))
         );
-        let (command, mut selection, mut policy) = (self.command(), String::new(), String::new());
+        let (lenient, mut selection, mut policy) = (self.command(), String::new(), String::new());
+        let command =
+            format!("{lenient}{}", if self.args.writes.strict { " --strict" } else { "" });
         selection.extend(self.args.db.iter().map(|db| option("--db", db)));
         selection.extend(self.args.patterns.iter().map(|it| option("--match", it)));
         policy.extend(self.args.replace.then_some(" --replace"));
@@ -48,6 +50,14 @@ impl Advice<'_> {
                 &format!("To restore the expired keys too:\n{command}{selection} --renew-ttls\n");
         }
         let first = &self.args.writes.undo[0];
+        if left.contains_key(&Reason::TooLarge) {
+            return format!(
+                "{text}To set the keys back in several transactions, after you have stopped their clients:\n\
+                 {lenient}{selection}{policy}\n\
+                 To do that while clients write, and keep what they have written under other names:\n\
+                 {command}{selection} --replace --keep-both new:{first}:\n"
+            );
+        }
         format!(
             "{text}To keep the keys that are in use, and get their old values under other names:\n\
              {command}{selection} --keep-both old:{first}:\n\
@@ -71,7 +81,6 @@ impl Advice<'_> {
         line.extend(writes.by_key.iter().map(|it| option("--by-key", it)));
         line.extend(args.renew_ttls.then_some(" --renew-ttls"));
         line.extend(args.skip_failed_commands.then_some(" --skip-failed-commands"));
-        line.extend(writes.strict.then_some(" --strict"));
         line
     }
 }
@@ -95,5 +104,6 @@ fn describe(reason: Reason) -> &'static str {
             "may hold the only copy of data from a key that has expired since"
         }
         Reason::SourceLost => "may hold the only copy of data that its source has lost since",
+        Reason::TooLarge => "changed together with more keys than one transaction can set back",
     }
 }

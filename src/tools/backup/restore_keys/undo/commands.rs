@@ -45,7 +45,7 @@ impl Commands {
         stage: &mut Stage,
         progress: &Progress,
     ) -> Result<(), Stop> {
-        let sets_back = decided.steps.iter().any(|(_, step)| matches!(step, Step::SetBack { .. }));
+        let sets_back = decided.sets_back();
         let is_guarded = sets_back && !undo.policy().discards();
         for (key, step) in &decided.steps {
             let (db, name, other_name) = (key.key.db, &key.key.name, undo.other_name(key, *step));

@@ -75,6 +75,8 @@ pub enum Reason {
     PartnerExpired,
     /// Its group holds a copy of data that its source may have lost.
     SourceLost,
+    /// Its group may have moved data and needs several transactions, so a write could stop it halfway.
+    TooLarge,
 }
 
 impl Reason {
@@ -91,6 +93,8 @@ pub(super) enum Fact {
     Exists,
     Expired,
     SourceLost,
+    /// The key needs another transaction than the first.
+    Divided,
 }
 
 pub(super) type Facts = BTreeSet<Fact>;
@@ -100,6 +104,8 @@ pub(super) type Facts = BTreeSet<Fact>;
 pub(super) struct Policy {
     pub replaces: bool,
     pub keeps_both: bool,
+    /// Whether a group also stays because of a risk that is otherwise a warning.
+    pub is_strict: bool,
 }
 
 impl Policy {
@@ -133,11 +139,12 @@ impl Policy {
             return Step::Ignore;
         }
         let loss = loss(group, facts);
+        let is_too_large = self.is_strict && group.moves && facts.contains(&Fact::Divided);
         let obstacle = match () {
             () if group.is_cut => Some(Reason::PartnerNotSelected),
             () if self.replaces => None,
             () if facts.contains(&Fact::InUse) => Some(Reason::PartnerInUse),
-            () => loss,
+            () => loss.or(is_too_large.then_some(Reason::TooLarge)),
         };
         if key.old_value.is_none() && !key.exists() {
             return Step::StayAbsent;
@@ -168,6 +175,7 @@ impl Policy {
             key.old_value.is_some() && !key.record.is_copied && key.later < Later::Deleted;
         match reason {
             None => Step::SetBack { saves: self.keeps_both && has_unique_data },
+            Some(Reason::TooLarge) => Step::Leave(Reason::TooLarge),
             Some(reason) if !self.keeps_both || self.replaces => Step::Leave(reason),
             Some(_) if lacks_copy => Step::Copy,
             Some(_) => Step::Leave(Reason::KeptBoth),

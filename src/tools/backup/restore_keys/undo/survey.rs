@@ -1,6 +1,6 @@
 //! Compares the keys with the cluster, and makes the plan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
 use bytes::Bytes;
@@ -28,12 +28,20 @@ pub(super) struct Decided<'k> {
     pub now_ms: u64,
 }
 
+impl Decided<'_> {
+    pub fn sets_back(&self) -> bool {
+        self.steps.iter().any(|(_, step)| matches!(step, Step::SetBack { .. }))
+    }
+}
+
 /// Decides parts by the present state of the cluster.
 pub(super) struct Observer<'a> {
     undo: &'a WriteUndo,
     clock: ClusterClock,
     /// The facts of the groups that have several parts.
     large: BTreeMap<u32, Facts>,
+    /// Those of them that have moved no data, and of which a part is set back.
+    begun: BTreeSet<u32>,
 }
 
 impl<'a> Observer<'a> {
@@ -44,7 +52,7 @@ impl<'a> Observer<'a> {
         progress: &Progress,
     ) -> anyhow::Result<Observer<'a>> {
         let clock = ClusterClock::read(master)?;
-        let mut observer = Observer { undo, clock, large: BTreeMap::new() };
+        let mut observer = Observer { undo, clock, large: BTreeMap::new(), begun: BTreeSet::new() };
         undo.parts.each_batch(&mut |parts| {
             for part in parts.iter().filter(|part| !part.is_whole) {
                 for decided in observer.decide(master, std::slice::from_ref(part), progress)? {
@@ -61,6 +69,20 @@ impl<'a> Observer<'a> {
     /// Notes that a part is divided, so that its facts hold for each piece.
     pub fn divide(&mut self, decided: &Decided) {
         self.large.entry(decided.part.group).or_default().extend(decided.facts.iter().copied());
+    }
+
+    /// Notes that the transaction of a part has committed.
+    pub fn note_written(&mut self, decided: &Decided) {
+        if !decided.part.is_whole && !decided.group.moves && decided.sets_back() {
+            self.begun.insert(decided.part.group);
+        }
+    }
+
+    /// Returns whether a group has several parts, and a write to one of its keys holds back no other.
+    pub fn completes(&self, decided: &Decided) -> bool {
+        let (policy, part) = (self.undo.policy(), decided.part);
+        let keeps_both = policy.keeps_both && !decided.group.moves;
+        !part.is_whole && (policy.replaces || keeps_both || self.begun.contains(&part.group))
     }
 
     pub fn decide<'k>(
@@ -97,6 +119,10 @@ impl<'a> Observer<'a> {
                 // Only a write stops a group that is begun, and an expiry does not.
                 known.extend(facts.into_iter().filter(|fact| *fact != Fact::Expired));
                 facts = known.clone();
+                facts.insert(Fact::Divided);
+                if self.begun.contains(&part.group) {
+                    facts.remove(&Fact::InUse);
+                }
             }
             let steps: Vec<_> = keys.iter().map(|key| policy.step(group, &facts, key)).collect();
             let steps = keys.into_iter().zip(steps).collect();
@@ -213,7 +239,7 @@ fn risks_of(decided: &Decided, key: &Observed, step: Step) -> impl Iterator<Item
             "without --renew-ttls, a key is deleted if its old value has expired since",
         ),
         (
-            sets_back && !decided.part.is_whole && decided.group.moves,
+            sets_back && !decided.part.is_whole,
             "more than 20,000 keys or 1 MiB of names belong together, so they take several transactions; \
              stop their clients first, which would see them partly set back",
         ),

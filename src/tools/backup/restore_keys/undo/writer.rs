@@ -100,6 +100,15 @@ impl Writer<'_> {
                     Some(text)
                 }
                 Err(stop) => {
+                    // Steady writes would fail every attempt of a large part, and so stop its group.
+                    if matches!(stop, Stop::Refused(_))
+                        && batch.len() == 1
+                        && self.observer.completes(&batch[0])
+                        && let Some(halves) = parts[0].halves()
+                    {
+                        halves.chunks(1).try_for_each(|half| self.write_all(half))?;
+                        return Ok(1);
+                    }
                     // A smaller transaction meets fewer writes, and isolates a key that is refused.
                     let is_doubt = matches!(stop, Stop::Doubt);
                     parts = &parts[..if is_doubt { batch.len() } else { batch.len().div_ceil(2) }];
@@ -119,7 +128,7 @@ impl Writer<'_> {
             {
                 if parts[0].is_whole {
                     self.tally.progress.note(
-                        "WARNING: keys that belong together exceed a limit of one write, so they take \
+                        "WARNING: keys that belong together exceed a limit of one write, so they need \
                          several transactions",
                     );
                 }
@@ -136,15 +145,25 @@ impl Writer<'_> {
         self.plan.announced.get(number).copied().flatten()
     }
 
-    /// Leaves a whole part alone if it would set back a key that the operator has not agreed to.
+    /// Sets back no key that the operator has not agreed to. The rest of its part stays too, unless that
+    /// would stop a group which is to be completed.
     fn keep_to_plan(&self, decided: &mut Decided) {
-        let is_unplanned =
-            decided.steps.iter().any(|(it, step)| match self.announced(it.key.number) {
-                None => step.writes(),
-                Some(action) => action == Action::Leave && matches!(step, Step::SetBack { .. }),
-            });
-        if is_unplanned || self.stopped.contains(&decided.part.group) {
-            for (_, step) in decided.steps.iter_mut().filter(|(_, step)| step.writes()) {
+        let is_unplanned = |number: usize, step: Step| match self.announced(number) {
+            None => step.writes(),
+            Some(action) => action == Action::Leave && matches!(step, Step::SetBack { .. }),
+        };
+        let has_unplanned =
+            decided.steps.iter().any(|(it, step)| is_unplanned(it.key.number, *step));
+        // Moved data must be back in its old place before its other copy is deleted.
+        let omits_value = decided
+            .steps
+            .iter()
+            .any(|(it, step)| it.old_value.is_some() && is_unplanned(it.key.number, *step));
+        let stays = omits_value
+            || has_unplanned && !self.observer.completes(decided)
+            || self.stopped.contains(&decided.part.group);
+        for (it, step) in &mut decided.steps {
+            if step.writes() && (stays || is_unplanned(it.key.number, *step)) {
                 *step = Step::Leave(Reason::PartnerInUse);
             }
         }
@@ -183,6 +202,10 @@ impl Writer<'_> {
         is_in_doubt: bool,
     ) -> anyhow::Result<()> {
         let mut is_stopped = refusal.is_some();
+        if !is_stopped {
+            self.observer.note_written(decided);
+        }
+        let completes = self.observer.completes(decided);
         for (key, step) in &decided.steps {
             let Some(action) = self.announced(key.key.number) else { continue };
             let (db, name) = (key.key.db, &key.key.name);
@@ -200,7 +223,7 @@ impl Writer<'_> {
                 }
                 Step::Leave(reason) => {
                     *self.left.entry(reason).or_default() += 1;
-                    is_stopped |= reason.is_incomplete();
+                    is_stopped |= reason.is_incomplete() && !(completes && reason == Reason::InUse);
                     if key.is_written() {
                         let key = describe_key(db.into(), name);
                         let note = format!("The {key} was written meanwhile, and is left alone.");

@@ -10,7 +10,7 @@ use super::super::procedure::SetOnDrop;
 use super::{arakoon, fill, finish, held_undo, last_index, next_command, run, shown, undo_of};
 
 /// Sends `mistake`, and returns the command that undoes it.
-fn undo_after(cluster: &Cluster, mistake: &str) -> String {
+pub(super) fn undo_after(cluster: &Cluster, mistake: &str) -> String {
     let since = last_index(cluster) + 1;
     run(cluster, mistake);
     undo_of(cluster, &format!("--since {since}"))
@@ -225,6 +225,9 @@ fn a_swap_that_takes_several_transactions_loses_nothing_when_its_undo_is_killed(
     let later = undo_after(&cluster, "SELECT 1; INCR last");
     arakoon(&cluster, &undo).fails_with(&["INCOMPLETE for 402 keys", "Nothing was changed"]);
     arakoon(&cluster, &later).succeeds_with(&[]);
+    let refused = arakoon(&cluster, &undo);
+    refused.fails_with(&["more keys than one transaction", "Nothing was changed"]);
+    let undo = next_command(&refused, "--undo");
     let (running, resume) = held_undo(&cluster, &undo);
     assert!(running.text().contains("several transactions"));
     running.signal(Signal::STOP);

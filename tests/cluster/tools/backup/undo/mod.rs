@@ -2,6 +2,7 @@
 
 mod incidents;
 mod invariants;
+mod large;
 mod limits;
 mod model;
 
