@@ -4,18 +4,23 @@ use std::hash::Hasher;
 
 use bytes::Bytes;
 
+use super::copies::Copies;
 use super::groups::ALONE;
 use super::intent::{Intent, deliveries, entry_counts};
-use super::ledger::Ledger;
+use super::ledger::{Ledger, Origin};
 use super::record::{Later, NewValue, Record, WriteId};
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
-use crate::keyspace::{ChangedKey, Difference, Version};
+use crate::keyspace::{ChangedKey, Difference, Type, Version};
+
+/// A longer string is data, and not the token of a lock.
+const TOKEN_BYTES_MAX: u64 = 64;
 
 /// What the selected writes have changed, and what others have done to those keys since.
 pub(super) struct Effects {
     selection: Selection,
     pub ledger: Ledger,
+    copies: Copies,
     /// The number of changed keys.
     pub keys: u64,
     /// The first key that a mere deletion has changed outside of the selection, with its database.
@@ -30,8 +35,8 @@ pub(super) struct Effects {
 
 impl Effects {
     pub fn new(selection: Selection, ledger: Ledger) -> Effects {
-        let (feeds, indexes) = (Names::new(), Names::new());
-        Effects { selection, ledger, keys: 0, omitted: None, feeds, indexes, revived: None }
+        let (feeds, indexes, copies) = (Names::new(), Names::new(), Copies::default());
+        Effects { selection, ledger, copies, keys: 0, omitted: None, feeds, indexes, revived: None }
     }
 
     /// Adds a write that is to be undone. `report` gets the number of keys so far, now and then.
@@ -46,7 +51,7 @@ impl Effects {
         self.indexes.extend(lost.filter(|(db, _)| self.selection.has_database(*db)));
         let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
         let (mut first, mut omitted, mut has_several, mut stores) = (None, None, false, false);
-        let mut creates = false;
+        let (mut creates, origin) = (false, Origin { group, index: write.0, is_lost: false });
         let mut note_key = |db: u8, name: &[u8]| {
             let (first_db, first_name) = first.get_or_insert_with(|| (db, name.to_vec()));
             has_several |= (*first_db, &first_name[..]) != (db, name);
@@ -62,7 +67,8 @@ impl Effects {
             }
             note_key(key.db, key.name);
             stores |= key.after.is_some();
-            creates = creates || !intent.read.is_empty() && key.before.row_of(key.name)?.is_none();
+            let is_new = key.after.is_some() && key.before.row_of(key.name)?.is_none();
+            creates |= is_new;
             if !is_selected {
                 omitted.get_or_insert_with(owned);
                 return Ok(());
@@ -70,20 +76,30 @@ impl Effects {
             if self.keys % 1000 == 999 {
                 report(self.keys + 1);
             }
+            let is_set = intent.named.get(&(key.db, key.name)) == Some(&Later::Overwritten);
+            if (is_new || is_set) && !intent.names_source {
+                let after = difference.views(key.db).1;
+                self.copies.add_value(&mut self.ledger, origin, &after, key.name)?;
+            }
             self.add_changed(write, group, &key)
         })?;
         let copied = intent.copied.iter().filter(|_| stores).map(|key| (*key, None));
-        let read =
-            intent.read.iter().filter(|_| creates).map(|(key, it)| (*key, Some(it.finish())));
+        let read = intent.read.iter().filter(|_| stores).map(|(key, it)| (*key, Some(it.finish())));
         for ((db, name), calls) in copied.chain(read) {
             let (before, after) = difference.views(db);
             let row = before.row_of(name)?;
-            // A key with a TTL that a script reads, such as a lock, is meant to disappear.
-            let counts = row.as_ref().is_some_and(|(it, _)| calls.is_none() || it.gone_ms() == 0);
-            if counts
-                && row == after.row_of(name)?
-                && self.add_source(write, group, db, name, calls)?
-            {
+            let Some((header, content)) = &row else { continue };
+            // A lock that a script only checks is meant to disappear.
+            let is_lock = header.gone_ms() != 0
+                && header.kind == Type::String
+                && header.size <= TOKEN_BYTES_MAX
+                && !intent.stored.contains(&content[..]);
+            if calls.is_some() && is_lock || row != after.row_of(name)? {
+                continue;
+            }
+            if let Some(calls) = calls.filter(|_| !creates) {
+                self.copies.add_read(&mut self.ledger, origin, (db, name), calls)?;
+            } else if self.add_source(write, group, db, name, calls)? {
                 note_key(db, name);
             }
         }
@@ -144,6 +160,24 @@ impl Effects {
         self.ledger.set(key.db, key.name, &record)
     }
 
+    /// Adds a change of a key without a record, which matters if a selected write has copied its data.
+    fn add_unrelated(
+        &mut self,
+        intent: &Intent,
+        key: &ChangedKey,
+        difference: &Difference,
+    ) -> anyhow::Result<()> {
+        let id = (key.db, key.name);
+        let deletes = !intent.ranges.is_empty() || intent.named.get(&id) == Some(&Later::Deleted);
+        match key.after {
+            None if deletes => self.copies.note(&mut self.ledger, key.before, id, true),
+            Some(_) if !intent.markers.is_empty() => {
+                self.copies.note(&mut self.ledger, &difference.views(key.db).1, id, false)
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Adds a write that stays.
     pub fn add_other(
         &mut self,
@@ -162,7 +196,9 @@ impl Effects {
             })?;
         }
         difference.each_key(&mut |key| {
-            let Some(mut record) = self.ledger.get(key.db, key.name)? else { return Ok(()) };
+            let Some(mut record) = self.ledger.get(key.db, key.name)? else {
+                return self.add_unrelated(intent, &key, difference);
+            };
             match (intent.named.get(&(key.db, key.name)), key.after) {
                 (_, None) if record.is_source => record.note_change(write, Later::Deleted),
                 (Some(Later::Nothing), Some(header)) if delivers_nothing(&key, difference)? => {

@@ -26,6 +26,10 @@ pub(super) struct Intent<'a> {
     pub copied: Vec<(u8, &'a [u8])>,
     /// The keys whose data its scripts read, each with a hash of those calls.
     pub read: BTreeMap<(u8, &'a [u8]), DefaultHasher>,
+    /// The arguments of the writes of its scripts.
+    pub stored: BTreeSet<&'a [u8]>,
+    /// Whether a command takes its data from another key, as RENAME does.
+    pub names_source: bool,
     /// The named keys that may lose data.
     pub reduced: BTreeSet<(u8, &'a [u8])>,
     pub markers: Vec<(u8, Marker<'a>)>,
@@ -52,7 +56,11 @@ impl<'a> Intent<'a> {
                 writes += 1;
                 drops += usize::from(spec.group == Group::Search && spec.does(Behaviour::Deletes));
                 swaps += usize::from(spec.keys.is_empty() && spec.does(Behaviour::ChangesDatabase));
+                intent.names_source |= spec.keys.len() > 1 || spec.does(Behaviour::ChangesDatabase);
                 intent.add_write(*db, spec, args);
+                if has_script {
+                    intent.stored.extend(args.iter().skip(2).map(|it| &it[..]));
+                }
             } else if has_script {
                 intent.add_read(*db, spec, args);
             }

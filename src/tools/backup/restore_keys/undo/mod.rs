@@ -7,9 +7,10 @@
 //! 3. `writer` decides again, and sets each group back in one transaction that asserts those versions.
 //!    A `marker` in that transaction tells later runs what is done.
 //!
-//! Beyond the two temporary stores, memory grows by one byte for each key and twelve for each write.
+//! Beyond the two temporary stores, memory grows by one byte for each key and sixteen for each write.
 
 mod commands;
+mod copies;
 mod decision;
 mod effects;
 mod groups;

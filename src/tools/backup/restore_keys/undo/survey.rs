@@ -225,13 +225,19 @@ fn risks_of(decided: &Decided, key: &Observed, step: Step) -> impl Iterator<Item
     const _: () = assert!(PART_KEYS_MAX == 20_000, "a warning names the limit");
     let (sets_back, drops) =
         (matches!(step, Step::SetBack { .. }), step == Step::SetBack { saves: false });
+    let is_copy = decided.group.lost_origins > 0;
+    let is_loss = loss(decided.group, &decided.facts).is_some();
     let risks = [
         (
             drops && key.is_written(),
             "--replace discards the later writes of others, even if they have changed further keys too",
         ),
         (
-            drops && key.exists() && loss(decided.group, &decided.facts).is_some(),
+            drops && key.exists() && is_copy && !is_loss,
+            "without --strict, this may remove the only copy of data from a key that was deleted since",
+        ),
+        (
+            drops && key.exists() && is_loss,
             "--replace may remove the only copy of data whose source is gone; add --keep-both",
         ),
         (

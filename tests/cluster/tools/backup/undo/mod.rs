@@ -1,5 +1,6 @@
 //! `arakoon restore-keys --undo`.
 
+mod copies;
 mod incidents;
 mod invariants;
 mod large;
