@@ -19,17 +19,15 @@ fn every_command_of_our_own_has_an_example() {
 #[test]
 fn the_page_gives_the_syntax_and_kind_of_subcommands_and_options() {
     let page = markdown::page(EXAMPLES);
-    for (usage, kind) in [
-        ("GET key", "read"),
-        ("AK.FEED DROP key", "write"),
-        ("COMMAND", "local"),
-        ("ACL LOAD", "write"),
-        (
-            "SORT key [BY by-pattern] [LIMIT offset count] [GET get-pattern [GET get-pattern ...]] \
-          [ASC | DESC] [ALPHA] [STORE destination]",
-            "read or write",
-        ),
-    ] {
+    for (name, kind) in
+        [("GET", "read"), ("COMMAND", "local"), ("ACL LOAD", "write"), ("SORT", "read or write")]
+    {
+        let row = page.lines().find(|line| line.contains(&format!("`{name}`"))).expect(name);
+        assert!(row.starts_with(&format!("| {kind} |")), "{row}");
+    }
+    for (usage, kind) in
+        [("AK.FEED DROP key", "write"), ("FT.CURSOR READ index cursor [COUNT count]", "read")]
+    {
         let (_, rest) = page.split_once(&format!("\n`{usage}`\n\n")).expect(usage);
         let description = rest.lines().next().unwrap_or_default();
         assert!(description.contains(&format!("Kind: {kind}.")), "{description}");

@@ -1,7 +1,9 @@
 //! Generates `docs/reference/commands.md` from the command table.
 
+use std::collections::BTreeMap;
+
 use super::syntax;
-use crate::command::spec::{Kind, Spec};
+use crate::command::spec::{Group, Kind, Spec};
 use crate::command::table;
 use crate::command::users::{Change, logged_spec};
 
@@ -43,6 +45,9 @@ const INTRODUCTION: &str = "\
 This page is generated from the command table (`src/state/command/table.rs`) by
 `UPDATE_PAGES=1 cargo test --test commands`. Do not edit it by hand.
 
+Redis' core commands are listed by name, and [Differences from Redis](compatibility.md) says where they differ. For the
+syntax of one, type `HELP name` into a `redis-cli` that is connected to Arakoon. `COMMAND DOCS name` adds its complexity.
+
 In the syntax, words in upper case are literal, `[ ]` marks an optional part, `< >` a required choice, `|` separates
 alternatives, and `...` repeats what precedes it in its brackets. `redis-cli` shows the same syntax as hints and in `HELP`.
 
@@ -66,16 +71,23 @@ pub fn page(examples: &str) -> String {
     let mut page = String::from(INTRODUCTION);
     let mut specs: Vec<&Spec> = table::all().collect();
     specs.sort_by_key(|spec| (spec.group.name(), spec.name));
-    for group in specs.chunk_by(|one, other| one.group == other.group) {
-        page.push_str(&format!("\n## {}\n", group[0].group.name()));
-        for spec in group {
+    for members in specs.chunk_by(|one, other| one.group == other.group) {
+        let group = members[0].group;
+        page.push_str(&format!("\n## {}\n", group.name()));
+        let mut commands: Vec<&Spec> = Vec::new();
+        for &spec in members {
             // A command with subcommands may also be complete without one, as COMMAND is.
             if spec.more.subcommands.is_empty() || spec.arity == -1 {
-                page.push_str(&entry(spec));
+                commands.push(spec);
             }
             let mut subcommands: Vec<&Spec> = spec.more.subcommands.iter().collect();
             subcommands.sort_by_key(|subcommand| subcommand.name);
-            page.extend(subcommands.into_iter().map(entry));
+            commands.extend(subcommands);
+        }
+        if group == Group::Arakoon || group.module().is_some() {
+            page.extend(commands.into_iter().map(entry));
+        } else {
+            page.push_str(&names_by_kind(&commands));
         }
     }
     page.push_str("\n## Operations of the original Arakoon\n\n");
@@ -86,10 +98,28 @@ pub fn page(examples: &str) -> String {
     page + &format!("{EXAMPLES_INTRODUCTION}\n```text\n{examples}```\n")
 }
 
+/// Returns a table of the commands' names, with one row for each kind.
+fn names_by_kind(commands: &[&Spec]) -> String {
+    let mut rows: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for spec in commands {
+        rows.entry(kinds(spec)).or_default().push(format!("`{}`", title(spec)));
+    }
+    let mut text = String::from("\n| Kind | Commands |\n|---|---|\n");
+    for (kind, names) in rows {
+        text.push_str(&format!("| {kind} | {} |\n", names.join(", ")));
+    }
+    text
+}
+
+/// Returns the name of a command or subcommand as a user types it.
+fn title(spec: &Spec) -> String {
+    spec.name.replace('|', " ").to_ascii_uppercase()
+}
+
 /// Returns the section of one command or subcommand.
 fn entry(spec: &Spec) -> String {
     let Spec { summary, complexity, .. } = spec;
-    let name = spec.name.replace('|', " ").to_ascii_uppercase();
+    let name = title(spec);
     let (usage, kinds) = (syntax::usage(spec), kinds(spec));
     format!("\n### {name}\n\n`{usage}`\n\n{summary} Kind: {kinds}. Complexity: {complexity}.\n")
 }
