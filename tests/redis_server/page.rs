@@ -40,6 +40,11 @@ fn the_page_leads_from_redis_to_three_nodes() {
                 servers.push(site.await_line(spawn(line), "ready for clients"));
                 continue;
             }
+            if let Some(rest) = line.strip_prefix("until ") {
+                let command = rest.trim_end_matches("; do sleep 1; done");
+                eventually(command, || spawn(command).succeeds().then_some(()));
+                continue;
+            }
             assert!(spawn(line).succeeds(), "{line}: {}", site.read("output"));
             if line.contains("shutdown") {
                 assert!(servers.remove(0).succeeds());
