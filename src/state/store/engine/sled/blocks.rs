@@ -170,6 +170,11 @@ impl Blocks {
         self.bytes.load(Relaxed)
     }
 
+    /// Returns the size of the replaced blocks that are still in the files.
+    pub fn garbage_bytes(&self) -> u64 {
+        self.files.garbage_bytes()
+    }
+
     /// Makes the files of the blocks durable.
     pub fn sync(&self) -> Result<(), StoreError> {
         self.files.sync()

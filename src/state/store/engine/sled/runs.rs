@@ -319,7 +319,8 @@ impl Runs {
 
     /// Merges the next changes into sled, and returns their size. Returns `None` if no merge is due.
     fn merge_step(&self, writer: &mut Writer) -> Result<Option<u64>, StoreError> {
-        if writer.merge.as_ref().is_some_and(|(merged, _)| merged.is_tight())
+        if let Some((merged, _)) = &writer.merge
+            && merged.must_collect(self.sled.blocks().garbage_bytes())
             && self.sled.blocks().collect(TIGHT_GARBAGE_DIVISOR)? > 0
         {
             return Ok(Some(0));

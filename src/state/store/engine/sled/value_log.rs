@@ -117,6 +117,11 @@ impl ValueLog {
         Ok(Edit { log: self, writer, records, changed: BTreeMap::new() })
     }
 
+    pub fn garbage_bytes(&self) -> u64 {
+        let total = self.writer.lock().total;
+        total.bytes - total.live_bytes
+    }
+
     /// Makes all values durable.
     pub fn sync(&self) -> Result<(), StoreError> {
         self.writer.lock().sync()

@@ -70,12 +70,13 @@ impl Backlog {
         self.runs > 0 && (justified_bytes >= self.rewritten_bytes() || self.fullness() >= 1.0)
     }
 
-    /// Returns whether a merge must collect the blocks that it replaces as it goes.
-    pub fn is_tight(&self) -> bool {
-        self.rewritten_bytes() > self.free_bytes / 4
+    /// Returns whether a merge must collect garbage before it continues. Collecting any earlier would copy
+    /// the blocks that the merge is about to replace, several times over.
+    pub fn must_collect(&self, garbage_bytes: u64) -> bool {
+        garbage_bytes.min(self.rewritten_bytes()) > self.free_bytes / 4
     }
 
-    /// Returns whether a merge leaves half of the free space to the log and the flushes.
+    /// Returns whether a merge leaves about half of the free space to the log and the flushes.
     pub fn fits(&self) -> bool {
         let garbage_bytes =
             self.blocks_bytes / TIGHT_GARBAGE_DIVISOR + 2 * file_bytes_for(self.blocks_bytes);
@@ -124,7 +125,7 @@ fn a_merge_waits_until_the_runs_justify_its_cost() {
     assert!(Backlog { skips: 20_000_000, ..written(200_000) }.is_due());
     let space = |free_mib: u64| {
         let scattered = Backlog { free_bytes: free_mib << 20, ..written(50_000) };
-        (scattered.fits(), scattered.is_tight())
+        (scattered.fits(), scattered.must_collect(blocks_bytes))
     };
     assert_eq!([300, 600, 6000].map(space), [(false, true), (true, true), (true, false)]);
     assert!(written(2_000_000).urgency() <= 0.0 && written(4_200_000).urgency() >= 1.0);

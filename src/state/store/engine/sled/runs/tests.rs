@@ -132,6 +132,27 @@ fn flushes_without_a_gap_merge_as_they_write() {
 }
 
 #[test]
+fn a_merge_copies_blocks_only_while_its_garbage_lacks_space() {
+    let change = |row: u32| (Bytes::copy_from_slice(&row.to_be_bytes()), Some(vec![1; 400].into()));
+    let changes: Vec<Change> = (0..20_000).map(change).collect();
+    // The blocks take 8 MiB, in files of 4 MiB that the merge empties one after the other.
+    for (free_bytes, must_copy) in [(28 << 20, false), (8 << 20, true)] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let engine = SledEngine::open(directory.path().into(), 1 << 20, 500).expect("opens");
+        changes.chunks(500).for_each(|batch| engine.apply(batch).expect("applies"));
+        ingest(&engine, changes.iter().step_by(2).cloned());
+        assert!(engine.collect_garbage().expect("begins the merge"));
+        let runs = engine.files().expect("is open").rows;
+        let mut writer = runs.writer.lock();
+        writer.merge.as_mut().expect("is merging").0.free_bytes = free_bytes;
+        let steps = std::iter::from_fn(|| runs.merge_step(&mut writer).expect("merges"));
+        // The last step merges no changes either.
+        let copying_steps = steps.filter(|bytes| *bytes == 0).count() - 1;
+        assert_eq!(copying_steps > 0, must_copy, "{copying_steps} with {free_bytes} bytes free");
+    }
+}
+
+#[test]
 fn a_changed_or_missing_run_is_damage() {
     let directory = tempfile::tempdir().expect("a directory");
     let engine = open(directory.path()).expect("opens");
