@@ -39,7 +39,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("config", &["paxos", "keyspace"]),
     ("peers", &["paxos", "net"]),
     ("client_memory", &[]),
-    ("proxy", &["client_memory", "command", "keyspace", "net"]),
+    ("proxy", &["client_memory", "command", "keyspace", "net", "status"]),
     ("transaction_log", &["paxos", "disk"]),
     (
         "node",

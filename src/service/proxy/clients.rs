@@ -68,8 +68,12 @@ impl Clients {
 
     /// Adds a client, unless there are too many.
     pub fn register(self: &Arc<Self>) -> Option<Registration> {
+        self.register_below(self.clients_max)
+    }
+
+    pub fn register_below(self: &Arc<Self>, clients_max: usize) -> Option<Registration> {
         let (all, next) = &mut *self.all.lock();
-        if all.len() >= self.clients_max {
+        if all.len() >= clients_max {
             self.counters.refused_connections.add(1);
             return None;
         }
@@ -88,6 +92,10 @@ impl Clients {
     /// Closes stalled clients whose memory others are waiting for.
     pub fn evict_stalled(&self) {
         self.budget.evict_stalled(Instant::now());
+    }
+
+    pub fn count_awaiting_memory(&self) -> usize {
+        self.budget.waiting()
     }
 
     pub fn wake_all(&self) {

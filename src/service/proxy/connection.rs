@@ -19,6 +19,7 @@ use super::closing;
 use super::control::{Control, Origin};
 use super::nodes::{Nodes, Opened};
 use super::relay::{self, Action, Login, Relay};
+use super::symptoms::Trouble;
 use crate::client_memory::{Buffer, UNCOUNTED_BYTES};
 use crate::net::AnyStream;
 
@@ -157,7 +158,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             let is_flushed = self.relay.to_client().is_empty() && !self.client.needs_flush;
             let stalled_us = (!is_flushed).then_some(self.progress_us + FLUSH_TIMEOUT_US);
             wake_us = match action {
-                _ if stalled_us.is_some_and(|us| us <= now_us) => return Poll::Ready(false),
+                _ if stalled_us.is_some_and(|us| us <= now_us) => {
+                    self.services.context.troubles.count(Trouble::Unread);
+                    return Poll::Ready(false);
+                }
                 Action::Close if is_flushed => return Poll::Ready(!self.is_client_gone),
                 Action::Wait(until_us) => until_us.into_iter().chain(stalled_us).min(),
                 _ => stalled_us,
@@ -330,6 +334,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     fn lose_node(&mut self, now_us: u64, error: &io::Error) {
         self.node = Upstream::None;
+        if let Some(trouble) = Trouble::of(error) {
+            self.services.context.troubles.count(trouble);
+        }
         self.relay.lose_node(now_us, &error.to_string());
     }
 }

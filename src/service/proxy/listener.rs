@@ -6,16 +6,22 @@ use std::os::unix::net;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::BytesMut;
+use resp::encode_request;
+use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
 use super::clients::Registration;
 use super::connection::{self, Services};
 use super::control::{ORIGIN_TEXT_BYTES_MAX, Origin};
+use super::symptoms::Trouble;
 use crate::net::tasks;
 use crate::net::tls::Endpoint;
 use crate::net::{LogLimit, Stream, enable_keepalive, is_closed};
+use crate::status::hello::TOOL_GREETING;
 
 const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
 const TLS_REQUIRED: &[u8] =
@@ -29,6 +35,8 @@ const LINGER: Duration = Duration::from_secs(1);
 const KEEPALIVE: Duration = Duration::from_secs(300);
 /// The pause after an accept has failed, usually for lack of file descriptors.
 const ACCEPT_AGAIN_AFTER: Duration = Duration::from_millis(50);
+/// The most refused connections of a port that are those of tools, or may turn out to be.
+const TOOLS_MAX: usize = 8;
 
 /// The TLS of a proxy's TCP ports.
 pub struct ClientSideTls {
@@ -70,6 +78,7 @@ async fn accept_tcp(
     tls: Option<Arc<ClientSideTls>>,
 ) {
     let log_limit = Arc::new(LogLimit::default());
+    let tools = Arc::new(Semaphore::new(TOOLS_MAX));
     for thread in (0..services.threads.len()).cycle() {
         let (socket, address) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -80,6 +89,16 @@ async fn accept_tcp(
         };
         let Some(registration) = services.clients.register() else {
             refuse(&socket);
+            if tls.as_ref().is_none_or(|it| !it.is_required)
+                && let (Ok(place), Ok(socket)) =
+                    (tools.clone().try_acquire_owned(), socket.into_std())
+            {
+                let (runtime, services) = (&services.threads[thread], services.clone());
+                tasks::spawn_on(runtime, async move {
+                    serve_if_tool(socket, address, &services, thread).await;
+                    drop(place);
+                });
+            }
             continue;
         };
         // A socket's readiness events go to the runtime that registers it.
@@ -94,7 +113,11 @@ async fn accept_tcp(
                     connection::serve(stream, origin, &services, registration, thread).await
                 }
                 Err(error) if !is_closed(&error) => {
-                    services.nodes.note_unopened();
+                    services.context.troubles.count(if tls.is_some() {
+                        Trouble::Tls
+                    } else {
+                        Trouble::Unaccepted
+                    });
                     if log_limit.permits() {
                         tracing::warn!("the proxy closed the connection from {address}: {error}");
                     }
@@ -103,6 +126,27 @@ async fn accept_tcp(
             }
         });
     }
+}
+
+/// Serves a refused client after all if it begins with [`TOOL_GREETING`], as a node does.
+async fn serve_if_tool(
+    socket: std::net::TcpStream,
+    address: SocketAddr,
+    services: &Services,
+    thread: usize,
+) -> Option<()> {
+    let (mut stream, origin) = open(socket, address, None).await.ok()?;
+    let (mut greeting, mut received) = (BytesMut::new(), BytesMut::new());
+    encode_request(&TOOL_GREETING, &mut greeting);
+    // A tool tries again if its greeting has arrived in pieces.
+    timeout(LINGER, stream.read_buf(&mut received)).await.ok()?.ok()?;
+    if received != greeting {
+        return None;
+    }
+    let registration = services.clients.register_below(usize::MAX)?;
+    stream.send(b"+OK\r\n").await.ok()?;
+    connection::serve(stream, origin, services, registration, thread).await;
+    Some(())
 }
 
 async fn accept_unix(listener: UnixListener, services: Arc<Services>) {
@@ -137,7 +181,7 @@ fn refuse(socket: &impl std::os::fd::AsFd) {
 }
 
 async fn pause_after(error: &io::Error, services: &Services, log_limit: &LogLimit) {
-    services.nodes.note_unopened();
+    services.context.troubles.count(Trouble::of(error).unwrap_or(Trouble::Unaccepted));
     if log_limit.permits() {
         tracing::warn!("the proxy cannot accept clients; retrying: {error}");
     }

@@ -109,8 +109,14 @@ impl Proxy {
         };
         let (started, counters, runtime) =
             (Instant::now(), context.counters.clone(), threads[0].clone());
-        let nodes =
-            Arc::new(Nodes::new(&options, threads.len(), started, clients.clone(), counters));
+        let nodes = Arc::new(Nodes::new(
+            &options,
+            threads.len(),
+            started,
+            clients.clone(),
+            counters,
+            context.troubles.clone(),
+        ));
         let own_login = options.login.as_deref().and_then(user_and_password);
         let services = Arc::new(Services {
             context,
@@ -151,7 +157,10 @@ impl Proxy {
     pub async fn shutdown(&self, grace_period: Duration) {
         self.services.context.counters.is_stopping.set(1);
         self.accepting.iter().for_each(JoinHandle::abort);
-        let _ = tokio::time::timeout(grace_period, self.services.clients.finish_all()).await;
+        let finishing = async {
+            tokio::join!(self.services.clients.finish_all(), self.services.nodes.report_stop())
+        };
+        let _ = tokio::time::timeout(grace_period, finishing).await;
     }
 }
 

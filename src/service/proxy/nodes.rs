@@ -18,11 +18,13 @@ use super::metrics::Counters;
 use super::relay::{Login, Route};
 use super::router::{Outcome, Question, Router, Step};
 use super::spares::Spares;
-use super::symptoms::{TIMER_INTERVAL_MS, Watch};
+use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
 const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// How long a proxy that stops tries to tell the master.
+const STOP_REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A proxy's side of its cluster.
 pub struct Nodes {
@@ -40,6 +42,8 @@ pub struct Nodes {
     /// Makes the tasks of all addresses consult the router.
     schedule_changed: Notify,
     addresses_changed: Notify,
+    /// Ends [`Nodes::report_stop`], also when the master changes.
+    stop_reported: Notify,
     clients: Arc<Clients>,
     counters: Arc<Counters>,
 }
@@ -58,13 +62,18 @@ impl Nodes {
         started: Instant,
         clients: Arc<Clients>,
         counters: Arc<Counters>,
+        troubles: Arc<Troubles>,
     ) -> Nodes {
         let (master, since, changed_at_us, schedule_changed, addresses_changed) =
             Default::default();
         let nodes = Nodes {
             dialer: Dialer::new(options.own_node.clone(), options.node_tls.clone()),
             router: Mutex::new(Router::new(options.timeout, options.login.clone())),
-            symptoms: Mutex::new(Watch::new(options.clients_max)),
+            symptoms: Mutex::new(Watch::new(
+                options.clients_max,
+                options.own_node.is_none(),
+                troubles,
+            )),
             spares: (0..threads).map(|_| Arc::default()).collect(),
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,
@@ -73,6 +82,7 @@ impl Nodes {
             changed_at_us,
             schedule_changed,
             addresses_changed,
+            stop_reported: Notify::new(),
             clients,
             counters,
         };
@@ -146,9 +156,16 @@ impl Nodes {
         }
     }
 
-    /// Counts a client's connection that could not be opened, for the next report to the master.
-    pub fn note_unopened(&self) {
-        self.symptoms.lock().unopened_connections += 1;
+    /// Waits until the master knows that the proxy stops, so that it does not take the silence for a crash.
+    pub async fn report_stop(&self) {
+        let (reported, is_missed) = (
+            self.stop_reported.notified(),
+            !self.dialer.is_in_node() || self.counters.requests.get() > 0,
+        );
+        if is_missed && self.route().master.is_some() {
+            self.suspect_master();
+            let _ = timeout(STOP_REPORT_TIMEOUT, reported).await;
+        }
     }
 
     /// Measures the stalls of the proxy's threads. It never returns.
@@ -239,11 +256,16 @@ impl Nodes {
             let (route, began_us) = (self.route(), self.now_us());
             let is_master =
                 route.master.is_some() && self.router.lock().target().address == address;
-            let symptoms = self.symptoms.lock().report(&self.counters, route, began_us);
+            let waiting = self.clients.count_awaiting_memory();
+            let symptoms = self.symptoms.lock().report(&self.counters, route, waiting, began_us);
             let asked =
-                link.ask(question, symptoms.filter(|_| is_master || route.master.is_none())).await;
-            if is_master {
-                self.symptoms.lock().note_answer(self.now_us() - began_us);
+                link.ask(question, (is_master || route.master.is_none()).then_some(symptoms)).await;
+            if is_master && asked.is_ok() {
+                let now_us = self.now_us();
+                self.symptoms.lock().note_answer(now_us - began_us, now_us);
+                if symptoms.is_stopping && question.login.is_none() {
+                    self.stop_reported.notify_one();
+                }
             }
             match asked {
                 // A node closes a connection that does not log in, and that of every client when it steps down.
@@ -272,6 +294,7 @@ impl Nodes {
             self.counters.has_master.set(route.master.is_some().into());
             self.counters.master_changes.set(router.master_changes());
             self.schedule_changed.notify_waiters();
+            self.stop_reported.notify_waiters();
             self.clients.wake_all();
         }
         if !router.addresses().into_iter().eq(&addresses) {

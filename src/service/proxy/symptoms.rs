@@ -5,10 +5,13 @@
 
 use std::collections::VecDeque;
 use std::hash::{BuildHasher, RandomState};
+use std::io;
+use std::sync::Arc;
 
+use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
-use super::metrics::Counters;
+use super::metrics::{Counters, Figure};
 use super::relay::Route;
 
 /// The interval of the timers that find stalls. It is random, because a fixed one can keep missing a periodic
@@ -25,61 +28,134 @@ const SLOW_US: u64 = 50_000;
 const DISTANCE_US_MAX: u64 = 150_000;
 /// This many slow answers in a row are reported.
 const SLOW_ANSWERS: u32 = 8;
-/// Timers that are [`SLOW_US`] late are reported if their delays add up to this time.
+/// Timers that are [`SLOW_US`] late are reported if their delays add up to this time. So is one
+/// answer that is this slow.
 const STALLS_US: u64 = 400_000;
-/// Fewer connections that cannot be opened may be those of a port scan.
-const UNOPENED_MIN: u32 = 6;
+/// Fewer connections that fail at once may be those of a port scan.
+const UNOPENED_MIN: u64 = 4;
+/// Waits for memory are reported once there have been some for this long.
+const MEMORY_US: u64 = 500_000;
+const TROUBLES: usize = 15;
+
+/// What a figure of a report means. The diagnosis has a sentence for each. Their order is part of the protocol.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    NoMaster,
+    NoConnection,
+    Refusal,
+    Full,
+    OutOfFiles,
+    Unaccepted,
+    Tls,
+    Malformed,
+    Unread,
+    Evicted,
+    Unrestored,
+    Masterless,
+    SlowAnswer,
+    Stall,
+    AwaitsMemory,
+}
+
+impl Trouble {
+    pub const ALL: [Trouble; TROUBLES] = [
+        Trouble::NoMaster,
+        Trouble::NoConnection,
+        Trouble::Refusal,
+        Trouble::Full,
+        Trouble::OutOfFiles,
+        Trouble::Unaccepted,
+        Trouble::Tls,
+        Trouble::Malformed,
+        Trouble::Unread,
+        Trouble::Evicted,
+        Trouble::Unrestored,
+        Trouble::Masterless,
+        Trouble::SlowAnswer,
+        Trouble::Stall,
+        Trouble::AwaitsMemory,
+    ];
+
+    /// Returns the trouble of the proxy itself that `error` reports, if any.
+    pub fn of(error: &io::Error) -> Option<Trouble> {
+        (Errno::from_io_error(error) == Some(Errno::MFILE)).then_some(Trouble::OutOfFiles)
+    }
+}
+
+/// How often each [`Trouble`] has happened.
+#[derive(Default)]
+pub struct Troubles([Figure; TROUBLES]);
+
+impl Troubles {
+    pub fn count(&self, trouble: Trouble) {
+        self.0[trouble as usize].add(1);
+    }
+}
 
 /// One report. A figure that gives no reason for concern is 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Symptoms {
     /// A random number that tells proxies apart.
     pub proxy: u64,
-    pub refused_connections: u32,
-    pub closed_connections: u32,
-    pub failed_requests: u32,
-    pub masterless_s: u32,
-    pub round_trip_ms: u32,
-    /// The longest time for which the proxy itself has left requests unread.
-    pub stall_ms: u32,
-    /// The connections that could not be accepted, or have failed in TLS.
-    pub unopened_connections: u32,
+    /// Whether the proxy is a process of its own, whose end the status of no node shows.
+    pub is_standalone: bool,
+    pub is_in_use: bool,
+    pub is_stopping: bool,
     /// The number of clients and their limit.
     pub clients: (u32, u32),
+    /// It is indexed by [`Trouble`].
+    pub figures: [u32; TROUBLES],
+}
+
+impl Symptoms {
+    pub fn of(&self, trouble: Trouble) -> u32 {
+        self.figures[trouble as usize]
+    }
 }
 
 /// Derives the reports from a proxy's counters.
 pub struct Watch {
     proxy: u64,
+    is_standalone: bool,
     clients_max: u64,
-    /// The totals about once a second, oldest first.
-    earlier: VecDeque<(u64, [u64; 5])>,
+    troubles: Arc<Troubles>,
+    /// The time and the totals of requests and troubles about once a second, oldest first.
+    earlier: VecDeque<(u64, u64, [u64; TROUBLES])>,
     fastest_us: u64,
-    /// The number of slow answers in a row, and the time that the last one took.
-    slow: (u32, u64),
+    /// The number of slow answers in a row.
+    slow_answers: u32,
+    /// Until when a slow answer is reported, and the time that it took.
+    slow: (u64, u64),
     /// When late timers have fired, and their delays.
     stalls: Vec<(u64, u64)>,
-    pub unopened_connections: u64,
+    /// When clients began to wait for memory, if some still do.
+    short_since_us: Option<u64>,
 }
 
 impl Watch {
-    pub fn new(clients_max: usize) -> Watch {
+    pub fn new(clients_max: usize, is_standalone: bool, troubles: Arc<Troubles>) -> Watch {
         Watch {
             proxy: RandomState::new().hash_one(0),
+            is_standalone,
             clients_max: clients_max as u64,
-            earlier: VecDeque::from([(0, [0; 5])]),
+            troubles,
+            earlier: VecDeque::from([(0, 0, [0; TROUBLES])]),
             fastest_us: DISTANCE_US_MAX,
+            slow_answers: 0,
             slow: (0, 0),
             stalls: Vec::new(),
-            unopened_connections: 0,
+            short_since_us: None,
         }
     }
 
     /// Records how long the master has taken to answer a probe.
-    pub fn note_answer(&mut self, us: u64) {
+    pub fn note_answer(&mut self, us: u64, now_us: u64) {
         self.fastest_us = self.fastest_us.min(us);
         let is_slow = us >= self.fastest_us + SLOW_US;
-        self.slow = (if is_slow { self.slow.0.saturating_add(1) } else { 0 }, us);
+        self.slow_answers = if is_slow { self.slow_answers.saturating_add(1) } else { 0 };
+        if self.slow_answers >= SLOW_ANSWERS || us >= self.fastest_us + STALLS_US {
+            self.slow = (now_us + WINDOW_US, us);
+        }
     }
 
     /// Records the delay of a timer. A request that arrived when it was due has waited just as long.
@@ -90,40 +166,56 @@ impl Watch {
         }
     }
 
-    /// Returns the report, unless there is nothing to report.
-    pub fn report(&mut self, it: &Counters, route: Route, now_us: u64) -> Option<Symptoms> {
-        let totals = [
-            it.refused_connections.get(),
-            it.evicted_connections.get() + it.unrestored_connections.get(),
-            it.failed_requests.get() + it.uncertain_requests.get(),
-            it.requests.get(),
-            self.unopened_connections,
-        ];
-        self.earlier.retain(|(at_us, _)| now_us < at_us + WINDOW_US);
-        if self.earlier.back().is_none_or(|(at_us, _)| now_us >= at_us + SECOND_US) {
-            self.earlier.push_back((now_us, totals));
+    /// Returns the number of requests and of each trouble in the window.
+    fn count_recent(&mut self, it: &Counters, now_us: u64) -> (u64, [u64; TROUBLES]) {
+        let (requests, mut totals) =
+            (it.requests.get(), self.troubles.0.each_ref().map(Figure::get));
+        totals[Trouble::Full as usize] = it.refused_connections.get();
+        totals[Trouble::Evicted as usize] = it.evicted_connections.get();
+        if self.earlier.back().is_none_or(|last| now_us >= last.0 + SECOND_US) {
+            self.earlier.push_back((now_us, requests, totals));
         }
-        let (before, clients) = (self.earlier.front()?.1, it.clients.get());
-        let [refused_connections, closed_connections, failed_requests, requests, unopened] =
-            std::array::from_fn(|at| (totals[at] - before[at]) as u32);
-        let lost_us = now_us.saturating_sub(route.changed_at_us);
-        let is_masterless = route.master.is_none() && lost_us >= MASTERLESS_US && clients > 0;
-        let is_slow = self.slow.0 >= SLOW_ANSWERS && requests > 0;
+        // One older total stays, so that the first report after an outage covers that outage.
+        while self.earlier.get(1).is_some_and(|next| now_us >= next.0 + WINDOW_US) {
+            self.earlier.pop_front();
+        }
+        let (_, requests_before, before) = self.earlier[0];
+        (requests - requests_before, std::array::from_fn(|at| totals[at] - before[at]))
+    }
+
+    /// Returns the report. `waiting` is the number of clients that wait for memory.
+    pub fn report(&mut self, it: &Counters, route: Route, waiting: usize, now_us: u64) -> Symptoms {
+        let (requests, mut figures) = self.count_recent(it, now_us);
+        for trouble in [Trouble::Unaccepted, Trouble::Tls, Trouble::Malformed] {
+            if figures[trouble as usize] < UNOPENED_MIN {
+                figures[trouble as usize] = 0;
+            }
+        }
+        let (clients, lost_us) = (it.clients.get(), now_us.saturating_sub(route.changed_at_us));
+        if route.master.is_none() && lost_us >= MASTERLESS_US && clients > 0 {
+            figures[Trouble::Masterless as usize] = lost_us / SECOND_US;
+        }
+        // A stall of the proxy makes the master's answers seem slow too.
         let stalls = || self.stalls.iter().map(|it| it.1);
-        let stall_us =
-            stalls().max().filter(|_| requests > 0 && stalls().sum::<u64>() >= STALLS_US);
-        let is_full = clients * 10 >= self.clients_max.saturating_mul(9) || refused_connections > 0;
-        let symptoms = Symptoms {
-            proxy: 0,
-            refused_connections,
-            closed_connections,
-            failed_requests,
-            masterless_s: if is_masterless { (lost_us / SECOND_US) as u32 } else { 0 },
-            round_trip_ms: if is_slow { (self.slow.1 / 1000) as u32 } else { 0 },
-            stall_ms: (stall_us.unwrap_or(0) / 1000) as u32,
-            unopened_connections: if unopened >= UNOPENED_MIN { unopened } else { 0 },
+        let stalled_us: u64 = stalls().sum();
+        if requests > 0 && stalled_us >= STALLS_US {
+            figures[Trouble::Stall as usize] = stalls().max().unwrap_or(0) / 1000;
+        } else if requests > 0 && now_us < self.slow.0 {
+            figures[Trouble::SlowAnswer as usize] = self.slow.1 / 1000;
+        }
+        self.short_since_us = (waiting > 0).then_some(self.short_since_us.unwrap_or(now_us));
+        if self.short_since_us.is_some_and(|since_us| now_us >= since_us + MEMORY_US) {
+            figures[Trouble::AwaitsMemory as usize] = waiting as u64;
+        }
+        let is_full = clients * 10 >= self.clients_max.saturating_mul(9)
+            || figures[Trouble::Full as usize] > 0;
+        Symptoms {
+            proxy: self.proxy,
+            is_standalone: self.is_standalone,
+            is_in_use: requests > 0,
+            is_stopping: it.is_stopping.get() > 0,
             clients: if is_full { (clients as u32, self.clients_max as u32) } else { (0, 0) },
-        };
-        (symptoms != Symptoms::default()).then_some(Symptoms { proxy: self.proxy, ..symptoms })
+            figures: figures.map(|figure| figure as u32),
+        }
     }
 }

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::Shared;
 use super::clients::mailbox::{Kind, Mailbox};
+use super::clients::tally::Harm;
 use crate::keyspace::ChannelMessage;
 
 /// A subscriber that connects to a node without a cluster is closed after this long. Closing it at once
@@ -48,6 +49,12 @@ impl Isolation {
                 && !client.is_on_sentinel_port()
                 && !awaits_only_sentinel(client.mailbox())
             {
+                if !client.is_proxied() {
+                    connection.note_loss((
+                        "it is a subscriber, and the node has no master",
+                        Harm::Always,
+                    ));
+                }
                 connection.finish();
                 closed += 1;
             }

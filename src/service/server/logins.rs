@@ -10,6 +10,7 @@ use resp::Reply;
 use super::clients::login::Updated;
 use super::clients::mailbox::Kind;
 use super::clients::state::{ClientFlag, ClientState};
+use super::clients::tally::Harm;
 use super::users::Knowledge;
 use super::{Backend, Shared};
 use crate::command::acl::User;
@@ -34,6 +35,7 @@ pub(super) fn update(
 
     let Updated { user, previous, has_ended, .. } = &updated;
     if *has_ended || !may_listen(client, user.as_deref()) {
+        client.note_loss(("its login or its right to listen was revoked", Harm::Always));
         client.disconnect();
     } else if previous != user {
         if user.as_ref().is_some_and(|user| !user.may_read_all_keys()) {

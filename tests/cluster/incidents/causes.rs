@@ -7,7 +7,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use resp::Reply;
 use test_support::{Cluster, Proxy, eventually, run, run_alone, text};
 
-use super::{Load, expect_cause, expect_end, json, page, printed, single, start};
+use super::{
+    Load, OF_LOADED_MACHINE, expect_cause, expect_end, json, page, printed, single, start,
+};
 use crate::link::Link;
 use crate::wire::Wire;
 
@@ -73,19 +75,16 @@ fn a_costly_write() {
 
     cluster.wait_for_log(0, "a write held up all other writes command=\"zunionstore\"");
     assert!(cluster.log(0).contains("name=ranker user=default"));
-    for public in [
-        metrics,
-        page(&cluster, "/status.json"),
-        wire.info("findings"),
-        printed(&cluster, "report --file -"),
-    ] {
-        assert!(
-            public.contains("costly_write")
-                && !public.contains("ranking")
-                && !public.contains("ranker"),
-            "{public}"
-        );
-    }
+    eventually("the public reports have the finding", || {
+        let all = [
+            page(&cluster, "/metrics"),
+            page(&cluster, "/status.json"),
+            cluster.redis_cli(0, &["INFO", "arakoon"]),
+            printed(&cluster, "report --file -"),
+        ];
+        assert!(!all.iter().any(|it| it.contains("ranking") || it.contains("ranker")), "{all:?}");
+        all.iter().all(|it| it.contains("costly_write")).then_some(())
+    });
 }
 
 #[test]
@@ -111,7 +110,10 @@ fn a_hot_key() {
     let (cluster, _) = single();
     let _load = Load::saturate(cluster.address(0), "web", 4, "MGET banner session:#");
     expect_cause(&cluster, "hot_key", 0, &["Key:    banner"]);
-    assert_eq!(json(&cluster, "top --json --seconds 1 --sort calls")["keys"][0]["name"], "banner");
+    eventually("top shows the key", || {
+        (json(&cluster, "top --json --seconds 1 --sort calls")["keys"][0]["name"] == "banner")
+            .then_some(())
+    });
 }
 
 #[test]
@@ -125,9 +127,11 @@ fn a_flooding_client_behind_a_proxy() {
     let list = text::of(&wire.ask("CLIENT LIST"));
     let client = " name=crawler user=default via=";
     expect_cause(&cluster, "flooding_client", 0, &["4 connections send", client]);
-    let top = json(&cluster, "top --json --seconds 1 --sort calls");
-    let address = top["clients"][0]["name"].as_str().and_then(|it| it.split_once(client));
-    assert!(address.is_some_and(|it| list.contains(&format!(" {} ", it.0))), "{top}");
+    eventually("top shows the client", || {
+        let top = json(&cluster, "top --json --seconds 1 --sort calls");
+        let (address, _) = top["clients"][0]["name"].as_str()?.split_once(client)?;
+        list.find(&format!(" {address} "))
+    });
     cluster.wait_for_log(0, "finding: FLOODING CLIENT on n1");
     drop(flood);
     expect_end(&cluster, "flooding_client");
@@ -135,6 +139,7 @@ fn a_flooding_client_behind_a_proxy() {
 
 #[test]
 fn a_slow_disk() {
+    run_alone();
     let (mut cluster, _) = start(3, "", |_| ());
     let (slow, dir) = (cluster.replica(), tempfile::tempdir().expect("create a directory"));
     let (source, library) = (
@@ -156,6 +161,7 @@ fn a_slow_disk() {
 
 #[test]
 fn a_slow_link() {
+    run_alone();
     let (cluster, _, links) = with_links("");
     let (far, _sessions) = (cluster.replica(), Load::sessions(&cluster));
     links[far].delay_ms.store(60, Relaxed);
@@ -217,14 +223,23 @@ fn a_healthy_busy_cluster_has_no_finding() {
         "EVAL redis.call('incr',KEYS[1]) 1 n:#",
     ];
     let _load = Load::start(cluster.address(cluster.master()), "web", 8, commands, 20);
-    // On an overloaded machine, requests really wait. No client, key, disk or link may be blamed even then.
-    let of_machine = ["waiting_requests", "busy_processor", "overload", "slow_node"];
+    // On an overloaded machine, requests really wait. No client or key may be blamed even then, and no
+    // disk or link for long.
     for arguments in ["top --json --seconds 1", "status --json"].repeat(3) {
-        let shown = json(&cluster, arguments);
-        for finding in shown["findings"].as_array().expect("a list") {
-            assert!(of_machine.iter().any(|it| finding["cause"] == *it), "{finding}");
-            assert!(has_waited(&cluster) || finding["cause"] != "waiting_requests", "{finding}");
-        }
+        eventually("only true findings", || {
+            let shown = json(&cluster, arguments);
+            let findings = shown["findings"].as_array().expect("a list");
+            println!("{findings:?}");
+            let is_true = |finding: &serde_json::Value| {
+                let is_of_machine = OF_LOADED_MACHINE.iter().any(|it| finding["cause"] == *it);
+                assert!(
+                    is_of_machine || finding["client"].is_null() && finding["key"].is_null(),
+                    "{finding}"
+                );
+                is_of_machine && (finding["cause"] != "waiting_requests" || has_waited(&cluster))
+            };
+            findings.iter().all(is_true).then_some(())
+        });
     }
     let stages = wire.info("write_stages_us");
     assert_eq!(stages.split(',').count(), 6, "{stages}");

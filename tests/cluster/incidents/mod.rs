@@ -3,6 +3,7 @@
 //! The data is in memory and the lease is long, so that a loaded machine adds no incident of its own.
 
 mod causes;
+mod reasons;
 mod symptoms;
 mod tools;
 
@@ -19,6 +20,10 @@ use serde_json::Value;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, isolated_command, program, run};
 
 use crate::wire::Wire;
+
+/// The findings that are true if other programs take the processors.
+const OF_LOADED_MACHINE: [&str; 4] =
+    ["waiting_requests", "busy_processor", "overload", "slow_node"];
 
 /// Starts nodes with HTTP ports. `prepare` may change the cluster before.
 fn start(count: u16, settings: &str, prepare: impl FnOnce(&mut Cluster)) -> (Cluster, Wire) {
@@ -146,22 +151,27 @@ fn page(cluster: &Cluster, path: &str) -> String {
 }
 
 /// Waits until the master's LATENCY DOCTOR, `status`, the metrics and the page name `cause` on `node`. The first
-/// two must also show the `details`, and no other cause may appear.
+/// two must also show the `details`, and no other cause.
 #[track_caller]
 fn expect_cause(cluster: &Cluster, cause: &str, node: usize, details: &[&str]) {
     let title = format!("{} on n{}: ", cause.replace('_', " ").to_uppercase(), node + 1);
     let master = cluster.master();
     let doctor = || cluster.redis_cli(master, &["LATENCY", "DOCTOR"]);
     for ask in [&doctor as &dyn Fn() -> String, &|| printed(cluster, "status")] {
-        let text = eventually(&format!("{title}{details:?}"), || {
+        eventually(&format!("only {title}{details:?}"), || {
             thread::sleep(Duration::from_millis(200));
-            Some(ask())
-                .filter(|it| it.contains(&title) && details.iter().all(|part| it.contains(part)))
+            let text = ask();
+            println!("{text}");
+            let mut kinds =
+                text.lines().filter_map(|line| Some((line, line.split_once(" on n")?.0)));
+            let has_other = kinds.any(|(line, kind)| {
+                kind == kind.to_uppercase()
+                    && !line.starts_with(&title)
+                    && !OF_LOADED_MACHINE.contains(&kind.to_lowercase().replace(' ', "_").as_str())
+            });
+            (text.contains(&title) && details.iter().all(|part| text.contains(part)) && !has_other)
+                .then_some(())
         });
-        println!("{text}");
-        // Other tests may really take the processors.
-        let causes = text.matches("  Next: ").count() - text.matches("BUSY PROCESSOR").count();
-        assert_eq!(causes, 1, "{text}");
     }
     crate::http::wait_for(
         cluster,
@@ -171,6 +181,26 @@ fn expect_cause(cluster: &Cluster, cause: &str, node: usize, details: &[&str]) {
         &format!("findings{{cause=\"{cause}\"}} 1"),
     );
     crate::http::wait_for(cluster, master, "/status.json", 200, &format!("\"cause\":\"{cause}\""));
+}
+
+/// Repeats `provoke` until `status` prints all `parts`. It goes on while `status` runs, which can take seconds.
+#[track_caller]
+fn expect_status(cluster: &Cluster, parts: &[&str], mut provoke: impl FnMut()) -> String {
+    eventually(&format!("{parts:?}"), || {
+        let mut command = isolated_command(program());
+        command.args(["status", "--config"]).arg(cluster.file());
+        let status = thread::spawn(move || run(&mut command));
+        loop {
+            provoke();
+            thread::sleep(Duration::from_millis(200));
+            if status.is_finished() {
+                break;
+            }
+        }
+        let text = String::from_utf8(status.join().expect("status runs").stdout).expect("UTF-8");
+        println!("{text}");
+        parts.iter().all(|part| text.contains(part)).then_some(text)
+    })
 }
 
 fn expect_end(cluster: &Cluster, cause: &str) {

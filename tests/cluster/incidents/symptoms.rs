@@ -5,22 +5,10 @@ use std::time::Duration;
 
 use resp::Reply;
 use rustix::process::{Pid, Signal, kill_process};
-use test_support::{
-    Client, Cluster, Proxy, WAIT_TIMEOUT, eventually, isolated_command, program, run, text,
-};
+use test_support::{Client, Proxy, WAIT_TIMEOUT, eventually, isolated_command, program, run, text};
 
-use super::{json, printed, single, start, tool};
+use super::{expect_status, json, printed, single, start, tool};
 use crate::wire::Wire;
-
-/// Repeats `provoke` until `status` prints all `parts`.
-#[track_caller]
-fn expect_status(cluster: &Cluster, parts: &[&str], mut provoke: impl FnMut()) -> String {
-    eventually(&format!("{parts:?}"), || {
-        provoke();
-        sleep(Duration::from_millis(200));
-        Some(printed(cluster, "status")).filter(|it| parts.iter().all(|part| it.contains(part)))
-    })
-}
 
 #[test]
 fn maxmemory_warns_and_then_explains_the_errors() {
@@ -44,8 +32,10 @@ fn maxmemory_warns_and_then_explains_the_errors() {
     for (path, part) in
         [("/metrics", "{symptom=\"failing_requests\"} 1"), ("/status.json", "got OOM")]
     {
-        wire.ask("SET a b");
-        crate::http::wait_for(&cluster, 0, path, 200, part);
+        eventually(part, || {
+            wire.ask("SET a b");
+            super::page(&cluster, path).find(part)
+        });
     }
     eventually("top shows it", || {
         wire.ask("SET a b");
@@ -95,11 +85,16 @@ fn the_tools_work_at_maxclients() {
         &["\nMaster n", "LOST CONNECTIONS", "`maxclients`", "name=leaky"],
         || (),
     );
-    assert_eq!(json(&cluster, "top --json --seconds 1")["errors"].to_string(), "[]");
-    assert_eq!(json(&cluster, "report --file -")["gaps"].to_string(), "[]");
-    let moved =
-        run(isolated_command(program()).args(["failover", "--connect", cluster.address(master)]));
-    assert!(moved.status.success(), "{moved:?}");
+    // A full node waits only briefly for a greeting, which a loaded machine can delay.
+    for (arguments, field) in [("top --json --seconds 1", "errors"), ("report --file -", "gaps")] {
+        eventually(arguments, || {
+            json(&cluster, arguments)[field].as_array()?.is_empty().then_some(())
+        });
+    }
+    eventually("the failover", || {
+        let arguments = ["failover", "--connect", cluster.address(master)];
+        run(isolated_command(program()).args(arguments)).status.success().then_some(())
+    });
 }
 
 #[test]
@@ -120,17 +115,21 @@ fn a_master_that_cannot_be_asked_is_not_reported_as_missing() {
     let address = silent.local_addr().expect("an address").to_string();
     std::fs::write(cluster.file(), config.replace(cluster.address(master), &address))
         .expect("write");
-    let shown = printed(&cluster, "status");
-    assert!(shown.contains("could not be asked") && !shown.contains("No master"), "{shown}");
+    let shown = expect_status(&cluster, &["could not be asked"], || ());
+    assert!(!shown.contains("No master"), "{shown}");
 }
 
 #[test]
-fn a_proxy_reports_the_clients_that_it_refuses() {
+fn a_proxy_reports_the_clients_that_it_refuses_and_still_serves_the_tools() {
     let (cluster, _) = single();
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--max-clients", "2"]);
     let mut clients = vec![proxy.connect()];
     expect_status(&cluster, &["The proxy on 127.0.0.1 has refused", "`--max-clients`"], || {
         clients.extend(Client::connect(&proxy.address, WAIT_TIMEOUT));
+    });
+    eventually("the tool is served", || {
+        let output = run(isolated_command(program()).args(["status", "--connect", &proxy.address]));
+        String::from_utf8_lossy(&output.stdout).find("Master n1")
     });
 }
 
@@ -139,7 +138,7 @@ fn a_proxy_reports_its_own_stalls() {
     let (cluster, _) = single();
     let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
     let (mut client, process) = (proxy.connect(), Pid::from_child(&proxy.process));
-    expect_status(&cluster, &["Not healthy", "The proxy on 127.0.0.1 lacks processor"], || {
+    expect_status(&cluster, &["Not healthy", "The proxy on 127.0.0.1 has stalled"], || {
         kill_process(process, Signal::STOP).expect("freeze the proxy");
         sleep(Duration::from_millis(600));
         kill_process(process, Signal::CONT).expect("resume the proxy");

@@ -35,7 +35,7 @@ fn the_screen_covers_only_the_time_that_it_has_watched_and_obeys_keys() {
         })
     };
     assert!(!shown_before("The last 1 s").contains("CALLS/S"));
-    assert!(shown_before("The last 3 s").contains("name=web"));
+    assert!(shown_before("name=web").contains("The last 1 s"));
     keyboard.write_all(b"c").expect("press a key");
     shown_before("Sorted by calls");
     keyboard.write_all(b"q").expect("press a key");
@@ -55,9 +55,12 @@ fn key_names_need_the_right_to_read_them_and_stay_text() {
         &["GET closed:1", "SET open:\x1b[2J\n\u{9b} x"],
         1,
     );
-    assert!(printed(&cluster, "top --seconds 2").contains("closed:1"));
-    let shown = printed(&cluster, "top --seconds 2 --user ops --pass pw");
-    assert!(shown.contains(r"open:\x1b[2J\n\xc2\x9b") && !shown.contains("closed:"), "{shown}");
+    eventually("top shows the key", || printed(&cluster, "top --seconds 2").find("closed:1"));
+    eventually("top shows only the readable key", || {
+        let shown = printed(&cluster, "top --seconds 2 --user ops --pass pw");
+        assert!(!shown.contains("closed:"), "{shown}");
+        shown.find(r"open:\x1b[2J\n\xc2\x9b")
+    });
     let hot = text::of(&wire.ask("AUTH ops pw; HOTKEYS GET"));
     assert!(hot.contains("open:") && !hot.contains("closed:"), "{hot}");
     let refused = tool(&cluster, "top --user monitor --pass pw");

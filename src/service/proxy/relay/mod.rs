@@ -36,6 +36,7 @@ use self::sessions::Sessions;
 use super::metrics::Counters;
 use super::protocol::{Flags, Header, ROUND_REQUESTS_MAX};
 use super::resumption::{Place, Position};
+use super::symptoms::{Trouble, Troubles};
 use crate::command::scripting::Name;
 use crate::keyspace::Round;
 
@@ -72,6 +73,7 @@ pub struct Context {
     whole_output_bytes_max: usize,
     /// The figures for the metrics.
     pub counters: Arc<Counters>,
+    pub(super) troubles: Arc<Troubles>,
 }
 
 impl Context {
@@ -87,6 +89,7 @@ impl Context {
             timeout,
             whole_output_bytes_max: WHOLE_OUTPUT_BYTES_MAX,
             counters,
+            troubles: Arc::default(),
         }
     }
 
@@ -223,6 +226,8 @@ pub struct Relay {
     unserved_since_us: Option<u64>,
     /// The error for the client if no further attempt succeeds.
     last_error: Option<String>,
+    /// Why requests fail, for the diagnosis.
+    trouble: Trouble,
     logged_out_at_us: Option<u64>,
     input_ended_at_us: Option<u64>,
     /// Whether a blocked command is being withdrawn. The relay closes once its round has ended.
@@ -268,6 +273,7 @@ impl Relay {
             waiting_since_us: None,
             unserved_since_us: None,
             last_error: None,
+            trouble: Trouble::NoConnection,
             logged_out_at_us: None,
             input_ended_at_us: None,
             is_withdrawing: false,
@@ -455,6 +461,7 @@ impl Relay {
             }
         }
         if let Some(error) = self.requests.take_error() {
+            self.context.troubles.count(Trouble::Malformed);
             error.encode(Protocol::Resp2, &mut self.to_client);
             self.is_closing = true;
         }
@@ -557,6 +564,7 @@ impl Relay {
                 self.invalidate_cache();
             }
         }
+        self.trouble = Trouble::NoConnection;
         (self.must_disconnect, self.failures, self.last_error) =
             (true, self.failures + 1, Some(error));
         (self.from_node, self.to_node, self.is_frame_reserved) = Default::default();
@@ -579,6 +587,14 @@ impl Relay {
     }
 
     fn close_unrestored(&mut self) {
+        if !self.is_closing {
+            self.context.troubles.count(Trouble::Unrestored);
+        }
+        self.close_dismissed();
+    }
+
+    /// Closes a client that the node does not take back. The node knows the reason, and reports it.
+    fn close_dismissed(&mut self) {
         let was_closing = std::mem::replace(&mut self.is_closing, true);
         self.context.counters.unrestored_connections.add((!was_closing).into());
     }

@@ -10,6 +10,7 @@ use super::requests::Class;
 use super::{Relay, Route};
 use crate::command::connection::Connection;
 use crate::proxy::protocol::Part;
+use crate::proxy::symptoms::Trouble;
 
 const UNCERTAIN: &str = "UNCERTAIN outcome unknown: the proxy has lost the master, and cannot find out \
      whether the request was applied; it may or may not take effect";
@@ -25,7 +26,9 @@ impl Relay {
                 format!("CLUSTERDOWN the master has not answered the proxy for {timeout}")
             }
         };
+        let trouble = if route.master.is_some() { self.trouble } else { Trouble::NoMaster };
         self.fail(now_us, error.clone(), true);
+        self.trouble = trouble;
         self.give_up_round(&error);
         while !self.requests.is_empty() && !self.is_closing {
             self.answer_first(false, &error);
@@ -47,6 +50,9 @@ impl Relay {
         }
         let Some(request) = self.requests.pop() else { return };
         let (flags, is_in_transaction) = (self.flags.unwrap_or_default(), self.is_in_transaction());
+        if request.command != Some(Connection::Quit) {
+            self.context.troubles.count(self.trouble);
+        }
         if flags.is_silent || request.is_barrier {
             return self.is_closing = true;
         }

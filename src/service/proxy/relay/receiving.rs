@@ -7,6 +7,7 @@ use super::scripts::ScriptUse;
 use super::{Blocked, Login, Relay, Upstream};
 use crate::proxy::protocol::{FRAME_TAG, HEADER_BYTES, Header, Note, Part, ROUND_REQUESTS_MAX};
 use crate::proxy::resumption::Progress;
+use crate::proxy::symptoms::Trouble;
 
 /// The longest error that a node sends outside of a frame.
 const LINE_BYTES_MAX: usize = 4096;
@@ -140,12 +141,13 @@ impl Relay {
         {
             // One request at a time shows which of them the node refuses.
             self.window = 1;
-            return self.fail(now_us, error, is_uncertain);
+            self.fail(now_us, error, is_uncertain);
+            return self.trouble = Trouble::Refusal;
         }
         let (answered, queued) = (header.answered as usize, header.queued as usize);
         if notes.contains(&Note::Goodbye) || answered > self.requests.unanswered().len() {
             if self.upstream == Upstream::Attaching {
-                self.close_unrestored();
+                self.close_dismissed();
             }
             return self.is_closing = true;
         }

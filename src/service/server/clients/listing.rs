@@ -18,6 +18,8 @@ pub(super) struct Shown {
     /// 0 without CLIENT TRACKING, and otherwise one more than the id in REDIRECT.
     redirect: AtomicU64,
     is_broadcast: AtomicBool,
+    /// The number of commands before the latest error.
+    failed_at: AtomicU64,
 }
 
 /// A total that only the client's own session adds to, which therefore needs no atomic addition.
@@ -115,6 +117,17 @@ impl ClientState {
             text += &self.forwarded().list_field(&self.address);
         }
         text
+    }
+
+    /// Describes the client as one that suffers, so that no reader takes it for the cause.
+    pub fn description_as_affected(&self) -> String {
+        self.description() + " (affected)"
+    }
+
+    /// Records an error, and returns the number of commands since the previous one.
+    pub fn note_error(&self) -> u64 {
+        let commands = self.traffic.commands.get();
+        commands.saturating_sub(self.shown.failed_at.swap(commands, Ordering::Relaxed))
     }
 
     fn waits(&self) -> bool {

@@ -174,7 +174,11 @@ impl Mailbox {
             self.connection().into_iter().for_each(|connection| connection.notify());
         } else {
             *self.waiting.lock() = Waiting { lost: true, ..Waiting::default() };
-            self.connection().into_iter().for_each(|connection| connection.kill());
+            if let Some(connection) = self.connection() {
+                connection
+                    .note_loss(("the node may have missed some of its messages", Harm::Always));
+                connection.kill();
+            }
         }
     }
 

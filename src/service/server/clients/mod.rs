@@ -27,12 +27,14 @@ use parking_lot::Mutex;
 
 use self::late_clients::StepDown;
 use self::listing::Totals;
-use self::promotion::Mastership;
+use self::promotion::{Mastership, PROBE_NAME};
 use self::registry::ClientRegistry;
 use self::state::{ClientFlag, ClientState};
 
 /// The most clients of proxies whose dismissal is remembered until they connect again.
 const DISMISSED_MAX: usize = 65_536;
+/// From this `timeout` on, the connections that it closes count as abandoned, and not as lost.
+const ABANDONED_AFTER: Duration = Duration::from_secs(60);
 
 /// Whether a connection has become that of a proxy's client.
 pub(super) enum Attached {
@@ -84,8 +86,9 @@ impl Clients {
         drop(by_id);
         if let Some(registry) = self.registry()
             && let Some(reason) = client.connection().and_then(|it| it.loss())
+            && !is_hidden_by_proxy(&client, reason)
         {
-            registry.losses().add(reason, || Some(client.description()));
+            registry.losses().add(reason, || Some(client.description_as_affected()));
         }
     }
 
@@ -142,18 +145,35 @@ impl Clients {
         let may_stay = |client: Arc<ClientState>| {
             client.has(ClientFlag::ReadOnly) || client.is_listener() || client.is_on_sentinel_port()
         };
-        registry.close_clients(|connection| !self.get(connection.id()).is_some_and(may_stay));
+        registry.close_clients(|connection| {
+            let closes = !self.get(connection.id()).is_some_and(may_stay);
+            if closes {
+                connection.note_loss(tally::STEPPED_DOWN);
+            }
+            closes
+        });
     }
 
     /// Closes the connections that have been idle for longer than `timeout`, except those of
     /// subscribers and monitors.
     pub(super) fn close_idle(&self, timeout: Duration) {
         for client in self.all().iter().filter(|client| !client.is_listener()) {
-            match client.connection().filter(|connection| connection.idle() > timeout) {
-                Some(_) if client.is_proxied() => client.disconnect(),
-                Some(connection) => connection.finish(),
-                None => (),
+            let Some(connection) = client.connection().filter(|it| it.idle() > timeout) else {
+                continue;
+            };
+            if timeout < ABANDONED_AFTER || client.is_blocked() {
+                connection.note_loss(tally::IDLE);
+            }
+            if client.is_proxied() {
+                client.disconnect();
+            } else {
+                connection.finish();
             }
         }
     }
+}
+
+/// Returns whether a proxy opens another connection in place of this one, so that no client notices.
+fn is_hidden_by_proxy(client: &ClientState, reason: tally::Event) -> bool {
+    client.labels().name == PROBE_NAME || reason == tally::STEPPED_DOWN && client.is_proxied()
 }

@@ -19,7 +19,7 @@ use super::tally::{Event, Harm, Tally};
 use crate::client_memory::{Account, Budget, Limit, Signal};
 use crate::server::clients::announced::AnnouncedBytes;
 
-pub(in crate::server) const REFUSED: Event = ("the node has too many", Harm::Always);
+pub(in crate::server) const REFUSED: Event = ("the node has reached `maxclients`", Harm::Always);
 pub(in crate::server) const EVICTED: Event = ("the memory for clients was used up", Harm::Always);
 
 const STAY: u8 = 0;

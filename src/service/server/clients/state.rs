@@ -17,7 +17,7 @@ use super::limits::SharedOutputLimits;
 use super::login::Login;
 use super::mailbox::Mailbox;
 use super::registry::Client;
-use super::tally::Harm;
+use super::tally::Event;
 use crate::proxy::control::Origin;
 use crate::server::ClientRefusal;
 use crate::server::clients::listing::{Shown, Traffic};
@@ -339,15 +339,15 @@ impl ClientState {
         let was_killed = self.killed.swap(true, Ordering::SeqCst);
         match self.connection() {
             Some(connection) if self.id() == by => connection.finish(),
-            Some(connection) => {
-                if !self.is_replaced() {
-                    connection.note_loss(("another client sent CLIENT KILL", Harm::IfLasting));
-                }
-                connection.kill();
-            }
+            Some(connection) => connection.kill(),
             None => (),
         }
         !was_killed
+    }
+
+    /// Tells the diagnosis why the node is about to close the connection.
+    pub fn note_loss(&self, reason: Event) {
+        self.connection().into_iter().for_each(|connection| connection.note_loss(reason));
     }
 
     /// Closes the connection without running another request. Writes that are in flight still get

@@ -11,24 +11,56 @@ pub enum Harm {
     Always,
     /// Every failover causes some, so they must last.
     IfLasting,
-    /// Probes and typing errors cause a few, so they must last and be frequent.
+    /// Probes and typing errors cause a few, so they must last, and be frequent or concern data.
     IfFrequent,
-    /// Working programs cause some, so they must also be a noticeable share of all requests, or half of
-    /// the calls of their commands.
+    /// Working programs cause some, so they must also be a noticeable share of all requests, of the calls of
+    /// their command, or of the requests of their connections.
     IfCommon,
+    /// Programs try again after a conflict, so nearly all attempts must fail, or all those of a connection.
+    IfNearlyAll,
+    /// Each connection gets one after a failover, so they must happen in most seconds.
+    IfConstant,
 }
 
-/// The code of an error or the reason for closing a connection, and its harm.
+/// What a request has got or why a connection was closed, and its harm.
 pub type Event = (&'static str, Harm);
-/// The number of each event, and the command or client of one of them.
-pub type Events = BTreeMap<Event, (u64, Option<String>)>;
+/// The events by their kind and command. That is empty for an unknown command, and for a closed connection.
+pub type Events = BTreeMap<(Event, &'static str), Occurrences>;
+
+pub const KILLED: Event = ("another client sent CLIENT KILL", Harm::IfLasting);
+pub const IDLE: Event = ("it was idle for longer than the setting `timeout`", Harm::IfLasting);
+pub const STEPPED_DOWN: Event = ("the node stopped being the master", Harm::IfLasting);
+pub const OUT_OF_FILES: Event = ("the node has reached its limit on open files", Harm::Always);
+
+#[derive(Clone, Debug, Default)]
+pub struct Occurrences {
+    pub count: u64,
+    /// How many of them have hit a connection that keeps failing.
+    pub repeated: u64,
+    /// The client of the first, and its part in the event.
+    pub client: Option<String>,
+}
 
 #[derive(Debug, Default)]
 pub struct Tally(Mutex<Events>);
 
 impl Tally {
-    pub fn add(&self, event: Event, example: impl FnOnce() -> Option<String>) {
-        self.0.lock().entry(event).or_insert_with(|| (0, example())).0 += 1;
+    pub fn add(&self, event: Event, client: impl FnOnce() -> Option<String>) {
+        self.add_call(event, "", false, client);
+    }
+
+    pub fn add_call(
+        &self,
+        event: Event,
+        command: &'static str,
+        is_repeated: bool,
+        client: impl FnOnce() -> Option<String>,
+    ) {
+        let mut all = self.0.lock();
+        let first = || Occurrences { count: 0, repeated: 0, client: client() };
+        let occurrences = all.entry((event, command)).or_insert_with(first);
+        occurrences.count += 1;
+        occurrences.repeated += u64::from(is_repeated);
     }
 
     pub fn take(&self) -> Events {

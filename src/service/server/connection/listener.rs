@@ -15,9 +15,10 @@ use super::opening::ClientPortTls;
 use super::port::{Admission, Port};
 use super::refusal::Refusals;
 use super::socket::{Listening, Socket};
+use super::spare_files::SpareFiles;
 use crate::net::tasks;
 use crate::net::{Stream, enable_keepalive};
-use crate::server::clients::tally::Harm;
+use crate::server::clients::tally::{Harm, OUT_OF_FILES};
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry};
 use crate::server::threads::io_threads::IoThreads;
@@ -150,10 +151,12 @@ fn accept<H: ConnectionHandler>(
     let runtime = &threads.clients()[own_thread];
     let _entered = runtime.enter();
     let (listener, threads) = (socket.register()?, threads.clone());
+    let mut spare = SpareFiles::default();
+    spare.refill();
     Ok(tasks::spawn_on(runtime, async move {
         let mut failing = false;
         loop {
-            match accept_one(&listener, &port, &threads, own_thread).await {
+            match accept_one(&listener, &port, &threads, own_thread, &mut spare).await {
                 Ok(()) => failing = false,
                 Err(error) => {
                     // Log only the first failure, because a lack of file descriptors can last a
@@ -162,8 +165,9 @@ fn accept<H: ConnectionHandler>(
                         tracing::warn!("cannot accept clients; retrying: {error}");
                     }
                     failing = true;
-                    let reason = "the node could not accept it, as when it has too many open files";
-                    port.admission.registry.losses().add((reason, Harm::IfLasting), || None);
+                    let other = ("the node could not accept it", Harm::IfLasting);
+                    let reason = if spare.release_after(&error) { OUT_OF_FILES } else { other };
+                    port.admission.registry.losses().add(reason, || None);
                     sleep(Duration::from_millis(50)).await;
                 }
             }
@@ -176,10 +180,17 @@ async fn accept_one<H: ConnectionHandler>(
     port: &Arc<Port<H>>,
     threads: &IoThreads,
     own_thread: usize,
+    spare: &mut SpareFiles,
 ) -> io::Result<()> {
     let (socket, address) = listener.accept().await?;
     let Admission { registry, tls, refusals, .. } = &port.admission;
-    let Some(registration) = registry.register(address) else {
+    let registration = if spare.refill() {
+        registry.register(address)
+    } else {
+        registry.losses().add(OUT_OF_FILES, || None);
+        None
+    };
+    let Some(registration) = registration else {
         let port = port.clone();
         let serve_tool = move |stream| async move {
             Box::pin(port.serve_tool(stream, address, own_thread)).await

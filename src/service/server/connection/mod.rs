@@ -30,6 +30,7 @@ pub mod opening;
 mod port;
 mod refusal;
 pub(super) mod socket;
+mod spare_files;
 #[cfg(test)]
 mod tests;
 mod thread_buffers;

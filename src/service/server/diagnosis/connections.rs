@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::figures::{Figures, Fill, Heaviest, Second};
+use super::figures::{Figures, Fill, Heaviest, Second, mib};
 use crate::client_memory::Buffer;
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
@@ -70,12 +70,18 @@ impl Connections {
             figures.connections.holder = with_most_connections(&clients);
         }
         if figures.buffers.is_near() || figures.awaits_buffers {
-            let largest = clients.iter().max_by_key(|client| {
-                let own =
-                    client.connection().map_or(0, |it| it.input_bytes().0 + it.output_bytes());
-                own + client.mailbox().bytes()
+            let sizes = clients.iter().map(|client| {
+                let (input, output) = client
+                    .connection()
+                    .map_or((0, 0), |it| (it.input_bytes().0, it.output_bytes()));
+                (client, input as u64, (output + client.mailbox().bytes()) as u64)
             });
-            figures.buffers.holder = largest.map(|it| it.description());
+            figures.buffers.holder =
+                sizes.max_by_key(|it| it.1 + it.2).map(|(client, input, output)| {
+                    let (bytes, what) =
+                        (input, "unfinished requests").max((output, "unread replies"));
+                    format!("{} (holds the most: {} of {what})", client.description(), mib(bytes))
+                });
         }
     }
 }

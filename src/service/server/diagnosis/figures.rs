@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::node::timings::Recent;
-use crate::proxy::symptoms::Symptoms;
 use crate::server::clients::tally::Events;
-use crate::server::statistics::experience::Waited;
+use crate::server::statistics::experience::{WAIT_KINDS, Waited};
 use crate::server::statistics::findings::Found;
 use crate::server::statistics::long_calls::LongCall;
 use crate::server::statistics::profile::Period;
+use crate::server::statistics::proxy_reports::ProxyReport;
 
 pub const WINDOW_SECONDS: usize = 10;
 /// If requests wait for a thread that runs for less in a second, it lacks a processor, whatever its load.
@@ -32,7 +32,7 @@ pub struct Second {
     pub errors: Events,
     pub lost_connections: Events,
     /// It is indexed by [`crate::server::statistics::experience::Wait`].
-    pub waits: [Waited; 5],
+    pub waits: [Waited; WAIT_KINDS],
     pub queue: Stage,
     pub sync: Stage,
     /// Only the entries with writes of this node's clients.
@@ -116,9 +116,9 @@ pub struct Figures {
     pub seconds: VecDeque<Second>,
     /// The ages of the last minute's elections in seconds, newest first.
     pub elections: VecDeque<usize>,
-    pub proxies: Vec<(String, Symptoms)>,
-    /// The milliseconds that are left of a CLIENT PAUSE, and its client.
-    pub pause: Option<(u64, String)>,
+    pub proxies: Vec<ProxyReport>,
+    /// The milliseconds that are left of a CLIENT PAUSE, and the client that has sent the latest.
+    pub pause: (Option<u64>, String),
     pub connections: Fill,
     pub buffers: Fill,
     pub awaits_buffers: bool,

@@ -1,13 +1,21 @@
 //! The configured limits that are reached or nearly reached, and who holds the most of each.
 
 use super::Cause;
+use super::events::harmful;
 use super::figures::{Figures, Fill, mib};
-use super::symptoms::{LASTING_SECONDS, Waits, harmful};
+use super::symptoms::{LASTING_SECONDS, Waits};
+use crate::proxy::symptoms::Trouble;
 use crate::server::clients::registry::{EVICTED, REFUSED};
 use crate::status::diagnosis::{Finding, duration_text};
 
 pub const NEAR_LIMIT: Cause = Cause("near_limit", "");
 pub const LIMIT_REACHED: Cause = Cause("limit_reached", "");
+
+/// Returns whether a limit accounts for waits.
+pub fn explain(figures: &Figures, waits: &Waits) -> bool {
+    waits.paused.is_some()
+        || waits.held.is_some() && (figures.awaits_buffers || figures.store.cache_warning.is_some())
+}
 
 pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
     let Figures { connections, buffers, store, .. } = figures;
@@ -20,7 +28,7 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
         if harms || fill.is_near() {
             let kind = if harms || fill.used >= fill.max { LIMIT_REACHED } else { NEAR_LIMIT };
             let client = fill.holder.clone().filter(|_| harms);
-            found.push(Finding { client, ..Cause(kind.0, next_step).on(&figures.node, evidence) });
+            found.push(Finding { client, ..kind.with_step(next_step).on(&figures.node, evidence) });
         }
     };
     let of = |fill: &Fill| format!("{} of {}", mib(fill.used), mib(fill.max));
@@ -47,36 +55,53 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
         buffers,
         has(EVICTED.0) || figures.awaits_buffers && waits.held.is_some(),
         format!("The buffers of clients take {} of memory (`maxmemory-clients`).", of(buffers)),
-        "Make clients read their replies sooner, or raise memory or maxmemory-clients. \
-         CLIENT LIST shows each one's tot-mem.",
+        "Make clients complete their requests and read their replies sooner, or raise memory or \
+         maxmemory-clients. CLIENT LIST shows each one's tot-mem.",
     );
-    if let Some((host, proxy)) = figures.proxies.iter().max_by_key(|it| it.1.clients.0) {
+    let proxies =
+        figures.proxies.iter().filter(|it| !it.is_silent()).map(|it| (&it.host, it.symptoms));
+    if let Some((host, proxy)) = proxies.max_by_key(|it| (it.1.of(Trouble::Full), it.1.clients.0)) {
         let (used, max) = proxy.clients;
         add(
             &Fill { used: used.into(), max: max.into(), holder: None },
-            proxy.refused_connections > 0,
+            proxy.of(Trouble::Full) > 0,
             format!("The proxy on {host} has {used} of {max} connections (`--max-clients`)."),
             "Look for a program that leaks connections, raise that limit, or add a proxy.",
         );
     }
-    if let Some((left_ms, client)) = &figures.pause {
-        let left = duration_text(left_ms.saturating_mul(1000));
+    let (left_ms, client) = &figures.pause;
+    if left_ms.is_some() || waits.paused.is_some() {
+        let evidence = match left_ms.map(|ms| duration_text(ms.saturating_mul(1000))) {
+            Some(left) => format!("CLIENT PAUSE holds requests back for another {left}."),
+            None => "A client has sent CLIENT PAUSE. The latest pause is over.".to_owned(),
+        };
         add(
             &Fill { used: 1, max: 1, holder: Some(client.clone()) },
-            waits.held.is_some(),
-            format!("CLIENT PAUSE holds requests back for another {left}."),
-            "Send CLIENT UNPAUSE to that node. If all commands are paused, run `arakoon failover`.",
+            waits.paused.is_some(),
+            evidence,
+            "Stop the program that sends it. CLIENT UNPAUSE on that node ends a pause of writes, and \
+             `arakoon failover` one of all commands.",
         );
     }
-    // Once less is free, the node's note says DISK FULL.
     let (free, needed) = store.disk;
+    if free < needed && has("MISCONF") {
+        let [free, needed] = [free, needed].map(mib);
+        let evidence = format!(
+            "Its disk has {free} free, but writes need {needed} for `disk_reserve` and the next snapshot."
+        );
+        let next_step =
+            "Lower `disk_reserve` if it is more than you meant. Otherwise free or add disk space.";
+        found.push(LIMIT_REACHED.with_step(next_step).on(&figures.node, evidence));
+    }
     if (needed..needed.saturating_add(needed / 2)).contains(&free) {
         let evidence = format!("Its disk has {} free, and writes need {}.", mib(free), mib(needed));
         let next_step = "Free or add disk space. `arakoon status --disk` shows where it goes.";
-        found.push(Cause(NEAR_LIMIT.0, next_step).on(&figures.node, evidence));
+        found.push(NEAR_LIMIT.with_step(next_step).on(&figures.node, evidence));
     }
-    if let Some(warning) = store.cache_warning.as_ref().filter(|_| waits.held.is_some()) {
-        let cause = Cause(LIMIT_REACHED.0, "Raise `cache` and `memory`.");
+    if let Some(warning) =
+        store.cache_warning.as_ref().filter(|_| waits.held.is_some() && !figures.awaits_buffers)
+    {
+        let cause = LIMIT_REACHED.with_step("Raise `cache` and `memory`.");
         found.push(cause.on(&figures.node, format!("Reads wait for the disk: {warning}.")));
     }
     found

@@ -32,11 +32,12 @@ pub const FLOODING_CLIENT: Cause = Cause(
 );
 pub const HEAVY_TRAFFIC: Cause = Cause(
     "heavy_traffic",
-    "Use smaller values, or slow that program down. `arakoon top --sort bytes` lists clients and keys.",
+    "Use smaller values, or send fewer. `arakoon top --sort bytes` lists clients and keys. If this traffic is \
+     usual, check whether a disk or link has become slower.",
 );
 pub const BACKGROUND_JOB: Cause = Cause(
     "background_job",
-    "It ends by itself; `backlogs` in INFO shows what is left. If it returns, spread that work over more time.",
+    "`backlogs` in INFO shows what is left. If it returns, spread that work over more time.",
 );
 pub const OVERLOAD: Cause = Cause(
     "overload",
@@ -87,7 +88,7 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Found> {
 }
 
 fn has_busy_errors(figures: &Figures) -> bool {
-    figures.seconds.iter().any(|it| it.errors.keys().any(|event| event.0 == "BUSY"))
+    figures.seconds.iter().any(|it| it.errors.keys().any(|(event, _)| event.0 == "BUSY"))
 }
 
 /// Explains `stalled_us` of waiting by the apply thread, the log's bandwidth, or the debt to a job.
@@ -107,7 +108,9 @@ fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
     }
     if let Some(rate) = figures.heavy_log() {
         let resource = format!("The disks and links carry {} of writes a second.", mib(rate));
-        return Some((traffic(node, &resource, figures.by_input.as_ref(), "send"), None));
+        // The client that sends the most may still account for little of the log.
+        let sender = figures.by_input.as_ref().filter(|it| 4 * it.rate >= rate);
+        return Some((traffic(node, &resource, sender, "send"), None));
     }
     let running_us = figures.threads().find(|it| it.0 == "apply").map_or(0, |it| it.1.running_us);
     let of_jobs_us = running_us.saturating_sub(figures.rate(|it| it.apply.us));
@@ -178,7 +181,9 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
         let evidence =
             format!("{resource} {subject} takes most of that, with {each} for each call.");
         let clients = profile.clients.ranked(|it| it.ns);
-        let client = clients.iter().find(|it| it.1.ns / it.1.calls.max(1) >= COSTLY_NS / 2);
+        // A client whose calls are far cheaper than this command is not its sender.
+        let least_ns = (cost.ns / cost.calls.max(1) / 8).max(COSTLY_NS / 2);
+        let client = clients.iter().find(|it| it.1.ns / it.1.calls.max(1) >= least_ns);
         let finding = Finding { client: client.map(|it| it.0.clone()), ..cause.on(node, evidence) };
         return (finding, above(&profile.keys, cost.ns / 2));
     }

@@ -158,7 +158,7 @@ fn peer(master: &str, name: &str, peer: &Peer, is_explained: bool) -> Option<Fin
         let time = duration_text(entry.median_us);
         let evidence = format!(
             "It takes {time} to store an entry from {master}, but {round_trip} to answer a heartbeat. \
-             If its own syncs are fast, the link lacks bandwidth."
+             If its own syncs are fast, the link may lack bandwidth."
         );
         SLOW_DISK.on(name, evidence)
     })

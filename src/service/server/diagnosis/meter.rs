@@ -131,9 +131,9 @@ impl Meter {
         self.follow_log(backend, figures);
         measure_peers(backend, figures);
 
-        figures.proxies = stats.proxies.recent(now_us);
+        figures.proxies = stats.proxies.advance(figures.is_master);
         let pause_ms = shared.pause.left_ms(|| true, || backend.stamp_ms());
-        figures.pause = pause_ms.map(|ms| (ms, shared.pause.client.lock().clone()));
+        figures.pause = (pause_ms, shared.pause.client.lock().clone());
         figures.profile = stats.profile.recent(WINDOW_SECONDS);
         // A call can end just before the second in which the waits behind it do.
         let since_us = now_us.saturating_sub(figures.sum(|it| it.us) + 1_000_000);

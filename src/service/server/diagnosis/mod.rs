@@ -2,7 +2,8 @@
 //!
 //! `meter` collects the [`Figures`] of the last ten seconds, and [`Diagnosis::judge`] takes three steps:
 //!
-//! 1. `symptoms`: Do requests fail or wait, or are connections lost? That is reported even without a cause.
+//! 1. Do requests wait (`symptoms`) or fail, or are connections lost (`events`), here or on `proxies`? That is
+//!    reported with the reason that was known where it happened, even without a cause.
 //! 2. Which resource is used up: one of the `limits`, or a thread or the log's bandwidth (`load`)?
 //! 3. Which command, client or job takes most of it? `machines` are blamed only if the load explains nothing.
 //!
@@ -10,12 +11,14 @@
 //! All tools show these findings, and `docs/reference/status-fields.md` states the thresholds.
 
 mod connections;
+mod events;
 mod figures;
 mod growth;
 mod limits;
 mod load;
 mod machines;
 mod meter;
+mod proxies;
 mod symptoms;
 #[cfg(test)]
 mod tests;
@@ -37,7 +40,7 @@ use crate::status::diagnosis::Finding;
 
 /// A finding that lasts or returns is logged again after this time.
 const LOG_EVERY_US: u64 = 600_000_000;
-const NO_CAUSE: &str = "This node sees no cause. Look at the other nodes and at a write's time in \
+const NO_CAUSE: &str = "The cause is unknown to this node. Look at the other nodes and at a write's time in \
     `arakoon status`, and at `arakoon top`.";
 
 /// A kind of finding: its name, and the next step.
@@ -68,6 +71,10 @@ pub const CAUSES: [Cause; 19] = [
 ];
 
 impl Cause {
+    fn with_step(self, next_step: &'static str) -> Cause {
+        Cause(self.0, next_step)
+    }
+
     fn on(self, node: &str, evidence: String) -> Finding {
         let [cause, next_step, node] = [self.0, self.1, node].map(str::to_owned);
         Finding { cause, node, evidence, next_step, client: None, key: None }
@@ -83,7 +90,9 @@ impl Diagnosis {
     /// Returns the symptoms, followed by the causes. It must be called once for each second.
     fn judge(&mut self, figures: &Figures) -> Vec<Found> {
         let waits = symptoms::Waits::of(figures);
-        let mut symptoms = symptoms::describe(figures, &waits);
+        let mut symptoms = events::describe(figures);
+        symptoms.extend(symptoms::describe(figures, &waits));
+        symptoms.extend(proxies::describe(figures, &waits));
         let limits = limits::examine(figures, &waits);
         self.1 += 1;
         if !waits.any() || self.1 >= WINDOW_SECONDS {
@@ -100,10 +109,12 @@ impl Diagnosis {
         if causes.is_empty() && machines.is_empty() {
             causes.extend(load::hot_key(figures));
         }
+        // A warning about something else explains no wait.
+        let is_explained =
+            !causes.is_empty() || !machines.is_empty() || limits::explain(figures, &waits);
         causes.extend(limits.into_iter().chain(machines).map(|it| (it, None)));
         causes.extend(figures.store.growth.iter().cloned());
-        for symptom in symptoms.iter_mut().filter(|it| it.next_step.is_empty() && causes.is_empty())
-        {
+        for symptom in symptoms.iter_mut().filter(|it| it.next_step.is_empty() && !is_explained) {
             NO_CAUSE.clone_into(&mut symptom.next_step);
         }
         symptoms.into_iter().map(|it| (it, None)).chain(causes).collect()

@@ -3,12 +3,13 @@
 use super::Diagnosis;
 use super::figures::{Figures, Fill, Heaviest, Peer, Second, Stage, ThreadUse};
 use crate::node::timings::Recent;
-use crate::proxy::symptoms::Symptoms;
+use crate::proxy::symptoms::Trouble;
 use crate::server::clients::registry::{EVICTED, REFUSED};
-use crate::server::clients::tally::Event;
+use crate::server::clients::tally::{Event, IDLE, Occurrences};
 use crate::server::statistics::costs::{Cost, KeyName};
-use crate::server::statistics::experience::{Wait, Waited, failure};
+use crate::server::statistics::experience::{CONFLICT, REDIRECTED, Wait, Waited, failure};
 use crate::server::statistics::long_calls::LongCall;
+use crate::server::statistics::proxy_reports::ProxyReport;
 use crate::status::diagnosis::{Finding, merge};
 
 /// Figures, and the seconds that further changes apply to.
@@ -62,11 +63,25 @@ impl Scene {
     }
 
     fn errors(self, text: &str, count: u64) -> Scene {
-        self.each(|it| it.errors.extend(failure(text, true).map(|event| (event, (count, None)))))
+        self.fails(failure(text, true), "ping", count, 0)
+    }
+
+    fn fails(
+        self,
+        event: Option<Event>,
+        command: &'static str,
+        count: u64,
+        repeated: u64,
+    ) -> Scene {
+        let entry = event.map(|it| ((it, command), Occurrences { count, repeated, client: None }));
+        self.each(|it| it.errors.extend(entry.clone()))
     }
 
     fn loses(self, event: Event) -> Scene {
-        self.each(|it| it.lost_connections.extend([(event, (1, None))]))
+        self.each(|it| {
+            it.lost_connections
+                .extend([((event, ""), Occurrences { count: 1, ..Occurrences::default() })])
+        })
     }
 
     fn waits(self, kind: Wait, ms: u64) -> Scene {
@@ -121,10 +136,15 @@ impl Scene {
         })
     }
 
-    fn proxy(self, change: impl FnOnce(&mut Symptoms)) -> Scene {
-        let mut symptoms = Symptoms::default();
-        change(&mut symptoms);
-        self.with(|it| it.proxies.push(("host".into(), symptoms)))
+    fn proxy(self, change: impl FnOnce(&mut ProxyReport)) -> Scene {
+        let mut report = ProxyReport::default();
+        report.symptoms.is_standalone = true;
+        change(&mut report);
+        self.with(|it| it.proxies.push(report))
+    }
+
+    fn reports(self, trouble: Trouble) -> Scene {
+        self.proxy(|it| it.symptoms.figures[trouble as usize] = 9)
     }
 
     #[track_caller]
@@ -180,10 +200,56 @@ fn symptoms_need_no_known_cause() {
     }
     master().during(0..1).waits(Wait::Write, 2000).says("waiting_requests");
     master().with(|it| it.elections = [1, 9, 20, 30].into()).says("lost_connections");
-    master().proxy(|it| it.failed_requests = 1).says("failing_requests");
-    master().proxy(|it| it.unopened_connections = 9).says("lost_connections");
-    master().proxy(|it| it.masterless_s = 4).says("waiting_requests");
-    master().proxy(|it| it.round_trip_ms = 200).says("waiting_requests");
+    master()
+        .with(|it| (it.is_master, it.elections) = (false, [1, 6, 11].into()))
+        .says("lost_connections");
+    master().waits(Wait::Copies, 500).says("waiting_requests");
+    master().reports(Trouble::Refusal).says("failing_requests");
+    master().reports(Trouble::Tls).says("lost_connections");
+    master().reports(Trouble::Masterless).says("waiting_requests");
+    master().reports(Trouble::SlowAnswer).says("waiting_requests");
+}
+
+#[test]
+fn failures_that_working_programs_get_count_once_a_program_makes_no_progress() {
+    let busy = || {
+        master().each(|it| {
+            it.commands = 50_000;
+            it.calls = [("exec".into(), 900), ("watch".into(), 100), ("incr".into(), 9000)].into();
+        })
+    };
+    busy().fails(Some(CONFLICT), "exec", 60, 0).says("");
+    busy().fails(Some(CONFLICT), "exec", 95, 0).says("failing_requests");
+    busy().fails(Some(CONFLICT), "exec", 2, 2).says("failing_requests");
+    busy().fails(failure("WRONGTYPE", false), "incr", 2, 0).says("");
+    busy().fails(failure("WRONGTYPE", false), "incr", 2, 2).says("failing_requests");
+    busy().fails(failure("NOPERM", false), "incr", 1, 0).says("failing_requests");
+    busy().during(0..4).fails(Some(REDIRECTED), "", 50, 0).says("");
+    busy().fails(Some(REDIRECTED), "", 1, 0).says("failing_requests");
+    busy().during(0..2).loses(IDLE).says("");
+    busy()
+        .during(3..4)
+        .loses(IDLE)
+        .during(8..10)
+        .loses(IDLE)
+        .during(0..1)
+        .loses(IDLE)
+        .says("lost_connections");
+}
+
+#[test]
+fn a_silent_proxy_is_reported_unless_it_was_relieved_or_cannot_be_heard() {
+    let crashed = || master().proxy(|it| it.age_s = 5);
+    crashed().proxy(|_| ()).says("lost_connections");
+    crashed().waits(Wait::IoThread, 4000).says("waiting_requests");
+    let stopped = |is_in_use| {
+        master().proxy(|it| {
+            (it.age_s, it.symptoms.is_stopping, it.symptoms.is_in_use) = (5, true, is_in_use)
+        })
+    };
+    stopped(false).says("");
+    stopped(true).says("lost_connections");
+    stopped(true).proxy(|_| ()).says("");
 }
 
 #[test]
@@ -200,9 +266,8 @@ fn other_traffic_does_not_hide_a_command_that_mostly_fails() {
         let event = failure(text, command == "fcall");
         let scene = master().each(|it| {
             (it.commands, it.calls) = (50_000, [(command.to_owned(), calls)].into());
-            it.errors.extend(event.map(|event| (event, (3, Some(command.to_uppercase())))));
         });
-        scene.says(expected);
+        scene.fails(event, command, 3, 0).says(expected);
     }
 }
 
@@ -221,13 +286,17 @@ fn a_limit_warns_first_and_names_its_holder_only_when_clients_suffer() {
         .with(|it| it.buffers = fill(99))
         .loses(EVICTED)
         .says("lost_connections limit_reached:holder");
-    master()
-        .proxy(|it| (it.refused_connections, it.clients) = (5, (9, 9)))
-        .says("lost_connections limit_reached");
+    master().reports(Trouble::Full).says("lost_connections limit_reached");
     master().with(|it| it.store.disk = (120, 100)).says("near_limit");
     let held = || master().waits(Wait::Held, 1000);
-    held()
-        .with(|it| it.pause = Some((9000, "script".into())))
+    master()
+        .with(|it| it.store.disk = (50, 100))
+        .errors("MISCONF", 1)
+        .says("failing_requests limit_reached");
+    held().with(|it| it.pause = (None, "script".into())).says("waiting_requests");
+    master()
+        .waits(Wait::Paused, 300)
+        .with(|it| it.pause = (None, "script".into()))
         .says("waiting_requests limit_reached:script");
     held()
         .with(|it| it.store.cache_warning = Some(String::new()))

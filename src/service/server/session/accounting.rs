@@ -14,6 +14,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::context::Context;
+use super::failures::Failures;
 use super::pipeline::Pending;
 use super::sampling::{SLOW_US, Sampler, add_to_slowlog, slowlog_us};
 use crate::command::admission::Resolved;
@@ -21,7 +22,6 @@ use crate::command::apply::ItemOutcome;
 use crate::command::spec::Flag;
 use crate::command::table;
 use crate::server::clients::state::ClientState;
-use crate::server::statistics::counters::Counters;
 use crate::server::statistics::experience::Wait;
 use crate::server::{ClientSubmission, Shared};
 
@@ -34,8 +34,6 @@ const EXACT_BELOW_US: i64 = 1000;
 /// A submission may take this long for each further item, and for each KiB, before it counts as delayed.
 const ITEM_US: u64 = 500;
 const KIB_US: u64 = 100;
-/// A client that follows redirects gets fewer on one connection.
-const REDIRECTS_MAX: u8 = 8;
 
 /// How the current request is counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -83,8 +81,7 @@ pub struct Accounting {
     submission_us: u64,
     /// The number of requests in this turn that came from a proxy and did not run as commands.
     skipped: usize,
-    /// The number of redirects on this connection, up to [`REDIRECTS_MAX`].
-    redirects: u8,
+    failures: Failures,
     sampler: Sampler,
 }
 
@@ -181,31 +178,22 @@ impl Accounting {
         }
     }
 
-    /// Counts the reply to the current request, if it is an error.
-    pub fn count_reply(&mut self, counters: &Counters, reply: &Reply) {
+    /// Counts the reply to the current request, if it is a failure.
+    pub fn count_reply(&mut self, shared: &Shared, client: &ClientState, reply: &Reply) {
         self.sampler.note_reply(reply);
-        let Reply::Error(text) = reply else { return };
+        let Reply::Error(text) = reply else {
+            if self.status == Status::Ran {
+                self.failures.count_conflict(shared, client, self.index, reply);
+            }
+            return;
+        };
         if !self.was_counted {
-            self.count_error(
-                counters,
-                (self.status != Status::Unknown).then_some(self.index),
-                text,
-            );
+            let index = (self.status != Status::Unknown).then_some(self.index);
+            self.failures.count_error(shared, client, index, text);
         }
         if self.status == Status::Ran {
             self.status = if is_refusal(text) { Status::Rejected } else { Status::Failed };
         }
-    }
-
-    #[cold]
-    fn count_error(&mut self, counters: &Counters, index: Option<usize>, text: &str) {
-        if self.redirects < REDIRECTS_MAX
-            && ["MOVED ", "REDIRECT "].iter().any(|it| text.starts_with(it))
-        {
-            self.redirects += 1;
-            return counters.error(text);
-        }
-        counters.error_of(index, text);
     }
 
     /// Counts a finished request. `is_last` means that no other request is queued.
@@ -279,15 +267,18 @@ impl Accounting {
                 reply => Ok(reply),
             });
             if let Err(text) = reply {
-                self.count_error(counters, Some(index), text);
+                self.failures.count_error(shared, client, Some(index), text);
                 if is_refusal(text) {
                     counters.rejected(index);
                     continue;
                 }
                 counters.failed(index);
             }
-            if let (Pending::Transaction(layout, _), Ok(Reply::Array(replies))) = (item, reply) {
-                layout.count_applied(counters, replies, protocol);
+            if let (Pending::Transaction(layout, _), Ok(reply)) = (item, reply) {
+                self.failures.count_conflict(shared, client, index, reply);
+                if let Reply::Array(replies) = reply {
+                    layout.count_applied(counters, client, replies, protocol);
+                }
             }
             if index != run_index && run_count > 0 {
                 counters.applied(run_index, run_count, run_ns, us * run_count, timed);

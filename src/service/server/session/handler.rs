@@ -38,8 +38,8 @@ pub struct SessionHandler {
     thread: usize,
     /// How many pieces of the mailbox are still to be delivered before requests are handled again.
     due_pieces: usize,
-    /// Since when the current request is held back, and the number of commands before it.
-    held: Option<(u64, u64)>,
+    /// Since when the current request is held back, the number of commands before it, and the reason.
+    held: Option<(u64, u64, Wait)>,
 }
 
 impl SessionHandler {
@@ -73,17 +73,21 @@ impl SessionHandler {
         let kind = match step {
             Step::Submit(_) => Some(Wait::Write),
             Step::Long if is_ordinary() => Some(Wait::LongRead),
+            Step::Park(_) if parking.awaits_copies() => Some(Wait::Copies),
+            Step::Park(_) if parking.is_paused() && !parking.is_parked() => Some(Wait::Paused),
             Step::Park(_) if !parking.is_parked() && is_ordinary() => Some(Wait::Held),
             _ => None,
         };
         client.show_wait(kind.map(|it| it as u8));
-        let is_held = kind == Some(Wait::Held);
-        if is_held || self.held.is_some() {
+        let reason = kind.filter(|_| matches!(step, Step::Park(_)));
+        if reason.is_some() || self.held.is_some() {
             let (now_us, commands) = (self.shared.clock.now_us(), client.traffic.commands.get());
-            if let Some((since_us, _)) = self.held.take_if(|it| !is_held || it.1 != commands) {
-                self.shared.stats.waits.add(Wait::Held, now_us.saturating_sub(since_us));
+            if let Some((since_us, _, ended)) =
+                self.held.take_if(|it| reason != Some(it.2) || it.1 != commands)
+            {
+                self.shared.stats.waits.add(ended, now_us.saturating_sub(since_us));
             }
-            self.held = self.held.or(is_held.then_some((now_us, commands)));
+            self.held = self.held.or(reason.map(|it| (now_us, commands, it)));
         }
     }
 

@@ -32,6 +32,7 @@ mod context;
 mod data;
 mod dispatch;
 mod export;
+mod failures;
 pub mod handler;
 mod key_use;
 mod large_reply;

@@ -75,7 +75,7 @@ impl Responder<'_> {
     /// Sends the reply to the current request, or queues it behind earlier writes.
     fn reply(&mut self, reply: Reply) {
         let seen = reply.in_protocol(self.client.protocol());
-        self.state.accounting.count_reply(self.shared.stats.counters(), seen);
+        self.state.accounting.count_reply(self.shared, self.client, seen);
         if self.is_restoring() {
             return;
         }

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use super::acl_log::AclLog;
 use super::counters::Counters;
-use super::experience::{ProxyReports, Waits};
+use super::experience::Waits;
 use super::findings::Findings;
 use super::histogram::Histogram;
 use super::latency::LatencyMonitor;
 use super::long_calls::LongCalls;
 use super::monitors::{self, Monitors};
 use super::profile::Profile;
+use super::proxy_reports::ProxyReports;
 use super::rates::{Rates, Totals};
 use super::slowlog::Slowlog;
 use crate::command::scripting::trace;

@@ -11,12 +11,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use crate::command::table;
-use crate::server::clients::tally::Tally;
-use crate::server::statistics::experience::failure;
+use crate::server::clients::state::ClientState;
+use crate::server::clients::tally::{Harm, Tally};
+use crate::server::statistics::experience::{failure, with_error};
 use crate::server::statistics::histogram::Histogram;
 
 /// The most distinct error prefixes that are counted. Further ones count only in the total.
 const ERROR_WORDS_MAX: usize = 128;
+/// A connection keeps failing if it gets an error at most this many commands after its start or its last error.
+const REPEATED_WITHIN: u64 = 8;
 
 /// The counters of one command.
 #[derive(Debug, Default)]
@@ -151,11 +154,18 @@ impl Counters {
 
     /// Like [`Counters::error`], but also tells the diagnosis. `index` is that of the command, if it is known.
     #[cold]
-    pub(in crate::server) fn error_of(&self, index: Option<usize>, text: &str) {
+    pub(in crate::server) fn error_of(
+        &self,
+        client: &ClientState,
+        index: Option<usize>,
+        text: &str,
+    ) {
         self.error(text);
         let spec = index.and_then(table::at);
         if let Some(event) = failure(text, spec.is_none_or(|it| it.runs_commands())) {
-            self.failures.add(event, || Some(spec?.name.to_uppercase()));
+            let is_repeated = event.1 == Harm::IfCommon && client.note_error() <= REPEATED_WITHIN;
+            let command = spec.map_or("", |it| it.name);
+            self.failures.add_call(event, command, is_repeated, || Some(with_error(client, text)));
         }
     }
 

@@ -1,20 +1,22 @@
-//! What clients have experienced since the diagnosis last looked: failures, waits, and the reports of proxies.
+//! What clients have experienced since the diagnosis last looked: failures and waits.
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use parking_lot::Mutex;
-
-use crate::proxy::symptoms::Symptoms;
+use crate::server::clients::state::ClientState;
 use crate::server::clients::tally::{Event, Harm};
 
-/// A proxy asks each node at least every two seconds.
-const PROXY_REPORT_US: u64 = 3_000_000;
-const PROXIES_MAX: usize = 256;
+pub const CONFLICT: Event = ("a null reply because a watched key had changed", Harm::IfNearlyAll);
+pub const TOO_FEW_COPIES: Event =
+    ("fewer copies than their WAIT or WAITAOF asked for", Harm::IfLasting);
+pub const REDIRECTED: Event = ("a redirect to the master on a new connection", Harm::IfConstant);
+pub const RETRIED: Event = ("a refusal that makes their proxy wait and try again", Harm::IfLasting);
 
-/// The error codes that can mean harm. The others, such as BUSYGROUP and those of scripts, are
-/// answers that programs expect.
-const FAILURES: [Event; 21] = [
+/// Separates a client from the text of its error. That can hold keys and values, so not every reader may see it.
+pub const BEFORE_ERROR: &str = ", which got: ";
+const ERROR_CHARS_MAX: usize = 300;
+
+/// The error codes with a rule of their own.
+const FAILURES: [Event; 22] = [
     ("OOM", Harm::Always),
     ("MISCONF", Harm::Always),
     ("BUSY", Harm::Always),
@@ -36,31 +38,57 @@ const FAILURES: [Event; 21] = [
     ("NOSCRIPT", Harm::IfCommon),
     ("NOGROUP", Harm::IfCommon),
     ("CROSSSLOT", Harm::IfCommon),
+    ("ASSERTFAILED", Harm::IfNearlyAll),
 ];
 /// Libraries provoke these errors to find out whether a feature or an object exists.
-const EXPECTED: [&str; 4] =
-    ["Unknown index name", "ERR unknown subcommand", "ERR no such key", "ERR item exists"];
+const EXPECTED: [&str; 8] = [
+    "Unknown index name",
+    "ERR unknown subcommand",
+    "ERR no such key",
+    "ERR item exists",
+    "BUSYGROUP",
+    "BUSYKEY",
+    "NOTBUSY",
+    "NOPROTO",
+];
 
-/// Returns the kind of failure that an error reply is, if it can be one. Errors without a code, as those of
-/// searches, count only if no script can have invented them.
+/// Returns the kind of failure that an error reply is, if it can be one. Errors with another code or none
+/// count only if no script can have invented them.
 pub fn failure(text: &str, may_be_invented: bool) -> Option<Event> {
     let code = text.split(' ').next()?;
     let is_expected =
         EXPECTED.iter().any(|it| text.starts_with(it)) || text.ends_with("already exists");
-    let lacks_code = !may_be_invented && code.contains(char::is_lowercase);
     let known = FAILURES.into_iter().find(|it| it.0 == code);
-    known.or(lacks_code.then_some(("an error", Harm::IfCommon))).filter(|_| !is_expected)
+    known.or((!may_be_invented).then_some(("an error", Harm::IfCommon))).filter(|_| !is_expected)
 }
 
-/// What has waited. A wait that a client asks for, as with BLPOP or WAIT, is not recorded.
+/// Describes a client and its error, as printable text.
+pub fn with_error(client: &ClientState, text: &str) -> String {
+    // The arguments of a mistyped command or of ACL SETUSER may be a password.
+    let end = [", with args", " modifier '"].iter().find_map(|it| text.find(*it));
+    let text = &text[..end.unwrap_or(text.len())];
+    let shown =
+        text.chars().take(ERROR_CHARS_MAX).map(|it| if matches!(it, ' '..='~') { it } else { '?' });
+    let mut description = client.description_as_affected() + BEFORE_ERROR;
+    description.extend(shown);
+    description
+}
+
+pub const WAIT_KINDS: usize = Wait::Processor as usize + 1;
+
+/// What has waited. The wait of a blocking command for its keys is not recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
     /// A submission, beyond the time that its own size explains.
     Write,
     /// A read on a thread of its own.
     LongRead,
-    /// A request that is held back, as by CLIENT PAUSE, or for memory or rows from the disk.
+    /// A request that is held back, as for memory or for rows from the disk.
     Held,
+    /// A request under CLIENT PAUSE.
+    Paused,
+    /// WAIT or WAITAOF.
+    Copies,
     /// A timer on an I/O thread. A request that arrives there waits just as long.
     IoThread,
     /// A timer on the consensus thread, which does no work for clients.
@@ -88,7 +116,7 @@ impl Waited {
 
 /// The fields of [`Waited`] for each [`Wait`].
 #[derive(Default)]
-pub struct Waits([[AtomicU64; 3]; 5]);
+pub struct Waits([[AtomicU64; 3]; WAIT_KINDS]);
 
 impl Waits {
     #[inline]
@@ -101,30 +129,10 @@ impl Waits {
         }
     }
 
-    pub fn take(&self) -> [Waited; 5] {
+    pub fn take(&self) -> [Waited; WAIT_KINDS] {
         self.0.each_ref().map(|fields| {
             let [count, us, longest_us] = fields.each_ref().map(|it| it.swap(0, Relaxed));
             Waited { count, us, longest_us }
         })
-    }
-}
-
-/// The latest report of each proxy that has symptoms, by its id, with its time and the proxy's host.
-#[derive(Default)]
-pub struct ProxyReports(Mutex<BTreeMap<u64, (u64, String, Symptoms)>>);
-
-impl ProxyReports {
-    pub fn add(&self, host: &str, symptoms: Symptoms, now_us: u64) {
-        let mut all = self.0.lock();
-        all.insert(symptoms.proxy, (now_us, host.to_owned(), symptoms));
-        if all.len() > PROXIES_MAX {
-            all.pop_last();
-        }
-    }
-
-    pub fn recent(&self, now_us: u64) -> Vec<(String, Symptoms)> {
-        let mut all = self.0.lock();
-        all.retain(|_, it| now_us < it.0 + PROXY_REPORT_US);
-        all.values().map(|it| (it.1.clone(), it.2)).collect()
     }
 }

@@ -3,6 +3,7 @@
 use parking_lot::Mutex;
 
 use super::costs::KeyName;
+use super::experience::BEFORE_ERROR;
 use crate::command::acl::User;
 use crate::status::diagnosis::Finding;
 
@@ -25,8 +26,13 @@ impl Findings {
 
     /// Returns the findings for an administrative command of `user`.
     pub fn for_user(&self, user: &User) -> Vec<Finding> {
+        let permitted = |client: &String| match client.split_once(BEFORE_ERROR) {
+            Some((without_error, _)) if !user.may_read_all_keys() => without_error.to_owned(),
+            _ => client.clone(),
+        };
         let with_key = |(finding, key): &Found| Finding {
             key: key.as_ref().and_then(|key| key.text_for(user)),
+            client: finding.client.as_ref().map(permitted),
             ..finding.clone()
         };
         self.0.lock().iter().map(with_key).collect()

@@ -11,6 +11,7 @@ pub mod latency;
 pub(super) mod long_calls;
 pub(super) mod monitors;
 pub(super) mod profile;
+pub(super) mod proxy_reports;
 pub(super) mod rates;
 pub mod slowlog;
 

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use resp::Reply;
 
+use crate::server::clients::tally::Harm;
 use crate::server::registry::Client;
 
 /// The most bytes that may be queued for one monitor. A single line that exceeds this limit is
@@ -86,6 +87,7 @@ impl Lines {
                 tracing::warn!(
                     "disconnected MONITOR client {id} from {address} because it reads too slowly"
                 );
+                connection.note_loss(("it reads the output of MONITOR too slowly", Harm::Always));
                 connection.kill();
             }
             return;

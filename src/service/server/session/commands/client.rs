@@ -10,6 +10,7 @@ use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::Clients;
 use crate::server::clients::pause::Paused;
 use crate::server::clients::state::{ClientFlag, ClientState, Unblock};
+use crate::server::clients::tally::KILLED;
 use crate::server::session::context::Context;
 use crate::server::session::data::ClientTracking;
 use crate::server::session::parked::wait::timeout;
@@ -81,7 +82,14 @@ fn kill(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
     let (clients, own) = (&cx.shared.clients, cx.client);
     // The count of killed clients leaves out those that an earlier command has already killed.
     let kill_matching = |matches: &dyn Fn(&ClientState) -> bool| {
-        clients.all().iter().filter(|client| matches(client) && client.kill(own.id())).count()
+        let mut killed = clients.all();
+        killed.retain(|client| matches(client) && client.kill(own.id()));
+        if let Some(registry) = clients.registry() {
+            for _ in killed.iter().filter(|client| client.id() != own.id()) {
+                registry.losses().add(KILLED, || Some(own.description() + " (sent CLIENT KILL)"));
+            }
+        }
+        killed.len()
     };
     if let [address] = options {
         return match kill_matching(&|client| client.address().as_bytes() == address) {

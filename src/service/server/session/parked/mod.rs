@@ -69,6 +69,11 @@ impl Parking {
         self.registered == Some(Awaited::Unpaused)
     }
 
+    /// Returns whether the client is in WAIT or WAITAOF.
+    pub fn awaits_copies(&self) -> bool {
+        matches!(self.parked, Some(Parked::Wait(_)))
+    }
+
     /// Returns whether the client is blocked on keys.
     pub fn is_blocked(&self) -> bool {
         matches!(self.parked, Some(Parked::Blocked(_)))

@@ -22,6 +22,7 @@ use crate::server::Backend;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::Unblock;
 use crate::server::session::context::{Context, Wait};
+use crate::server::statistics::experience::TOO_FEW_COPIES;
 
 /// What a WAIT or WAITAOF is waiting for.
 #[derive(Clone, Copy)]
@@ -186,6 +187,10 @@ fn poll(
     let found = synced(target.index, cx.backend);
     let is_enough = found.1 >= wanted.others && (found.0 || !wanted.here);
     if is_enough || target.until_ms.is_some_and(|until_ms| until_ms <= now_ms) {
+        if !is_enough {
+            let client = || Some(cx.client.description_as_affected());
+            cx.shared.stats.counters().failures.add(TOO_FEW_COPIES, client);
+        }
         return Ok(Some(found));
     }
     match cx.client.block() {

@@ -65,7 +65,7 @@ pub fn note_symptoms(cx: Context, args: &[Bytes]) {
         && let Some(symptoms) = Message::trailer(args)
     {
         let (host, _) = host_and_port(cx.client.address());
-        cx.shared.stats.proxies.add(host, symptoms, cx.now_us());
+        cx.shared.stats.proxies.add(host, cx.rights.user().is_some(), symptoms);
     }
 }
 

@@ -11,6 +11,7 @@ use crate::server::clients::state::ClientFlag;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::respond::Responder;
 use crate::server::session::state::SessionState;
+use crate::server::statistics::experience::{RETRIED, with_error};
 
 /// Leaves room for a header in `out`, and returns its offset.
 pub fn open(attachment: &mut Attachment, out: &mut BytesMut) -> usize {
@@ -27,6 +28,9 @@ pub fn close(responder: Responder, start: usize) {
     let output_start = start + HEADER_BYTES;
     let mut header = Header { flags: attachment.flags, ..Header::default() };
     let is_refused = matches!(attachment.notes.last(), Some(Note::Refused { .. }));
+    if let Some(Note::Refused { error, .. }) = attachment.notes.last() {
+        shared.stats.counters().failures.add(RETRIED, || Some(with_error(client, error)));
+    }
     if is_refused || attachment.phase == Phase::Ended && attachment.notes.is_empty() {
         attachment.notes.retain(|note| matches!(note, Note::Refused { .. }));
         out.truncate(output_start);
@@ -72,6 +76,12 @@ pub fn close(responder: Responder, start: usize) {
     match out.len() > output_start || header.answered > 0 || header.flags != attachment.flags {
         true => header.write(&mut out[start..]),
         false => out.truncate(start),
+    }
+    if header.flags.is_logged_in
+        && !attachment.flags.is_logged_in
+        && let Some(connection) = client.connection()
+    {
+        shared.stats.proxies.note_login(connection.address().ip().to_string());
     }
     attachment.flags = header.flags;
     state.attachment = Some(attachment);

@@ -30,6 +30,7 @@ use crate::proxy::protocol::{NAME, Note};
 use crate::proxy::resumption::Progress;
 use crate::server::ClientRefusal;
 use crate::server::blocking::queues::Found;
+use crate::server::clients::tally::Harm;
 
 /// How long a command is blocked before its round is first confirmed.
 const FIRST_CONFIRMATION_US: u64 = 250_000;
@@ -172,6 +173,10 @@ pub fn intercept(
     if let Some(refusal) = cx.client.take_refusal() {
         attachment.refuse(refusal);
     } else if attachment.phase == Phase::Restoring && !state.transaction.reports_errors_later() {
+        cx.client.note_loss((
+            "the node refused to restore its login or state for its proxy",
+            Harm::Always,
+        ));
         attachment.end_with(Note::Goodbye);
     }
     attachment.phase == Phase::Ended

@@ -311,18 +311,24 @@ impl Layout {
 
     /// Updates the command statistics for the transaction's commands that were applied from the
     /// log, given their replies.
-    pub fn count_applied(&self, counters: &Counters, replies: &[Reply], protocol: Protocol) {
+    pub fn count_applied(
+        &self,
+        counters: &Counters,
+        client: &ClientState,
+        replies: &[Reply],
+        protocol: Protocol,
+    ) {
         // A single command is counted in the place of EXEC.
         if self.is_single {
             return;
         }
         for source in &self.sources {
             if let Source::Wait { stats_index, .. } = source {
-                count_call(counters, *stats_index, &Reply::OK);
+                count_call(counters, client, *stats_index, &Reply::OK);
             }
         }
         for (index, reply) in self.logged.iter().zip(replies) {
-            count_call(counters, *index, reply.in_protocol(protocol));
+            count_call(counters, client, *index, reply.in_protocol(protocol));
         }
     }
 
@@ -422,7 +428,7 @@ fn run_in_session(
     meter: &Meter,
 ) -> Reply {
     let reply = within(meter, commands::reply_in_transaction(cx, tracking, call));
-    count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
+    count_call(cx.shared.stats.counters(), cx.client, call.stats_index(), &reply);
     reply
 }
 
@@ -432,10 +438,10 @@ pub(super) fn within(meter: &Meter, reply: Reply) -> Reply {
 }
 
 /// Updates the statistics for one command of a transaction. Its duration is attributed to EXEC.
-pub(super) fn count_call(counters: &Counters, index: usize, reply: &Reply) {
+pub(super) fn count_call(counters: &Counters, client: &ClientState, index: usize, reply: &Reply) {
     counters.ran(index, 1, 0, false);
     if let Reply::Error(text) = reply {
-        counters.error_of(Some(index), text);
+        counters.error_of(client, Some(index), text);
         counters.failed(index);
     }
 }

@@ -160,7 +160,7 @@ fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) ->
             Some(reply) => scripts::add_local_state(cx, call, reply),
             None => within(&meter, commands::reply_in_transaction(cx, data.tracking, call)),
         };
-        count_call(cx.shared.stats.counters(), call.stats_index(), &reply);
+        count_call(cx.shared.stats.counters(), cx.client, call.stats_index(), &reply);
         reply
     });
     let reply = Reply::Array(transaction.with_failed(replies.collect(), |error| error));
