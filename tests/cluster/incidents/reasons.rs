@@ -43,15 +43,20 @@ fn the_sender_of_client_kill_is_named() {
 }
 
 #[test]
-fn the_timeout_is_named_for_the_clients_of_a_proxy() {
+fn the_timeout_is_named_for_the_clients_of_a_proxy_and_spares_blocked_ones() {
     let (cluster, mut wire) = single();
     let (proxy, mut pool) = (Proxy::start_with(&["--connect", cluster.address(0)]), Vec::new());
+    let mut worker = wire.another(&cluster);
+    worker.send("BLPOP jobs 0");
+    wire.await_info("blocked_clients", 1);
     wire.send("CONFIG SET timeout 1");
     let shown = expect_status(&cluster, &["the setting `timeout`"], || {
         let mut client = proxy.connect();
         pool.extend(client.call(&["PING"]).map(|_| client));
     });
     assert!(!shown.contains("has closed"), "{shown}");
+    eventually("a job is added", || cluster.call(0, &["LPUSH", "jobs", "a"]).ok());
+    assert!(matches!(worker.reply(), Reply::Array(_)));
 }
 
 #[test]

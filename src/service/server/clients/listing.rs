@@ -130,7 +130,7 @@ impl ClientState {
         commands.saturating_sub(self.shown.failed_at.swap(commands, Ordering::Relaxed))
     }
 
-    fn waits(&self) -> bool {
+    pub(super) fn waits(&self) -> bool {
         self.is_blocked() || self.shown.is_paused.load(Ordering::Relaxed)
     }
 

@@ -155,13 +155,17 @@ impl Clients {
     }
 
     /// Closes the connections that have been idle for longer than `timeout`, except those of
-    /// subscribers and monitors.
+    /// subscribers and monitors. As in Redis, a client that is blocked or paused is not idle.
     pub(super) fn close_idle(&self, timeout: Duration) {
         for client in self.all().iter().filter(|client| !client.is_listener()) {
-            let Some(connection) = client.connection().filter(|it| it.idle() > timeout) else {
+            let Some(connection) = client.connection() else { continue };
+            if client.waits() {
+                connection.touch();
+            }
+            if connection.idle() <= timeout {
                 continue;
-            };
-            if timeout < ABANDONED_AFTER || client.is_blocked() {
+            }
+            if timeout < ABANDONED_AFTER {
                 connection.note_loss(tally::IDLE);
             }
             if client.is_proxied() {
