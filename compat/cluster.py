@@ -1,17 +1,21 @@
-"""A cluster of three real nodes on ports that the system picks."""
+"""A cluster of three real nodes on free loopback ports."""
 
 import os
+import random
 import signal
 import socket
 import subprocess
 import tempfile
 import time
+from collections import deque
 from pathlib import Path
 
 PROJECT = Path(__file__).resolve().parent.parent
 CLUSTER_ID = "compat"
-# The system may offer a port again until the process that it is meant for has bound it.
 PICKED_PORTS: set[int] = set()
+# The UDP port with the same number keeps other suites from picking a port while no server is bound to it, as in
+# tests/support/machine.rs. Only the latest are held, so that a long run stays within its limit on open files.
+PORT_CLAIMS: deque[socket.socket] = deque(maxlen=256)
 
 
 def build(profile="release"):
@@ -28,16 +32,29 @@ def target_directory():
 
 
 def free_ports(count):
-    """Picked by the system. None is returned twice."""
+    """None is returned twice. All are below the ephemeral range, so no outgoing connection takes one."""
     ports = []
-    while len(ports) < count:
-        with socket.socket() as probe:
-            probe.bind(("127.0.0.1", 0))
-            port = probe.getsockname()[1]
-        if port not in PICKED_PORTS:
+    for port in random.Random().sample(range(10_000, 31_000), 1000):
+        if len(ports) < count and port not in PICKED_PORTS and claim_port(port):
             PICKED_PORTS.add(port)
             ports.append(port)
+    if len(ports) < count:
+        raise SystemExit(f"cannot find {count} free ports")
     return ports
+
+
+def claim_port(port: int) -> bool:
+    """Keeps a port from the other suites. Returns false if it is not free."""
+    with socket.socket(type=socket.SOCK_DGRAM) as claim, socket.socket() as probe:
+        # A process that another thread has just forked keeps a copy of the probe, which must not block the server.
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            claim.bind(("127.0.0.1", port))
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+        PORT_CLAIMS.append(claim.dup())
+    return True
 
 
 def ask(address, *words, timeout=2.0, secure=lambda connection: connection):
