@@ -155,7 +155,7 @@ fn a_slow_subscriber_is_disconnected_without_affecting_others() {
 /// The server wakes subscribers in batches. This test has more subscribers than fit in one batch.
 #[test]
 fn many_subscribers_receive_all_messages_in_order() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with("lease = \"2s\"");
     let master = cluster.master();
     let mut subscribers: Vec<Client> = (0..450).map(|_| subscriber(&cluster, master)).collect();
     let messages: Vec<String> = (0..20).map(|number| number.to_string()).collect();

@@ -158,7 +158,7 @@ fn a_learner_joins_from_a_snapshot_with_users_and_tls_and_is_promoted() {
 
 #[test]
 fn invalid_changes_are_refused_with_their_reason() {
-    let cluster = Cluster::single_node();
+    let cluster = Cluster::single_node_with_default_lease();
     let add = |name: &'static str, client: &'static str| {
         ["add", name, "--client", client, "--peer", "127.0.0.1:2"]
     };

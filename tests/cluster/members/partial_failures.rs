@@ -41,7 +41,7 @@ fn a_removal_that_cannot_complete_can_be_withdrawn_and_blocks_no_replacement() {
 
 #[test]
 fn a_script_that_runs_for_long_is_no_stall() {
-    let cluster = Cluster::single_node();
+    let cluster = Cluster::single_node_with_default_lease();
     write(&cluster);
     let mut client = std::net::TcpStream::connect(cluster.address(0)).expect("connect");
     client.write_all(b"EVAL \"while true do redis.call('incr', 'a') end\" 0\r\n").expect("send");

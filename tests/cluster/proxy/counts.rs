@@ -112,7 +112,7 @@ fn long_channels_are_counted_apart() {
 
 #[test]
 fn a_transaction_that_subscribes_misses_no_later_message() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with("lease = \"2s\"");
     let (master, proxy) = (cluster.master(), Proxy::start(&cluster, "1m"));
     for mut client in [connect(cluster.address(master)), connect(&proxy.address)] {
         for _ in 0..2 {
@@ -132,7 +132,7 @@ fn a_transaction_that_subscribes_misses_no_later_message() {
 
 #[test]
 fn a_transaction_that_unsubscribes_neither_counts_nor_gets_its_later_message() {
-    let cluster = Cluster::start();
+    let cluster = Cluster::start_with("lease = \"2s\"");
     let (master, proxy) = (cluster.master(), Proxy::start(&cluster, "1m"));
     for mut client in [connect(cluster.address(master)), connect(&proxy.address)] {
         ask(&mut client, "HELLO 3");

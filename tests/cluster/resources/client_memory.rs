@@ -6,7 +6,9 @@ use std::thread;
 use std::time::Duration;
 
 use resp::Reply;
-use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, peak_memory_mib};
+use test_support::{
+    Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, peak_memory_mib, run_alone,
+};
 
 const MIB: usize = 1 << 20;
 
@@ -19,7 +21,7 @@ struct Setup {
 impl Setup {
     fn start() -> Setup {
         let (mut cluster, proxy) =
-            (Cluster::stopped(1, ""), format!("127.0.0.1:{}", free_ports(1)));
+            (Cluster::stopped(1, "lease = \"5s\""), format!("127.0.0.1:{}", free_ports(1)));
         cluster.set_node_settings(&format!(
             "memory = '256MiB'\nproxy = '{proxy}'\nproxy_timeout = '1m'"
         ));
@@ -93,7 +95,7 @@ fn info_of(cluster: &Cluster, member: usize, field: &str) -> usize {
 
 #[test]
 fn the_limit_follows_memory_and_has_redis_syntax() {
-    let mut cluster = Cluster::stopped(1, "");
+    let mut cluster = Cluster::stopped(1, "lease = \"5s\"");
     cluster.set_node_settings("memory = \"1000MiB\"");
     cluster.start_all();
     let client = &mut cluster.connect(cluster.master()).expect("connect to the node");
@@ -188,6 +190,7 @@ fn a_stalled_client_above_the_limit_is_closed_unless_it_is_exempt() {
 
 #[test]
 fn large_requests_and_transactions_take_turns() {
+    run_alone();
     let (setup, value) = (Setup::start(), "x".repeat(MIB));
     setup.within_memory(|| {
         setup.run_clients(300, |client| {
