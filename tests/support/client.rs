@@ -18,6 +18,8 @@ pub struct Client {
     decoder: ReplyDecoder,
     input: BytesMut,
     deadline: Instant,
+    /// The time that each request gets, until [`Client::set_timeout`] fixes the deadline.
+    request_timeout: Option<Duration>,
 }
 
 enum Transport {
@@ -26,7 +28,7 @@ enum Transport {
 }
 
 impl Client {
-    /// Connects to `ip:port`. The timeout covers connecting and all later calls together.
+    /// Connects to `ip:port`. The timeout begins anew whenever the client sends.
     pub fn connect(address: &str, timeout: Duration) -> io::Result<Client> {
         Client::connect_with(address, timeout, &Access::default())
     }
@@ -46,7 +48,13 @@ impl Client {
             }
         };
         let decoder = ReplyDecoder::new(64 << 20, 1 << 20);
-        let mut client = Client { stream, decoder, input: BytesMut::new(), deadline };
+        let mut client = Client {
+            stream,
+            decoder,
+            input: BytesMut::new(),
+            deadline,
+            request_timeout: Some(timeout),
+        };
         if let Some((user, password)) = &access.login
             && let Reply::Error(error) = client.call(&["AUTH", user, password])?
             && !error.starts_with("LOADING")
@@ -58,7 +66,7 @@ impl Client {
 
     /// Moves the deadline of all later calls to `timeout` from now.
     pub fn set_timeout(&mut self, timeout: Duration) {
-        self.deadline = Instant::now() + timeout;
+        (self.deadline, self.request_timeout) = (Instant::now() + timeout, None);
     }
 
     /// Sends one command and returns its reply.
@@ -107,6 +115,9 @@ impl Client {
 
     /// Sends bytes that need not be a valid request.
     pub fn send_bytes(&mut self, bytes: &[u8]) -> io::Result<()> {
+        if let Some(timeout) = self.request_timeout {
+            self.deadline = Instant::now() + timeout;
+        }
         self.apply_deadline()?;
         match &mut self.stream {
             Transport::Plain(stream) => stream.write_all(bytes),

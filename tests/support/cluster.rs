@@ -502,7 +502,7 @@ impl Cluster {
         }
     }
 
-    /// Opens a connection to a node. Its calls must together finish within [`REPLY_TIMEOUT`].
+    /// Opens a connection to a node. Each call must finish within [`REPLY_TIMEOUT`].
     pub fn connect(&self, member: usize) -> std::io::Result<Client> {
         Client::connect_with(self.address(member), REPLY_TIMEOUT, &self.access)
     }

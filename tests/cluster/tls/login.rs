@@ -94,6 +94,7 @@ fn a_client_has_ten_seconds_to_log_in() {
         }
         // Sending requests gains a client no time.
         let mut busy = connect(&cluster, &Access::default());
+        busy.set_timeout(WAIT_TIMEOUT);
         while busy.call(&["PING"]).is_ok() {
             std::thread::sleep(Duration::from_millis(100));
         }
