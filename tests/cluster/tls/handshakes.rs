@@ -4,6 +4,7 @@ use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpStream};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use rustls::ClientConnection;
 use test_support::{Client, Cluster, TLS_REQUIRED, WAIT_TIMEOUT, run_alone};
 
@@ -45,9 +46,19 @@ fn a_thousand_handshakes_complete_and_the_master_keeps_its_lease() {
         socket.set_nodelay(true).expect("set the option");
         tls.write_tls(socket).expect("begin the handshake");
     }
-    for (tls, socket) in clients.iter_mut().zip(&mut sockets) {
-        rustls::Stream::new(tls, socket).write_all(b"EXISTS a\r\n").expect("end the handshake");
-    }
+    // One thread would fall behind the node, which gives each handshake ten seconds.
+    let pending = Mutex::new(clients.iter_mut().zip(&mut sockets));
+    let next = || pending.lock().next();
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                while let Some((tls, socket)) = next() {
+                    let mut stream = rustls::Stream::new(tls, socket);
+                    stream.write_all(b"EXISTS a\r\n").expect("end the handshake");
+                }
+            });
+        }
+    });
     // Only a master with a lease answers a read.
     for (tls, socket) in clients.iter_mut().zip(&mut sockets) {
         let mut reply = [0; 4];
