@@ -19,6 +19,7 @@ use test_support::{Cluster, WAIT_TIMEOUT, env_number, eventually, peak_memory_mi
 
 use super::restore_keys::{fill, finish, run, shown};
 use super::{BACK_UP, Follower, Outcome, arakoon, ask, command, last_index, restore};
+use crate::resources::idle_cpu::processor_time;
 
 /// A script without blanks that deletes the keys which match its argument.
 const DELETE_MATCHING: &str = "redis.call('del','none',unpack(redis.call('keys',ARGV[1])))";
@@ -252,7 +253,10 @@ fn a_large_range_and_a_flush_are_undone_in_bounded_memory() {
         let mut running = Follower::start(&cluster, &format!("{undo} --memory 256MiB"));
         let (began, mut peak_mib) = (Instant::now(), 0);
         while running.process.try_wait().expect("poll").is_none() {
-            assert!(began.elapsed() < WAIT_TIMEOUT + Duration::from_millis(count as u64));
+            // A busy machine stretches the elapsed time, so that only detects a hang.
+            let limit = WAIT_TIMEOUT + Duration::from_millis(count as u64);
+            let worked = processor_time(format!("/proc/{}", running.process.id()));
+            assert!(worked < limit && began.elapsed() < 5 * limit, "it has worked for {worked:?}");
             peak_mib = peak_memory_mib(running.process.id()).unwrap_or(peak_mib);
             std::thread::sleep(Duration::from_millis(20));
         }
