@@ -372,8 +372,8 @@ impl<'a> Keyspace<'a> {
     pub fn find_header(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
         let space = self.selected_space();
         let mut header = None;
-        let mut decode = |row: &[u8]| header = Some(Header::decode(row));
-        with_key_row(space, key, |row| self.rows.peek(row, &mut decode))?;
+        let mut decode = |prefix: &[u8], _: usize| header = Some(Header::decode(prefix));
+        with_key_row(space, key, |row| self.rows.peek_prefix(row, &mut decode))?;
         let Some(header) = header.transpose()? else { return Ok(None) };
         Ok(self.check_visible(key, &header)?.then_some(header))
     }

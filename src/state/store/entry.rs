@@ -20,6 +20,7 @@ use super::memtable::entry_changes::{EntryChanges, Written};
 use super::memtable::inline_key::InlineKey;
 use super::memtable::{MemtableRef, Memtables};
 use super::merge::scan_merged;
+use super::prefix_demand::Lookup;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::{Shared, Store};
@@ -136,7 +137,7 @@ impl EntryRows {
 
     /// Reads a row that is in no memtable from the engine, or from [`Fetched`]. The caller should not
     /// hold the memtables' lock: a flush would wait for the disk too, and all reads would queue behind it.
-    fn fetch(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+    fn fetch(&self, row: &[u8], lookup: Lookup) -> Result<Option<Bytes>, StoreError> {
         if self.absent.as_ref().is_some_and(|range| range.covers(row, &self.memtables())) {
             return Ok(None);
         }
@@ -148,6 +149,9 @@ impl EntryRows {
             Some(value) => value.clone(),
             None => self.shared.get_from_engine(row)?,
         };
+        if let (Some(cache), Some(value)) = (&self.shared.cache, &value) {
+            cache.note_miss(row, value, lookup);
+        }
         // A key's row is about to be superseded, but many writes read the same branch or script. The
         // value cannot be stale, for the reason given at `Fetched`.
         if value.is_some() && !is_key(row) {
@@ -171,7 +175,7 @@ impl EntryRows {
             self.changes.get(HashedKey::new(row)).is_none()
                 && !fetched.loaded.contains_key(*row)
                 && !fetched.values.contains_key(*row)
-                && self.shared.is_missing(&memtables, row)
+                && self.shared.is_missing_for_write(&memtables, row)
         };
         let missing: Vec<_> = rows.iter().filter(is_missing).map(Bytes::copy_from_slice).collect();
         if missing.len() < 2 {
@@ -237,23 +241,27 @@ impl Rows for EntryRows {
         }
         let found = self.shared.get_hashed(&self.memtables(), key);
         match found {
-            Err(StoreError::NotInMemory) => self.fetch(row),
+            Err(StoreError::NotInMemory) => self.fetch(row, Lookup::Update),
             found => found,
         }
     }
 
-    fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
         let key = HashedKey::new(row);
-        let mut look = |value: Option<&[u8]>| value.into_iter().for_each(&mut *look);
         if let Some(value) = self.changes.get(key) {
-            look(value.as_deref());
+            value.iter().for_each(|value| look(value, value.len()));
             return Ok(());
         }
-        let found = self.shared.peek_in_memory(&self.memtables(), key, &mut look);
-        match found {
-            Err(StoreError::NotInMemory) => self.fetch(row).map(|value| look(value.as_deref())),
-            found => found,
+        let found = self.shared.peek_prefix(&self.memtables(), key, look);
+        if matches!(found, Err(StoreError::NotInMemory)) {
+            self.fetch(row, Lookup::Overwrite)?.iter().for_each(|value| look(value, value.len()));
+            return Ok(());
         }
+        found
     }
 
     fn scan(

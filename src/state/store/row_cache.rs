@@ -6,7 +6,8 @@
 //! together with [`RowCache::touch`], which cache libraries do not offer.
 //!
 //! Eviction uses the CLOCK algorithm: a hand cycles through the rows, decrements each use count,
-//! and evicts the first row whose count is zero.
+//! and evicts the first row whose count is zero. A key's row may instead be truncated to a prefix of its
+//! value; see [`super::prefix_demand`].
 //!
 //! A *large* row would displace most of its shard. Large rows therefore share one budget, which they
 //! take from all shards evenly, and leave the cache in the order in which they were read.
@@ -19,7 +20,9 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use parking_lot::{Mutex, RwLock};
 
+use super::memtable::bulk::is_key;
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
+use super::prefix_demand::{Lookup, PrefixDemand, TRUNCATED_BYTES_MIN, VALUE_PREFIX_BYTES};
 
 /// A row whose value exceeds this size is cached only after a read, within the budget for large rows.
 pub(super) const CACHED_VALUE_BYTES_MAX: usize = 64 << 10;
@@ -45,6 +48,22 @@ const SHRINK_FACTOR: usize = 4;
 const GROWTH_DIVISOR: usize = 4;
 /// The minimum capacity of a table.
 const CAPACITY_MIN: usize = 256;
+/// Prefixes take at most this many thirds of a shard, so that the most used rows stay whole.
+const PREFIX_THIRDS_MAX: usize = 2;
+
+/// What a slot holds after its key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Holds {
+    /// Nothing, because the row does not exist.
+    Absence,
+    Value,
+    /// A prefix of the value, and then the value's length as a u32.
+    Prefix,
+}
+
+fn may_truncate(row: &[u8], value: &[u8]) -> bool {
+    (TRUNCATED_BYTES_MIN..=CACHED_VALUE_BYTES_MAX).contains(&value.len()) && is_key(row)
+}
 
 /// A cached row.
 struct Slot {
@@ -53,8 +72,7 @@ struct Slot {
     /// The lower 32 bits of the key's hash.
     hash: u32,
     row_bytes: u16,
-    /// False for a negative entry, which records that the row does not exist.
-    exists: bool,
+    holds: Holds,
     uses: AtomicU8,
 }
 
@@ -64,7 +82,7 @@ impl Slot {
             data: [key.row(), value.map_or(&[], |value| value)].concat().into(),
             hash: key.known_hash() as u32,
             row_bytes: u16::try_from(key.row().len()).expect("longer keys are not cached"),
-            exists: value.is_some(),
+            holds: value.map_or(Holds::Absence, |_| Holds::Value),
             uses: AtomicU8::default(),
         }
     }
@@ -74,16 +92,32 @@ impl Slot {
             && self.data[..usize::from(self.row_bytes)] == *key.row()
     }
 
-    fn value(&self) -> Option<&[u8]> {
-        self.exists.then(|| &self.data[usize::from(self.row_bytes)..])
+    fn parts(&self) -> (&[u8], &[u8]) {
+        self.data.split_at(usize::from(self.row_bytes))
     }
 
-    /// Returns the value. A short one is copied and a long one is shared.
-    fn owned_value(&self) -> Option<Bytes> {
-        self.value().map(|value| match value.len() {
-            ..=COPIED_BYTES_MAX => Bytes::copy_from_slice(value),
-            _ => self.data.slice_ref(value),
+    /// Returns the result of [`RowCache::get`]. A short value is copied and a long one is shared.
+    fn owned_value(&self) -> Option<Option<Bytes>> {
+        let value = self.parts().1;
+        match (self.holds, value.len()) {
+            (Holds::Prefix, _) => None,
+            (Holds::Absence, _) => Some(None),
+            (Holds::Value, ..=COPIED_BYTES_MAX) => Some(Some(Bytes::copy_from_slice(value))),
+            (Holds::Value, _) => Some(Some(self.data.slice_ref(value))),
+        }
+    }
+
+    fn truncated(&self) -> Option<Slot> {
+        let (row, value) = self.parts();
+        (self.holds == Holds::Value && may_truncate(row, value)).then(|| {
+            let length = (value.len() as u32).to_le_bytes();
+            let data = [row, &value[..VALUE_PREFIX_BYTES], &length[..]].concat().into();
+            Slot { data, holds: Holds::Prefix, uses: AtomicU8::default(), ..*self }
         })
+    }
+
+    fn prefix_bytes(&self) -> usize {
+        if self.holds == Holds::Prefix { self.bytes() } else { 0 }
     }
 
     /// Returns the memory that counts against the slot's shard.
@@ -131,6 +165,8 @@ struct Shard {
     /// The hand of the CLOCK eviction algorithm: the next slot to consider for eviction.
     hand: usize,
     bytes: usize,
+    /// The part of `bytes` that the slots with prefixes take.
+    prefix_bytes: usize,
 }
 
 impl Shard {
@@ -142,6 +178,7 @@ impl Shard {
     fn remove(&mut self, position: usize) {
         let slot = self.slots.swap_remove(position);
         self.bytes -= slot.bytes();
+        self.prefix_bytes -= slot.prefix_bytes();
         let at = |position: usize| move |at: &u32| *at as usize == position;
         let found = self.index.find_entry(widened(slot.hash), at(position));
         found.expect("every slot is indexed").remove();
@@ -174,28 +211,38 @@ impl Shard {
     fn set(&mut self, position: usize, new: Slot) {
         let slot = &mut self.slots[position];
         self.bytes = self.bytes - slot.bytes() + new.bytes();
-        (slot.data, slot.exists) = (new.data, new.exists);
+        self.prefix_bytes = self.prefix_bytes - slot.prefix_bytes() + new.prefix_bytes();
+        (slot.data, slot.holds) = (new.data, new.holds);
     }
 
-    fn shrink_to(&mut self, bytes_max: usize) {
+    fn shrink_to(&mut self, bytes_max: usize, demand: &PrefixDemand) {
         while self.bytes > bytes_max {
-            self.evict();
+            let has_room = 3 * self.prefix_bytes < PREFIX_THIRDS_MAX * self.bytes;
+            self.evict(has_room && demand.keeps_prefixes());
         }
     }
 
-    /// Evicts a row that was not used recently. The shard must not be empty.
-    fn evict(&mut self) {
-        for _ in 0..SKIPPED_MAX {
+    /// Evicts or truncates a row that was not used recently. The shard must have a row, and with
+    /// `keeps_prefixes` one that is not truncated.
+    fn evict(&mut self, keeps_prefixes: bool) {
+        let mut skipped = 0;
+        loop {
             self.hand %= self.slots.len();
-            let uses = self.slots[self.hand].uses.get_mut();
-            match uses.checked_sub(1) {
-                Some(less) => *uses = less,
-                None => break,
+            let slot = &mut self.slots[self.hand];
+            if !keeps_prefixes || slot.holds != Holds::Prefix {
+                let uses = slot.uses.get_mut();
+                if *uses == 0 || skipped == SKIPPED_MAX {
+                    break;
+                }
+                *uses -= 1;
+                skipped += 1;
             }
             self.hand += 1;
         }
-        self.hand %= self.slots.len();
-        self.remove(self.hand);
+        match keeps_prefixes.then(|| self.slots[self.hand].truncated()).flatten() {
+            Some(truncated) => self.set(self.hand, truncated),
+            None => self.remove(self.hand),
+        }
         // Skip the row that `remove` swapped into this slot, because it may be the most recently
         // added row.
         self.hand += 1;
@@ -211,6 +258,7 @@ pub(super) struct RowCache {
     large_rows: Mutex<VecDeque<Vec<u8>>>,
     /// The size of all [`LargeData`]. It grows only under the lock of `large_rows`.
     large_bytes: Arc<AtomicUsize>,
+    demand: PrefixDemand,
 }
 
 impl RowCache {
@@ -219,8 +267,8 @@ impl RowCache {
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
         let shards = 1 << (bytes_max / SHARD_BYTES).max(1).ilog2();
         let shards = std::iter::repeat_with(RwLock::default).take(shards).collect();
-        let (large_rows, large_bytes) = Default::default();
-        RowCache { shards, bytes_max, large_rows, large_bytes }
+        let (large_rows, large_bytes, demand) = Default::default();
+        RowCache { shards, bytes_max, large_rows, large_bytes, demand }
     }
 
     fn shard_bytes_max(&self) -> usize {
@@ -234,12 +282,39 @@ impl RowCache {
 
     /// Looks up a row. Returns `None` on a miss, and `Some(None)` if the row is known to be absent.
     pub fn get(&self, key: HashedKey) -> Option<Option<Bytes>> {
-        self.with_slot(key, Slot::owned_value)
+        self.with_slot(key, Slot::owned_value).flatten()
     }
 
-    /// Like `get`, but passes the value by reference while the shard is locked.
-    pub fn peek<R>(&self, key: HashedKey, look: impl FnOnce(Option<&[u8]>) -> R) -> Option<R> {
-        self.with_slot(key, |slot| look(slot.value()))
+    /// Works like [`super::Rows::peek_prefix`] while the shard is locked. Returns `None` on a miss.
+    pub fn peek_prefix(&self, key: HashedKey, look: &mut dyn FnMut(&[u8], usize)) -> Option<()> {
+        self.with_slot(key, |slot| match (slot.holds, slot.parts().1) {
+            (Holds::Absence, _) => {}
+            (Holds::Value, value) => look(value, value.len()),
+            (Holds::Prefix, rest) => {
+                let (prefix, length) = rest.split_last_chunk().expect("a prefix has a length");
+                self.demand.note(Lookup::Overwrite);
+                look(prefix, u32::from_le_bytes(*length) as usize);
+            }
+        })
+    }
+
+    /// Returns whether [`RowCache::get`] would find the row.
+    pub fn has_whole(&self, key: HashedKey) -> bool {
+        self.with_slot(key, |slot| slot.holds != Holds::Prefix) == Some(true)
+    }
+
+    /// Returns whether the cache has the row's prefix, and a write probably needs no more.
+    pub fn serves_overwrite(&self, key: HashedKey) -> bool {
+        self.demand.keeps_prefixes() && self.with_slot(key, |_| ()).is_some()
+    }
+
+    /// Records that a write had to read a row from the engine.
+    pub fn note_miss(&self, row: &[u8], value: &[u8], lookup: Lookup) {
+        if may_truncate(row, value) {
+            self.demand.note(lookup);
+        } else if is_key(row) {
+            self.demand.note(Lookup::Read);
+        }
     }
 
     fn with_slot<R>(&self, key: HashedKey, look: impl FnOnce(&Slot) -> R) -> Option<R> {
@@ -288,7 +363,12 @@ impl RowCache {
         let bytes = key.row().len() + value.map_or(0, Bytes::len);
         let is_large = value.is_some_and(|value| value.len() > CACHED_VALUE_BYTES_MAX);
         if !is_large || !is_short(key) || bytes > budget / LARGE_DIVISOR {
-            return self.replace(key, (!is_large && is_short(key)).then(|| Slot::new(key, value)));
+            let slot = (!is_large && is_short(key)).then(|| Slot::new(key, value));
+            let has_no_prefix = value.is_some_and(|value| !may_truncate(key.row(), value));
+            if self.replace(key, slot) == Some(Holds::Prefix) || has_no_prefix {
+                self.demand.note(Lookup::Read);
+            }
+            return;
         }
         let (slot, mut rows) = (Slot::new(key, value), self.large_rows.lock());
         let lacks_room = || self.large_bytes.load(Ordering::Relaxed) + bytes > budget;
@@ -298,33 +378,39 @@ impl RowCache {
             self.replace(HashedKey::new(&row), None);
         }
         if lacks_room() {
-            return self.replace(key, None);
+            self.replace(key, None);
+            return;
         }
         rows.push_back(key.row().to_vec());
         self.large_bytes.fetch_add(bytes, Ordering::Relaxed);
         let data =
             Bytes::from_owner(LargeData { data: slot.data, total: self.large_bytes.clone() });
         // The shards give up their share now, because they may not get another row for long.
-        self.shards.iter().for_each(|shard| shard.write().shrink_to(self.shard_bytes_max()));
+        self.shards
+            .iter()
+            .for_each(|shard| shard.write().shrink_to(self.shard_bytes_max(), &self.demand));
         self.replace(key, Some(Slot { data, ..slot }));
     }
 
-    /// Replaces the cached version of a row with `slot`, or removes it.
-    fn replace(&self, key: HashedKey, slot: Option<Slot>) {
+    /// Replaces the cached version of a row with `slot`, or removes it. Returns what was cached.
+    fn replace(&self, key: HashedKey, slot: Option<Slot>) -> Option<Holds> {
         let bytes_max = self.shard_bytes_max();
         let mut shard = self.shard(key.known_hash()).write();
-        match (shard.position(key), slot.filter(|slot| slot.bytes() <= bytes_max)) {
+        let position = shard.position(key);
+        let held = position.map(|at| shard.slots[at].holds);
+        match (position, slot.filter(|slot| slot.bytes() <= bytes_max)) {
             (None, None) => {}
             (Some(position), None) => shard.remove(position),
             (Some(position), Some(slot)) => {
                 shard.set(position, slot);
-                shard.shrink_to(bytes_max);
+                shard.shrink_to(bytes_max, &self.demand);
             }
             (None, Some(slot)) => {
-                shard.shrink_to(bytes_max - slot.bytes());
+                shard.shrink_to(bytes_max - slot.bytes(), &self.demand);
                 shard.add(slot);
             }
         }
+        held
     }
 
     /// Returns whether the cache is at least nine tenths full.

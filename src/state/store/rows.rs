@@ -53,6 +53,17 @@ pub trait Rows {
         Ok(())
     }
 
+    /// Like [`Rows::peek`], but `look` may get only the first [`super::VALUE_PREFIX_BYTES`] of the value.
+    /// It also gets the length of the whole value.
+    #[doc(hidden)]
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
+        self.peek(row, &mut |value| look(value, value.len()))
+    }
+
     /// Returns the index of the last log entry applied to these rows. Returns `None` if it is
     /// unknown or an entry is being applied.
     fn index(&self) -> Option<u64> {

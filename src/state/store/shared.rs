@@ -131,26 +131,34 @@ impl Shared {
         self.cache.as_ref().and_then(|cache| cache.get(key))
     }
 
-    /// Like [`Shared::get_from_memory`], but passes the value to `look` by reference.
-    pub fn peek_in_memory(
+    /// Like [`Shared::get_hashed`], for [`super::Rows::peek_prefix`].
+    pub fn peek_prefix(
         &self,
         memtables: &Memtables,
         key: HashedKey,
-        mut look: impl FnMut(Option<&[u8]>),
+        look: &mut dyn FnMut(&[u8], usize),
     ) -> Result<(), StoreError> {
         if !memtables.ready {
             return Err(StoreError::Replaced);
         }
         memtables
-            .peek(key, |value| look(value.map(|it| &it[..])))?
-            .or_else(|| self.cache.as_ref()?.peek(key, &mut look))
+            .peek(key, |value| value.into_iter().for_each(|value| look(value, value.len())))?
+            .or_else(|| self.cache.as_ref()?.peek_prefix(key, look))
             .ok_or(StoreError::NotInMemory)
     }
 
     /// Returns whether a row would have to be read from the engine.
     pub fn is_missing(&self, memtables: &Memtables, row: &[u8]) -> bool {
-        let found = self.peek_in_memory(memtables, HashedKey::new(row), |_| ());
-        matches!(found, Err(StoreError::NotInMemory))
+        let key = HashedKey::new(row);
+        memtables.ready
+            && matches!(memtables.peek(key, |_| ()), Ok(None))
+            && !self.cache.as_ref().is_some_and(|cache| cache.has_whole(key))
+    }
+
+    /// Like [`Shared::is_missing`], but a cached prefix suffices while most writes need no more.
+    pub fn is_missing_for_write(&self, memtables: &Memtables, row: &[u8]) -> bool {
+        let has_prefix = |cache: &RowCache| cache.serves_overwrite(HashedKey::new(row));
+        self.is_missing(memtables, row) && !self.cache.as_ref().is_some_and(has_prefix)
     }
 
     /// Reads a row from the engine and verifies its checksum. Corruption is recorded.

@@ -54,6 +54,15 @@ impl ReadView<'_> {
     pub fn applied(&self) -> u64 {
         self.memtables.applied
     }
+
+    /// Like [`Rows::load_missed`], for rows that were touched because log entries will write them.
+    #[doc(hidden)]
+    pub fn load_for_writes(&self, loads: &mut Loads) -> Missed {
+        if let Some(deferred) = &mut *self.deferred.borrow_mut() {
+            deferred.missed.retain(|row| self.shared.is_missing_for_write(&self.memtables, row));
+        }
+        self.load_missed(loads)
+    }
 }
 
 impl Rows for ReadView<'_> {

@@ -36,7 +36,7 @@ pub(super) fn load_keys(store: &Store, jobs: &[StoreJob]) {
             view.touch(keys.iter().map(|key| &key[..]));
         }
     }
-    let missed = rows.load_missed(&mut loads);
+    let missed = rows.load_for_writes(&mut loads);
     drop(rows);
     if missed == Missed::Loading {
         let (sender, finished) = mpsc::channel::<()>();

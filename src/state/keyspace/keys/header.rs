@@ -3,8 +3,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::keyspace::tree::Content;
-use crate::store::COPIED_BYTES_MAX;
-use crate::store::StoreError;
+use crate::store::{COPIED_BYTES_MAX, StoreError, VALUE_PREFIX_BYTES};
 
 /// Identifies the last change to a key by its position in the log. Versions are ordered like the
 /// log, so clients can use them as fencing tokens.
@@ -107,6 +106,8 @@ const CREATED_BYTES: usize = 8 + 4;
 /// [`FieldDeadlines`].
 const FIELDS_EXPIRE: u8 = 0x40;
 const FIELD_DEADLINES_BYTES: usize = 8 + 8 + 8;
+// The longest header must fit into the prefix that the row cache keeps.
+const _: () = assert!(HEADER_BYTES + CREATED_BYTES + FIELD_DEADLINES_BYTES <= VALUE_PREFIX_BYTES);
 /// A flag in the type byte of a string that is stored in pages.
 const PAGED: u8 = 0x20;
 /// A flag in the type byte of a stream whose last change left its entries alone. The header then ends with

@@ -13,7 +13,7 @@ use std::ops::Bound::{Excluded, Included};
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, steps_of};
+use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, STEP_BYTES, steps_of};
 use crate::keyspace::debts::{Account, Debts};
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::tree::NODE_TAG;
@@ -237,17 +237,21 @@ impl Rows for MeteredRows<'_> {
         self.meter.check().map(|()| value)
     }
 
-    fn peek(&self, row: &[u8], look: &mut dyn FnMut(&[u8])) -> Result<(), StoreError> {
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
         self.count(&[]);
         self.meter.check()?;
-        self.unmetered.peek(row, &mut |value| {
+        self.unmetered.peek_prefix(row, &mut |prefix, value_bytes| {
             // Charge for the whole value even though only part of it is used, because all of it may
             // be read from disk. Cluster version 1 charges a fixed amount per row, regardless of
             // its size.
             if self.meter.is_enforced() {
-                self.meter.spend(steps_of(value) - 1);
+                self.meter.spend((value_bytes / STEP_BYTES) as u64);
             }
-            look(value);
+            look(prefix, value_bytes);
         })
     }
 

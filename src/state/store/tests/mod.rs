@@ -5,6 +5,7 @@ mod failed_write_back;
 mod files;
 mod flush;
 mod loading;
+mod prefixes;
 mod random;
 mod recovery;
 mod sorting;
