@@ -218,7 +218,7 @@ pub fn describe(figures: &Figures) -> Vec<Finding> {
         elections.get(RAPID_ELECTIONS.0 - 1).is_some_and(|age_s| *age_s < RAPID_ELECTIONS.1);
     if are_rapid || elections.len() >= ELECTIONS && elections[0] < 2 * WINDOW_SECONDS {
         let evidence = format!(
-            "A master was elected {} times in a minute, which interrupts all clients.",
+            "A master was elected {} times in a minute, which interrupts the clients without a proxy.",
             elections.len()
         );
         found.push(LOST_CONNECTIONS.with_step(ELECTIONS_STEP).on(node, evidence));

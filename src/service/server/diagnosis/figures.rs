@@ -38,6 +38,7 @@ pub struct Second {
     /// Only the entries with writes of this node's clients.
     pub apply: Stage,
     pub log_bytes: u64,
+    pub evicted_keys: u64,
     /// Threads with the same name are added up.
     pub threads: BTreeMap<String, ThreadUse>,
 }
@@ -99,6 +100,7 @@ pub struct Peer {
 #[derive(Default)]
 pub struct StoreFigures {
     pub data: Fill,
+    pub keys: u64,
     pub can_evict: bool,
     /// The free bytes on the disk, and those that writes need.
     pub disk: (u64, u64),

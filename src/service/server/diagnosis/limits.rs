@@ -11,6 +11,9 @@ use crate::status::diagnosis::{Finding, duration_text};
 pub const NEAR_LIMIT: Cause = Cause("near_limit", "");
 pub const LIMIT_REACHED: Cause = Cause("limit_reached", "");
 
+/// Eviction is normal for a cache, unless it replaces all keys within this many windows.
+const TURNOVER_WINDOWS: u64 = 6;
+
 /// Returns whether a limit accounts for waits.
 pub fn explain(figures: &Figures, waits: &Waits) -> bool {
     waits.paused.is_some()
@@ -41,8 +44,20 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
                 "The data takes {} (`maxmemory`), and eviction cannot free it.",
                 of(&store.data)
             ),
-            "Delete keys, raise maxmemory, or choose a maxmemory-policy that evicts. \
+            "Delete keys, raise maxmemory, or choose a maxmemory-policy that evicts keys without a TTL. \
              `redis-cli --memkeys` finds large keys.",
+        );
+    }
+    let evicted = figures.sum(|it| it.evicted_keys);
+    if figures.is_master && evicted * TURNOVER_WINDOWS > store.keys {
+        let (max, keys) = (mib(store.data.max), store.keys);
+        add(
+            &Fill { used: 1, max: 1, holder: None },
+            false,
+            format!(
+                "`maxmemory` ({max}) has evicted {evicted} keys in ten seconds, and {keys} remain."
+            ),
+            "Unless keys may vanish that fast, raise maxmemory. `arakoon top --sort bytes` shows who writes the most.",
         );
     }
     add(

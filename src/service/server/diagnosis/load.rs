@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Cause;
 use super::figures::{Figures, Heaviest, LOAD_US, mib};
-use super::symptoms::Waits;
+use super::symptoms::{DELAYED_RATE, Waits};
 use crate::command::table;
 use crate::server::statistics::costs::{Cost, Costs};
 use crate::server::statistics::findings::Found;
@@ -187,7 +187,12 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
         let finding = Finding { client: client.map(|it| it.0.clone()), ..cause.on(node, evidence) };
         return (finding, above(&profile.keys, cost.ns / 2));
     }
-    let floods = |it: &&Heaviest| it.rate >= FLOOD_RATE && (!is_apply || runs_here(it.command));
+    // The only program of a cluster stands out too, against a few monitors.
+    let has_victims =
+        |it: &Heaviest| it.connections <= it.other_connections || it.other_rate >= DELAYED_RATE;
+    let floods = |it: &&Heaviest| {
+        has_victims(it) && it.rate >= FLOOD_RATE && (!is_apply || runs_here(it.command))
+    };
     if let Some(it) = figures.by_calls.as_ref().filter(floods) {
         let evidence =
             format!("{resource} {}", share(it, "send", |count| format!("{count} commands")));

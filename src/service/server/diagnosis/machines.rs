@@ -67,6 +67,38 @@ pub fn examine(figures: &Figures, waits: &Waits, load: &[Found]) -> Vec<Finding>
     if found.is_empty() && !is_explained {
         found.extend(stalls(figures, waits));
     }
+    if found.is_empty() && !is_explained && figures.is_master {
+        found.extend(awaited_peers(figures, waits));
+    }
+    found
+}
+
+/// Names the peers that requests wait for, although no median shows it: those that stall now and then, if
+/// writes have no faster one, and those that WAIT lacks.
+fn awaited_peers(figures: &Figures, waits: &Waits) -> Vec<Finding> {
+    let is_slow = |it: &Peer| it.entry.mean_us >= 2 * (SLOW_US + it.distance_us);
+    let delays_writes = waits.writes.is_some_and(|delay| {
+        let mut storing = figures.peers.values().filter(|it| it.entry.count > 0);
+        storing.all(|it| is_slow(it) && 2 * it.entry.count * it.entry.mean_us >= delay.stalled_us)
+    });
+    let (master, lacks_copies) = (&figures.node, waits.copies.is_some());
+    let mut found = Vec::new();
+    for (name, peer) in figures.peers.iter().filter(|it| it.0 != master) {
+        if lacks_copies && peer.heartbeat.count == 0 {
+            let evidence = format!("It does not answer {master}, so WAIT cannot count its copy.");
+            found.push(
+                SLOW_NODE.with_step("Start that node, or check its link.").on(name, evidence),
+            );
+        } else if (lacks_copies || delays_writes) && is_slow(peer) {
+            let [entry, heartbeat] =
+                [peer.entry.mean_us, peer.heartbeat.mean_us].map(duration_text);
+            let evidence = format!(
+                "On average, {master} waits {entry} for it to store an entry, and {heartbeat} for a \
+                 heartbeat, which needs no disk."
+            );
+            found.push(SLOW_NODE.on(name, evidence));
+        }
+    }
     found
 }
 

@@ -53,6 +53,7 @@ pub struct Meter {
     processor_ns: u64,
     commands: u64,
     lookups: u64,
+    evicted_keys: u64,
     calls: BTreeMap<String, u64>,
     stages: [Stage; 4],
     last_entry: Option<Index>,
@@ -114,6 +115,7 @@ impl Meter {
             sync,
             apply,
             log_bytes: 0,
+            evicted_keys: growth_of(&mut self.evicted_keys, backend.evicted_keys()),
             threads: self.threads.advance(),
         }
     }
@@ -190,6 +192,7 @@ pub fn measure_store(backend: &NodeBackend, feeds: &mut Feeds, now_us: u64) -> S
         (meta.limits(), meta.databases.iter().any(|it| it.keys_with_deadline > 0));
     let policy = limits.policy.name();
     figures.data = Fill { used: limits.used_bytes, max: limits.maxmemory_bytes, holder: None };
+    figures.keys = meta.databases.iter().map(|it| it.keys).sum();
     figures.can_evict = policy.starts_with("allkeys") || policy.starts_with("volatile") && has_ttls;
     let behind = meta.backlogs(backend.stamp_ms()).filter(|(_, it)| {
         matches!(it, Backlog::LateMs(LATE_MS..) | Backlog::Tasks(1..) | Backlog::Bytes(1..))

@@ -19,7 +19,7 @@ const STALLS_US: u64 = 400_000;
 /// Only some reads are long or held back, so a second is slow only if their waits add up to this time.
 const READS_US: u64 = 400_000;
 /// The least commands per second of the clients that a flood delays.
-const DELAYED_RATE: u64 = 10;
+pub const DELAYED_RATE: u64 = 10;
 
 /// The waits of one kind that clients suffer from.
 #[derive(Clone, Copy)]

@@ -275,6 +275,9 @@ fn other_traffic_does_not_hide_a_command_that_mostly_fails() {
 fn a_limit_warns_first_and_names_its_holder_only_when_clients_suffer() {
     let data = |used| master().with(|it| it.store.data = Fill { holder: None, ..fill(used) });
     data(89).says("");
+    let evicting = |keys| master().each(|it| it.evicted_keys = 50).with(|it| it.store.keys = keys);
+    evicting(100_000).says("");
+    evicting(100).says("limit_reached");
     data(92).says("near_limit");
     data(101).errors("OOM", 1).says("failing_requests limit_reached");
     master().with(|it| it.connections = fill(95)).says("near_limit");
@@ -317,6 +320,9 @@ fn the_user_of_the_resource_is_named() {
     applying()
         .with(|it| it.by_calls = heavy("set", 90_000))
         .says("waiting_requests flooding_client:heavy");
+    let only_program =
+        heavy("set", 90_000).map(|it| Heaviest { connections: 8, other_rate: 1, ..it });
+    applying().with(|it| it.by_calls = only_program).says("waiting_requests overload");
     applying().with(|it| it.by_calls = heavy("get", 9000)).says("waiting_requests overload");
     writes()
         .thread("apply", 80, 0, 0)
@@ -359,6 +365,12 @@ fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
         .peer(80, 160, 0)
         .says("waiting_requests busy_processor");
     writes().thread("log", 2, 95, 0).syncs(40).says("waiting_requests busy_processor");
+    let with_peer = |peer: Peer| master().with(|it| it.peers.extend([("n2".to_owned(), peer)]));
+    let entry = Recent { mean_us: 140_000, ..steady(2) };
+    let stalling = || with_peer(Peer { heartbeat: steady(1), entry, distance_us: 0 });
+    stalling().says("");
+    stalling().waits(Wait::Write, 200).says("waiting_requests slow_node");
+    with_peer(Peer::default()).waits(Wait::Copies, 900).says("waiting_requests slow_node");
     master().peer(900, 900, 0).says("slow_node");
     master().peer(1, 80, 0).says("slow_disk");
     master().syncs(40).thread("snapshot", 10, 0, 90 << 20).says("");

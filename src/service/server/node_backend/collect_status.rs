@@ -345,6 +345,10 @@ impl NodeBackend {
         status.versions.obstacles(version, names)
     }
 
+    pub(in crate::server) fn evicted_keys(&self) -> u64 {
+        self.handle.counts().evicted_keys()
+    }
+
     pub(in crate::server) fn timings(&self) -> &Timings {
         self.handle.timings()
     }

@@ -2,6 +2,8 @@
 
 use resp::Reply;
 
+use crate::command::connection::Connection;
+use crate::command::spec::Kind;
 use crate::command::table;
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
@@ -65,7 +67,9 @@ impl Failures {
         index: usize,
         is_null: bool,
     ) {
-        if table::at(index).is_none_or(|spec| spec.name != "exec") {
+        if table::at(index)
+            .is_none_or(|spec| !matches!(spec.kind, Kind::Connection(Connection::Exec)))
+        {
             return;
         }
         if !is_null {
