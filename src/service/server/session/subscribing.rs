@@ -68,12 +68,13 @@ pub fn awaits_table(cx: Context, transaction: &TransactionState) -> bool {
         && (is_stored() || !broker.with_registrar(|it, local| it.count_alone(local)))
 }
 
-/// Makes EXEC on a replica, which cannot log a transaction, wait until the log has its changes of
-/// subscriptions. The client would otherwise miss the messages that follow its reads.
+/// Makes a transaction that only reads wait until the log has its changes of subscriptions. It then misses
+/// no later message and stays out of the log, so a replica can run it and a proxy can repeat it.
 #[cold]
 pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
     let Some((names, subscribes)) = changes_ahead(cx, &state.transaction) else { return Ok(()) };
-    if !cx.shared.pubsub.is_counting() || cx.check_master().is_ok() || !may_wait(cx) {
+    let may_write = state.transaction.has_queued(Spec::is_write) && cx.check_master().is_ok();
+    if !cx.shared.pubsub.is_counting() || may_write || !may_wait(cx) {
         return Ok(());
     }
     state.pipeline.require_empty()?;

@@ -82,7 +82,6 @@ impl Applying<'_> {
         let all = own.iter().map(|call| &call.args).chain(nested);
         let is_valid = |call: &Resolved| call.spec().check_arity(call.args()).is_ok();
         let calls = all.filter_map(|args| Resolved::find(args)).filter(is_valid);
-        let calls = calls.filter(|call| !call.spec().changes_subscriptions());
         let steps = Cell::new(0);
         let checked = Metered { user, steps: &steps }.check_all(calls, Reading::Current);
         self.keyspace.meter().spend(steps.get());

@@ -119,6 +119,8 @@ fn must_log_changes(cx: Context, transaction: &Transaction, watched: &Watches) -
     changes.any(|call| subscribe::needs_log(&cx.shared.pubsub, cx.client, call))
         && (!watched.is_unused() || transaction.any(|spec| !spec.changes_subscriptions()))
         && cx.check_master().is_ok()
+        // The messages are held if the changes have preceded the transaction.
+        && !cx.client.mailbox().holds_messages()
 }
 
 /// Returns whether a transaction joins the batch as a tentative item, because it would otherwise

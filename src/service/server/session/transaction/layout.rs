@@ -357,8 +357,6 @@ impl Layout {
         let is_assumed =
             plants(Bug::WaitIgnoresOutcome) && matches!(self.sources[..], [Source::Wait { .. }]);
         let reply = if is_assumed { Reply::Array(Vec::new()) } else { reply };
-        // AK.ONCE may have stored the reply before the subscription table counted.
-        let has_all_parts = self.fits(&reply);
         let Reply::Array(applied) = reply else {
             // The transaction had no effect, because a watched key had changed or it was rolled
             // back. Undo its SELECT commands too.
@@ -369,7 +367,7 @@ impl Layout {
             return Reply::Array(applied);
         }
         let mut applied = applied.into_iter();
-        let mut next = || applied.next().unwrap_or(Reply::Null);
+        let mut next = || applied.next().expect("the log returns one reply for each command");
         let mut replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
             Source::Time => commands::time(self.time_ms.saturating_mul(1000)),
@@ -382,9 +380,7 @@ impl Layout {
                 Reply::Integer(shared.pubsub.count_receivers(&message) as i64)
             }
             Source::Changed(reply) => {
-                if has_all_parts {
-                    next();
-                }
+                next();
                 reply
             }
             Source::Deferred(_) | Source::Change(_) => {
