@@ -89,7 +89,8 @@ fn a_store_rebuild_resumes_after_a_stop() {
     cluster.call(0, &["SAVE"]).expect("reply to SAVE");
     cluster.stop(0);
     let stopped = "shutting down after saving the progress";
-    // On a fast machine the rebuild may finish before the signal arrives, so retry.
+    // On a fast machine the rebuild may finish before the signal arrives, or on a busy one not have
+    // begun, so retry.
     eventually("a stop while the store is rebuilt", || {
         std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("the path exists");
         let before = cluster.log(0).matches("rebuilding the store").count();
@@ -98,7 +99,14 @@ fn a_store_rebuild_resumes_after_a_stop() {
             (cluster.log(0).matches("rebuilding the store").count() > before).then_some(())
         });
         assert!(cluster.stop(0).success(), "{}", cluster.log(0));
-        cluster.log(0).contains(stopped).then_some(())
+        if cluster.log(0).contains(stopped) {
+            return Some(());
+        }
+        // A stop before the rebuild leaves a store that has synced nothing, whose loss needs no rebuild.
+        cluster.start_node(0);
+        cluster.wait_until_healthy();
+        cluster.stop(0);
+        None
     });
     cluster.start_node(0);
     cluster.wait_until_healthy();
