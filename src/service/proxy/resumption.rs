@@ -5,7 +5,7 @@
 //!
 //! | Message | Trailer |
 //! |---|---|
-//! | `Restored` | `Option<Position>`, where a subscriber continues. It also announces this module. |
+//! | `Restored` | `Option<Position>`, where a subscriber continues. It also announces this module. From 0.6.0 on, `InDoubt` follows. |
 //! | `Begin` | The [`Place`] of the next request, if that has been blocked before. |
 //! | `CacheScript` | The latest [`Progress::ScriptsFlushed`] that the proxy knows. |
 //!
@@ -54,6 +54,20 @@ impl Position {
             direct: self.direct.max(other.direct),
             event_classes: self.event_classes.max(other.event_classes),
         }
+    }
+}
+
+/// What the client's earlier connections may have done without the proxy's knowledge.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct InDoubt {
+    /// A subscription may have begun after this log index.
+    pub subscribing_since: Option<u64>,
+}
+
+impl InDoubt {
+    /// Decodes it from the arguments of `Restored`. An older proxy reports nothing.
+    pub fn of(args: &[Bytes]) -> InDoubt {
+        Message::trailer::<(Option<Position>, InDoubt)>(args).unwrap_or_default().1
     }
 }
 

@@ -8,6 +8,7 @@
 //! row:  space 0, tag `p`                                               Summary
 //! row:  space 0, tag `p`, 1, group u16, subscriber u64, kind u8, name  Span
 //! row:  space 0, tag `p`, 2, kind u8, literal length u8, name          the number of subscribers
+//! row:  space 0, tag `p`, 3                                            see `Table::abandoned_at`
 //! ```
 //!
 //! Values and updates have postcard's encoding. The literal length is that of a pattern's prefix without
@@ -23,6 +24,7 @@ use super::{KeyEvent, Keyspace, Published, View, after_prefix};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'p'];
+const ABANDONED_ROW: [u8; 6] = [0, 0, 0, 0, b'p', 3];
 /// The length of the prefix of a group's rows, and of a count's row before its name.
 const PREFIX_BYTES: usize = ROW.len() + 3;
 /// A long name is stored as this many of its bytes and its hash. No pattern matches such a name.
@@ -100,6 +102,8 @@ pub enum Edit {
     End,
     /// It ends, and its row is deleted.
     Delete,
+    /// The same, for a subscriber that is not known to have left.
+    Abandon,
 }
 
 /// The change of one subscription.
@@ -232,6 +236,11 @@ impl<'a> Table<'a> {
     /// Returns the summary, if the table exists.
     pub fn summary(self) -> Result<Option<Summary>, StoreError> {
         read(self.0, &ROW)
+    }
+
+    /// Returns the index of the last entry that has abandoned a subscription of a proxy's client, or 0.
+    pub fn abandoned_at(self) -> Result<u64, StoreError> {
+        Ok(read(self.0, &ABANDONED_ROW)?.unwrap_or(0))
     }
 
     /// Returns the number of subscribers to one channel or pattern.
@@ -367,8 +376,11 @@ impl Summary {
         let new = match change.edit {
             Edit::Add => active.or(Some(Span { after: index, last: None })),
             Edit::End => active.map(|span| Span { last: Some(index), ..span }).or(old),
-            Edit::Delete => None,
+            Edit::Delete | Edit::Abandon => None,
         };
+        if change.edit == Edit::Abandon && group == Group::Proxies && active.is_some() {
+            rows.put(&ABANDONED_ROW, encode(&index));
+        }
         write(rows, &row, new);
         let state = self.groups.entry(group).or_default();
         state.rows = adjusted(state.rows, old.is_some(), new.is_some());

@@ -1,5 +1,11 @@
 //! The counts of subscribers in scripts and transactions, and what they cost.
 
+use std::io::{ErrorKind, Read, Write};
+use std::net::TcpStream;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use arakoon::proxy::relay::{Action, Context, Relay, Route};
 use test_support::{Client, Cluster, Proxy, eventually, text};
 
 use super::{ask, connect};
@@ -174,4 +180,95 @@ fn subscriptions_change_at_their_place_in_a_transaction_and_not_if_it_fails() {
         assert!(reply.ends_with(":0], :0]"), "{reply}");
         assert_eq!(ask(&mut client, "PUBLISH a 8"), ":0");
     }
+}
+
+/// A proxy's client whose relay runs only when the test says so.
+struct Relayed {
+    relay: Relay,
+    route: Route,
+    address: String,
+    sockets: Vec<TcpStream>,
+    began: Instant,
+}
+
+impl Relayed {
+    fn connect(address: &str, seed: u8) -> Relayed {
+        let relay = Relay::new(Arc::new(Context::new([seed; 32], Duration::from_secs(600))));
+        let since = log_index(&mut connect(address));
+        let route = Route { master: Some(1), since, changed_at_us: 0 };
+        let (address, began) = (address.to_owned(), Instant::now());
+        let mut client = Relayed { relay, route, address, sockets: Vec::new(), began };
+        client.send("PING\r\n");
+        assert_eq!(client.receive_until("+PONG"), "+PONG");
+        client
+    }
+
+    /// Passes requests on, but reads nothing from the node. Returns false if the client is closed.
+    fn send(&mut self, lines: &str) -> bool {
+        self.relay.receive_from_client(lines.as_bytes());
+        let action = self.relay.advance(self.began.elapsed().as_micros() as u64, self.route);
+        if action == Action::Connect {
+            self.sockets.push(TcpStream::connect(&self.address).expect("the node listens"));
+        }
+        if let Some(socket) = self.sockets.last_mut() {
+            socket.write_all(&self.relay.to_node().split()).expect("the node reads");
+        }
+        action != Action::Close
+    }
+
+    /// Replaces the connection to the node, and loses what has arrived on it.
+    fn reconnect(&mut self) {
+        self.route.master = self.route.master.map(|it| it + 1);
+        let before = self.sockets.len();
+        eventually("it connects", || (self.send("") && self.sockets.len() > before).then_some(()));
+    }
+
+    /// Returns the words that the client receives until they end with `end`, or else "closed".
+    fn receive_until(&mut self, end: &str) -> String {
+        eventually("the client gets its replies", || {
+            if let Some(socket) = self.sockets.last_mut() {
+                let mut bytes = [0; 4096];
+                socket.set_read_timeout(Some(Duration::from_millis(10))).expect("it is open");
+                match socket.read(&mut bytes) {
+                    Ok(count) => self.relay.receive_from_node(&bytes[..count]),
+                    Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
+                }
+            }
+            if !self.send("") {
+                return Some("closed".to_owned());
+            }
+            let output = String::from_utf8_lossy(self.relay.to_client()).into_owned();
+            let words: Vec<_> = output.lines().filter(|it| !it.starts_with(['*', '$'])).collect();
+            let words = words.join(" ");
+            words.ends_with(end).then(|| {
+                self.relay.to_client().clear();
+                words
+            })
+        })
+    }
+}
+
+#[test]
+fn a_subscription_whose_reply_the_proxy_has_lost_gets_its_messages_or_is_closed() {
+    let cluster = Cluster::single_node();
+    let address = cluster.address(cluster.master());
+    let (mut publisher, publish) = (connect(address), eval("'publish','a','m'"));
+    let mut publish_until = |count: &str| {
+        eventually("the count changes", || (ask(&mut publisher, &publish) == count).then_some(()));
+    };
+    publish_until(":0");
+
+    let mut late = Relayed::connect(address, 1);
+    late.send("SUBSCRIBE a\r\n");
+    publish_until(":1");
+    late.sockets.clear();
+    publish_until(":0");
+    late.reconnect();
+    assert_eq!(late.receive_until(":1"), "closed");
+
+    let mut client = Relayed::connect(address, 2);
+    client.send("SUBSCRIBE a\r\nUNSUBSCRIBE a\r\n");
+    publish_until(":1");
+    client.reconnect();
+    assert_eq!(client.receive_until(":0"), "subscribe a :1 message a m unsubscribe a :0");
 }

@@ -195,6 +195,8 @@ pub struct Relay {
     round: Option<OpenRound>,
     /// How far the client has been served as a subscriber. A node of 0.3.0 does not say that.
     position: Option<Position>,
+    /// A log index from before the oldest SUBSCRIBE that was sent, but is not known to have succeeded.
+    subscribing_since: Option<u64>,
     /// Makes other clients wait for this one after a change of the master.
     claim: Option<Claim>,
 
@@ -258,6 +260,7 @@ impl Relay {
             is_aborted: false,
             round: None,
             position: None,
+            subscribing_since: None,
             claim: None,
             upstream: Upstream::Down(0),
             master: 0,

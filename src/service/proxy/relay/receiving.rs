@@ -233,6 +233,14 @@ impl Relay {
                 Note::Refused { .. } | Note::Goodbye => self.is_closing = true,
             }
         }
+        // The master recognizes an abandoned subscriber by its missing rows.
+        if self.subscribing_since.is_some()
+            && self.is_subscriber()
+            && !self.is_in_transaction()
+            && !self.requests.unanswered().iter().any(Queued::subscribes)
+        {
+            self.subscribing_since = None;
+        }
         if is_unknown {
             let error =
                 "CLUSTERDOWN the proxy lost the master for longer than the nodes keep its replies";

@@ -49,6 +49,20 @@ pub struct Queued {
 }
 
 impl Queued {
+    pub fn subscribes(&self) -> bool {
+        use Connection::{PSubscribe, SSubscribe, Subscribe};
+        matches!(self.command, Some(Subscribe | PSubscribe | SSubscribe))
+    }
+
+    /// Returns true if the request may begin subscriptions, and false if it can only end them.
+    fn subscription_change(&self) -> Option<bool> {
+        use Connection::{Exec, PUnsubscribe, Reset, SUnsubscribe, Unsubscribe};
+        match self.command? {
+            Unsubscribe | PUnsubscribe | SUnsubscribe | Reset => Some(false),
+            command => (command == Exec || self.subscribes()).then_some(true),
+        }
+    }
+
     /// Returns the names of the scripts that a node must have for this request.
     pub fn script_names(&self) -> &[Name] {
         match self.script.as_deref() {
@@ -171,6 +185,15 @@ impl Requests {
     /// Returns the unanswered requests, oldest first.
     pub fn unanswered(&self) -> &VecDeque<Queued> {
         &self.queue
+    }
+
+    /// Returns whether the request at `position` ends subscriptions while an earlier one begins some, or the
+    /// reverse. It must then wait, because the subscription table keeps only a client's last change.
+    pub fn follows_opposite_change(&self, position: usize) -> bool {
+        self.queue[position].subscription_change().is_some_and(|begins| {
+            self.queue.range(..position).rev().find_map(Queued::subscription_change)
+                == Some(!begins)
+        })
     }
 
     pub fn first(&self) -> Option<&Queued> {

@@ -11,6 +11,7 @@ use crate::command::connection::Connection;
 use crate::command::scripting::Name;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::Message;
+use crate::proxy::resumption::InDoubt;
 
 /// A round takes no further request once it has this size, which is that of a node's submission.
 const ROUND_BYTES_MAX: usize = 1 << 20;
@@ -31,7 +32,9 @@ impl Relay {
         self.kept.restore_transaction(&mut self.to_node);
         let close = self.round.as_ref().map(|open| (open.round, open.answered));
         let restored = Message::Restored { is_aborted: self.is_aborted, close };
-        restored.encode_with(&self.position.filter(|_| self.is_subscriber()), &mut self.to_node);
+        let in_doubt = InDoubt { subscribing_since: self.subscribing_since };
+        let position = self.position.filter(|_| self.is_subscriber());
+        restored.encode_with(&(position, in_doubt), &mut self.to_node);
     }
 
     /// Sends the scripts that the open transaction names. A node of 0.3.0 takes scripts only now, so after
@@ -72,7 +75,8 @@ impl Relay {
     /// Sends the requests that need not wait for earlier replies. `since` is an applied log index.
     pub(super) fn send_requests(&mut self, now_us: u64, since: u64) {
         let Some(first) = self.requests.first().map(|first| first.class) else { return };
-        if self.sent == 0 {
+        let sent_before = self.sent;
+        if sent_before == 0 {
             self.begin(now_us, since, first);
         }
         let (scripts, holder) = (&self.context.scripts, self.open_holder());
@@ -80,12 +84,18 @@ impl Relay {
         for request in
             unsent.take_while(|it| it.class == Class::Harmless && first != Class::Unrepeatable)
         {
-            if self.to_node.len() >= OUTPUT_BYTES_MAX {
+            if self.to_node.len() >= OUTPUT_BYTES_MAX
+                || self.requests.follows_opposite_change(self.sent)
+            {
                 break;
             }
             offer_scripts(scripts, holder, request, &mut self.offered, &mut self.to_node);
             self.to_node.extend_from_slice(&request.bytes);
             self.sent += 1;
+        }
+        let sent = self.requests.unanswered().iter().take(self.sent);
+        if sent.skip(sent_before).any(Queued::subscribes) {
+            self.subscribing_since = self.subscribing_since.or(Some(since));
         }
     }
 

@@ -135,11 +135,12 @@ impl Broker {
         &self,
         client: &ClientState,
         from: Option<Position>,
+        subscribing_since: Option<u64>,
     ) -> Result<(), NotResumed> {
         let user = client.login().name();
         self.with_incoming(|incoming, local| {
             incoming.deliver_all_entries(local);
-            incoming.registrar.resume(local, client, &user, from)
+            incoming.registrar.resume(local, client, &user, from, subscribing_since)
         })
     }
 

@@ -222,7 +222,7 @@ impl Registrar {
             (Group::Proxies, Departure::Temporary) => {
                 roster.deadlines_us.insert(id, now_us + GRACE_US);
             }
-            _ => roster.remove(local, id),
+            _ => roster.remove(local, id, Edit::Delete),
         }
         self.advance(local);
     }
@@ -248,9 +248,15 @@ impl Registrar {
         client: &ClientState,
         user: &[u8],
         from: Option<Position>,
+        subscribing_since: Option<u64>,
     ) -> Result<(), NotResumed> {
         let (id, mailbox, start) = (client.id(), client.mailbox(), local.sequence.start());
         let spans = self.read_spans(local, id)?;
+        if let Some(since) = subscribing_since.filter(|_| self.is_counting())
+            && since < local.links.read(|it| it.abandoned_at()).ok_or(NotResumed::Behind)?
+        {
+            return Err(NotResumed::Inexact("its unconfirmed SUBSCRIBE may have been counted"));
+        }
         if spans.is_empty() && !client.is_subscribed() {
             mailbox.begin_resumable(start);
             mailbox.set_exempt(false);

@@ -113,8 +113,8 @@ impl Roster {
         self.subscribers.values().all(|it| it.missing == 0)
     }
 
-    /// Forgets a subscriber, and deletes its rows. It is closed unless it is absent.
-    pub fn remove(&mut self, local: Local, id: u64) {
+    /// Forgets a subscriber, and deletes its rows by `edit`. It is closed unless it is absent.
+    pub fn remove(&mut self, local: Local, id: u64, edit: Edit) {
         self.deadlines_us.remove(&id);
         let Some(Subscriber { client, mailbox, rows, is_absent, .. }) =
             self.subscribers.remove(&id)
@@ -124,7 +124,7 @@ impl Roster {
         if !is_absent {
             local.subscriptions().cut_off(client, &mailbox, rows.iter().cloned());
         }
-        rows.into_iter().for_each(|name| self.push(id, name, Edit::Delete));
+        rows.into_iter().for_each(|name| self.push(id, name, edit));
     }
 
     /// Closes and forgets some subscribers without a report, and leaves their rows to a new sweep.
@@ -132,7 +132,7 @@ impl Roster {
     pub fn drop_where(&mut self, local: Local, test: impl Fn(u64, &Subscriber) -> bool) -> usize {
         let dropped = self.subscribers.iter().filter(|(id, it)| test(**id, it)).map(|it| *it.0);
         let dropped: Vec<u64> = dropped.collect();
-        dropped.iter().for_each(|id| self.remove(local, *id));
+        dropped.iter().for_each(|id| self.remove(local, *id, Edit::Abandon));
         let unsent = self.queue.split_off(self.in_flight.as_ref().map_or(0, |it| it.count));
         let kept = unsent.into_iter().filter(|it| self.subscribers.contains_key(&it.subscriber));
         self.queue.extend(kept);
@@ -167,7 +167,7 @@ impl Roster {
             };
             local.subscriptions().set_listening(&name, it.client, &it.mailbox, edit == Edit::Add);
             (it.is_listed, it.missing) = (true, it.missing.saturating_sub(1));
-            if edit == Edit::Delete
+            if matches!(edit, Edit::Delete | Edit::Abandon)
                 && (!it.mailbox.has(name.0, &name.1) || it.unclaimed.contains_key(&name))
             {
                 it.rows.remove(&name);
@@ -188,7 +188,7 @@ impl Roster {
         };
         match edit {
             Edit::Add | Edit::End => it.rows.insert(name.clone()),
-            Edit::Delete => it.rows.remove(&name),
+            Edit::Delete | Edit::Abandon => it.rows.remove(&name),
         };
         if it.is_absent {
             return None;
@@ -209,7 +209,7 @@ impl Roster {
     pub fn expire(&mut self, local: Local, now_us: u64) {
         let due = self.deadlines_us.iter().filter(|it| *it.1 <= now_us).map(|it| *it.0);
         for id in due.collect::<Vec<_>>() {
-            self.remove(local, id);
+            self.remove(local, id, Edit::Abandon);
         }
         if let Some(report) =
             self.in_flight.as_mut().filter(|it| now_us >= it.began_us + REPORT_US_MAX)
@@ -230,7 +230,7 @@ impl Roster {
         let Some(mut page) = page else { return };
         self.sweep = if page.len() > CHANGES_MAX { page.pop() } else { None };
         page.retain(|(id, _)| !self.subscribers.contains_key(id));
-        page.into_iter().for_each(|(id, name)| self.push(id, name, Edit::Delete));
+        page.into_iter().for_each(|(id, name)| self.push(id, name, Edit::Abandon));
     }
 
     /// Makes the report in flight due, because the master has changed.

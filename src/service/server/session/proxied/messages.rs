@@ -82,7 +82,7 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             attachment.mirror.touched.clear();
             (attachment.answered, attachment.mirror.is_outdated) =
                 (state.pipeline.round.handled, true);
-            resumption::begin(cx, attachment, Message::trailer(args));
+            resumption::begin(cx, attachment, args);
             if attachment.phase != Phase::Ended {
                 close_round(cx, responder, close);
             }

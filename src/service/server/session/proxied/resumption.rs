@@ -1,23 +1,26 @@
 //! Continues a subscriber where its last connection ended, and tells the proxy what the next connection
 //! needs; see [`crate::proxy::resumption`].
 
-use crate::proxy::protocol::Note;
-use crate::proxy::resumption::{Position, Progress};
+use bytes::Bytes;
+
+use crate::proxy::protocol::{Message, Note};
+use crate::proxy::resumption::{InDoubt, Position, Progress};
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::sequence::NotResumed;
 use crate::server::session::attachment::{Attachment, Resumption};
 use crate::server::session::context::Context;
 use crate::server::{ClientRefusal, Shared};
 
-/// Handles the `trailer` of the message that ends a restoration. It may end the connection.
-pub fn begin(cx: Context, attachment: &mut Attachment, trailer: Option<Option<Position>>) {
+/// Handles the trailer of the message that ends a restoration. It may end the connection.
+pub fn begin(cx: Context, attachment: &mut Attachment, args: &[Bytes]) {
+    let trailer: Option<Option<Position>> = Message::trailer(args);
     let broker = &cx.shared.pubsub;
     let resumed = match trailer {
         None => broker.with_registrar(|it, _| it.resume_without_position(cx.client)),
         Some(from) => {
             attachment.resumption = Some(Resumption::default());
             attachment.report(Progress::Welcome { process: cx.shared.seed });
-            broker.resume(cx.client, from)
+            broker.resume(cx.client, from, InDoubt::of(args).subscribing_since)
         }
     };
     match resumed {
