@@ -272,3 +272,23 @@ fn a_subscription_whose_reply_the_proxy_has_lost_gets_its_messages_or_is_closed(
     client.reconnect();
     assert_eq!(client.receive_until(":0"), "subscribe a :1 message a m unsubscribe a :0");
 }
+
+#[test]
+fn a_conditional_transaction_on_a_replica_reads_after_its_subscription_has_begun() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let mut publisher = connect(cluster.address(cluster.master()));
+    assert_eq!(ask(&mut publisher, &eval("'publish','a',0")), ":0");
+    let mut client = connect(cluster.address(cluster.replica()));
+    cluster.wait_until_healthy();
+    ask(&mut client, "READONLY; SUBSCRIBE a; UNSUBSCRIBE a");
+    for begin in ["WATCH k; MULTI", "MULTI; AK.ASSERT k ABSENT", "MULTI; UNSUBSCRIBE b"] {
+        // The query reads the same state as any other command of the transaction.
+        let replies = ask(&mut client, &format!("{begin}; SUBSCRIBE a; PUBSUB NUMSUB a; EXEC"));
+        assert!(replies.ends_with(r#"["a", :1]]"#), "{begin}: {replies}");
+        assert_eq!(ask(&mut publisher, &eval("'publish','a',1")), ":1");
+        assert_eq!(next(&mut client), r#"["message", "a", "1"]"#);
+        ask(&mut client, "UNSUBSCRIBE a");
+    }
+    ask(&mut client, "MULTI; AK.ASSERT k PRESENT; SUBSCRIBE a; EXEC");
+    assert_eq!(ask(&mut publisher, &eval("'publish','a',2")), ":0");
+}

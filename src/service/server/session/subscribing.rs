@@ -72,7 +72,10 @@ pub fn awaits_table(cx: Context, transaction: &TransactionState) -> bool {
 /// no later message and stays out of the log, so a replica can run it and a proxy can repeat it.
 #[cold]
 pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
-    let Some((names, subscribes)) = changes_ahead(cx, &state.transaction) else { return Ok(()) };
+    let (names, subscribes) = changes_ahead(cx, &state.transaction).unwrap_or_default();
+    if names.is_empty() && !cx.client.mailbox().holds_messages() {
+        return Ok(());
+    }
     let may_write = state.transaction.has_queued(Spec::is_write) && cx.check_master().is_ok();
     if !cx.shared.pubsub.is_counting() || may_write || !may_wait(cx) {
         return Ok(());
@@ -88,6 +91,26 @@ pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
         Confirmation::Pending => Err(Wait::Park(None, Some(POLL_INTERVAL))),
         Confirmation::Done | Confirmation::Failed => Ok(()),
     }
+}
+
+/// Begins the subscriptions of a transaction that has just passed its conditions on a replica. If any is
+/// new, the transaction waits in [`begin_ahead`] and reads again, so that it misses no later message.
+pub fn begin_on_replica<'a>(
+    cx: Context,
+    calls: impl Iterator<Item = Admitted<'a>>,
+) -> Result<(), Wait> {
+    if cx.check_master().is_ok() || !may_wait(cx) {
+        return Ok(());
+    }
+    // A query must not count the subscriptions that follow it.
+    let changes = calls.take_while(|call| !is_query(*call)).filter_map(queued_change);
+    let mut is_any_new = false;
+    cx.shared.pubsub.with_registrar(|registrar, _| {
+        for ((kind, name), _) in changes.filter(|(_, subscribes)| *subscribes) {
+            is_any_new |= registrar.change_ahead(cx.client, (kind, &name[..]), true);
+        }
+    });
+    if is_any_new { Err(Wait::Park(None, Some(Duration::ZERO))) } else { Ok(()) }
 }
 
 /// Returns the subscriptions that change before their transaction, and whether they begin. There are none

@@ -159,20 +159,21 @@ impl Registrar {
     }
 
     /// Logs a change before a replica runs its transaction. The client's messages wait until
-    /// [`Registrar::change`] claims it, and the client is closed if that does not happen.
+    /// [`Registrar::change`] claims it, and the client is closed if that does not happen. Returns whether
+    /// the change is new.
     pub fn change_ahead(
         &mut self,
         client: &ClientState,
         (kind, name): (Kind, &[u8]),
         subscribes: bool,
-    ) {
+    ) -> bool {
         let (client, mailbox, now_us) =
             (client.id(), client.mailbox_for_subscribing(), self.now_us);
         if !self.needs_log(mailbox, kind, name)
             || mailbox.has(kind, name) == subscribes
             || mailbox.is_cut_off()
         {
-            return;
+            return false;
         }
         let (group, id) = self.id_of(client, mailbox);
         let (roster, name) = (self.roster(group), (kind, Bytes::copy_from_slice(name)));
@@ -180,9 +181,11 @@ impl Registrar {
         mailbox.withhold(true);
         let subscriber =
             roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
-        if subscriber.unclaimed.insert(name.clone(), 1).is_none() {
+        let is_new = subscriber.unclaimed.insert(name.clone(), 1).is_none();
+        if is_new {
             roster.push(id, name, edit_of(group, subscribes));
         }
+        is_new
     }
 
     fn needs_log(&self, mailbox: &Mailbox, kind: Kind, name: &[u8]) -> bool {

@@ -17,7 +17,7 @@ use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::Backend;
 use crate::server::parameters::NewSettings;
-use crate::server::session::commands::{cluster, subscribe};
+use crate::server::session::commands::cluster;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
 use crate::server::session::data::questions::Asking;
 use crate::server::session::data::write::{once_mark, unless_deleting};
@@ -115,9 +115,7 @@ fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
 
 /// Returns whether only the log can make a transaction's changes of subscriptions atomic with the rest.
 fn must_log_changes(cx: Context, transaction: &Transaction, watched: &Watches) -> bool {
-    let mut changes = transaction.calls().filter(|call| call.spec().changes_subscriptions());
-    changes.any(|call| subscribe::needs_log(&cx.shared.pubsub, cx.client, call))
-        && (!watched.is_unused() || transaction.any(|spec| !spec.changes_subscriptions()))
+    on_view::mixes_subscriptions(cx, transaction, watched)
         && cx.check_master().is_ok()
         // The messages are held if the changes have preceded the transaction.
         && !cx.client.mailbox().holds_messages()

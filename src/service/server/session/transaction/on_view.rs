@@ -22,14 +22,14 @@ use crate::command::spec::{Behaviour, Spec};
 use crate::command::subscribers;
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ChannelMessage, ClusterRecord, Limit, Meter, Quota, ReadError, V2, View};
-use crate::server::session::commands;
+use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::data::questions::Asker;
 use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
 use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, questions, scan, scripts};
-use crate::server::session::key_use;
 use crate::server::session::sampling::Sampler;
+use crate::server::session::{key_use, subscribing};
 use crate::store::{Rows, StoreError};
 
 /// If a transaction's scripts publish more bytes than this in a dry run, the transaction goes
@@ -96,6 +96,14 @@ pub(super) fn run(
         denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
         Ok((viewed?, views.observed))
     });
+    if let Ok(Viewed::Parts(parts)) = &viewed
+        && mixes_subscriptions(cx, transaction, watches)
+        && failed_assertion(transaction, parts).is_none()
+        && parts.iter().all(|it| it.published.is_empty())
+        && let Err(wait) = subscribing::begin_on_replica(cx, transaction.calls())
+    {
+        return Some(Err(wait));
+    }
     if matches!(viewed, Ok(Viewed::Parts(_) | Viewed::Aborted(_))) {
         let place = if has_scripts { DeniedIn::Script } else { DeniedIn::Transaction };
         denials.iter().for_each(|denial| cx.log_denial(place, denial));
@@ -114,6 +122,23 @@ pub(super) fn run(
         }
         Err(no_result) => Some(no_result.handle(cx, transaction.first_key())),
     }
+}
+
+/// Returns whether a transaction changes the subscription table, and also has watches or other commands.
+pub(super) fn mixes_subscriptions(
+    cx: Context,
+    transaction: &Transaction,
+    watches: &Watches,
+) -> bool {
+    let mut changes = transaction.calls().filter(|call| call.spec().changes_subscriptions());
+    changes.any(|call| subscribe::needs_log(&cx.shared.pubsub, cx.client, call))
+        && (!watches.is_unused() || transaction.any(|spec| !spec.changes_subscriptions()))
+}
+
+fn failed_assertion<'a>(transaction: &Transaction, parts: &'a [Part]) -> Option<&'a Reply> {
+    transaction.calls().zip(parts).find_map(|(call, part)| {
+        part.reply.as_ref().filter(|it| call.spec().is_assertion() && matches!(it, Reply::Error(_)))
+    })
 }
 
 /// Shows the commands to the statistics. In a long read, one that took most of the steps stands for EXEC.
@@ -142,10 +167,7 @@ fn check_may_publish<'a>(cx: Context, viewed: Viewed<'a>) -> Result<Viewed<'a>, 
 fn merge(data: &mut DataContext, transaction: &Transaction, parts: Vec<Part>) -> Response {
     let cx = data.cx;
     data.tracking.end_command();
-    let failed_assertion = transaction.calls().zip(&parts).find_map(|(call, part)| {
-        part.reply.as_ref().filter(|it| call.spec().is_assertion() && matches!(it, Reply::Error(_)))
-    });
-    if let Some(error) = failed_assertion {
+    if let Some(error) = failed_assertion(transaction, &parts) {
         return error.clone().into();
     }
     let meter = Meter::new(SESSION_REPLIES);
