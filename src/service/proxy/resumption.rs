@@ -18,6 +18,9 @@ use serde::{Deserialize, Serialize};
 
 use super::protocol::{Message, NAME, encode};
 
+/// The longest time for which a new master delays PUBLISH while subscribers return.
+pub(crate) const PUBLISH_DELAY_US_MAX: u64 = 3_000_000;
+
 /// Orders events that are not in the log. Each master begins with an entry of its own, so the places that
 /// it gives out follow those of all earlier masters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -62,6 +65,8 @@ impl Position {
 pub(crate) struct InDoubt {
     /// A subscription may have begun after this log index.
     pub subscribing_since: Option<u64>,
+    /// Whether the open round has a PUBLISH, whose count may wait for [`PUBLISH_DELAY_US_MAX`].
+    pub awaits_count: bool,
 }
 
 impl InDoubt {

@@ -292,3 +292,41 @@ fn a_conditional_transaction_on_a_replica_reads_after_its_subscription_has_begun
     ask(&mut client, "MULTI; AK.ASSERT k PRESENT; SUBSCRIBE a; EXEC");
     assert_eq!(ask(&mut publisher, &eval("'publish','a',2")), ":0");
 }
+
+#[test]
+fn without_the_table_a_new_master_counts_a_subscriber_that_returns_after_the_publisher() {
+    let mut cluster = Cluster::start_with("lease = \"2s\"");
+    let mut seed = 0;
+    // On a loaded machine, the subscriber can take longer than the master waits.
+    eventually("the subscriber is counted", || {
+        cluster.wait_until_healthy();
+        let old = cluster.master();
+        seed += 3;
+        let mut clients = [0, 1, 2].map(|it| Relayed::connect(cluster.address(old), seed + it));
+        let [recovered, _, subscriber] = &mut clients;
+        subscriber.send("SUBSCRIBE a\r\n");
+        subscriber.receive_until(":1");
+        recovered.send("PUBLISH a 1\r\n");
+        subscriber.receive_until("message a 1");
+        cluster.kill(old);
+        let new = cluster.master();
+        for client in &mut clients {
+            cluster.address(new).clone_into(&mut client.address);
+        }
+        let [recovered, fresh, subscriber] = &mut clients;
+        recovered.reconnect();
+        fresh.reconnect();
+        fresh.send("PING\r\n");
+        fresh.receive_until("+PONG");
+        fresh.send("PUBLISH a 2\r\n");
+        ask(&mut connect(cluster.address(new)), "INCR n");
+        subscriber.reconnect();
+        let counts = [recovered, fresh].map(|publisher| {
+            publisher.send("PING\r\n");
+            publisher.receive_until("+PONG")
+        });
+        let is_exact = counts == [":1 +PONG"; 2] && subscriber.receive_until("2") == "message a 2";
+        cluster.start_node(old);
+        is_exact.then_some(())
+    });
+}

@@ -11,7 +11,7 @@ use crate::command::connection::Connection;
 use crate::command::scripting::Name;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::Message;
-use crate::proxy::resumption::InDoubt;
+use crate::proxy::resumption::{InDoubt, PUBLISH_DELAY_US_MAX};
 
 /// A round takes no further request once it has this size, which is that of a node's submission.
 const ROUND_BYTES_MAX: usize = 1 << 20;
@@ -32,7 +32,14 @@ impl Relay {
         self.kept.restore_transaction(&mut self.to_node);
         let close = self.round.as_ref().map(|open| (open.round, open.answered));
         let restored = Message::Restored { is_aborted: self.is_aborted, close };
-        let in_doubt = InDoubt { subscribing_since: self.subscribing_since };
+        let left = self.round.as_ref().map_or(0, |open| open.count.saturating_sub(open.answered));
+        let mut in_round = self.requests.unanswered().iter().take(left as usize);
+        let awaits_count = self.context.timeout_us() > PUBLISH_DELAY_US_MAX
+            && !self.is_subscriber()
+            && self.blocked.is_none()
+            && in_round
+                .any(|it| matches!(it.command, Some(Connection::Publish | Connection::SPublish)));
+        let in_doubt = InDoubt { subscribing_since: self.subscribing_since, awaits_count };
         let position = self.position.filter(|_| self.is_subscriber());
         restored.encode_with(&(position, in_doubt), &mut self.to_node);
     }

@@ -40,6 +40,8 @@ pub struct Broker {
     pub(super) outgoing: Mutex<Outgoing>,
     incoming: Mutex<Incoming>,
     is_counting: AtomicBool,
+    /// A copy of [`Registrar::knows_subscribers`], which saves PUBLISH the lock.
+    knows_subscribers: AtomicBool,
 }
 
 impl Broker {
@@ -108,6 +110,12 @@ impl Broker {
         self.is_counting.load(Ordering::SeqCst)
     }
 
+    /// Returns whether this node is a new master to which uncounted subscribers may still return.
+    pub(in crate::server) fn awaits_subscribers(&self) -> bool {
+        !self.knows_subscribers.load(Ordering::Relaxed)
+            && self.with_registrar(|it, local| it.awaits_subscribers(local))
+    }
+
     /// Runs `work` under the second lock, and then delivers what has become ready.
     fn with_incoming<T>(&self, work: impl FnOnce(&mut Incoming, Local) -> T) -> T {
         let local = Local { links: &self.links, sequence: &self.sequence };
@@ -115,6 +123,7 @@ impl Broker {
         let result = work(&mut incoming, local);
         incoming.deliver_ready(local);
         self.is_counting.store(incoming.registrar.is_counting(), Ordering::SeqCst);
+        self.knows_subscribers.store(incoming.registrar.knows_subscribers(), Ordering::Relaxed);
         result
     }
 

@@ -162,6 +162,15 @@ impl Context<'_> {
         Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL)))
     }
 
+    /// Makes the PUBLISH of a proxy's client wait while subscribers return to a new master. They get its
+    /// message, and without the subscription table only those that are back can be counted.
+    pub fn await_subscribers(&self) -> Result<(), Wait> {
+        match self.shared.pubsub.awaits_subscribers() && !self.is_closing() {
+            true => Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL))),
+            false => Ok(()),
+        }
+    }
+
     /// Returns a slot for a reply of the consensus loop, which wakes the client's connection.
     pub fn reply_slot<T>(&self) -> ReplySlot<T> {
         let connection = self.client.connection().cloned();

@@ -26,6 +26,7 @@ use crate::keyspace::subscribers::{Group, Summary, TransactionChange, Update};
 use crate::node::{PeerMessage, Role, Status};
 use crate::paxos::{Ballot, NodeId};
 use crate::planted::{Fault, has_fault};
+use crate::proxy::resumption::PUBLISH_DELAY_US_MAX;
 
 /// The master counts the subscribers of a silent node, and those that a proxy has yet to bring back, for
 /// this long.
@@ -34,6 +35,8 @@ const GRACE_US: u64 = 5_000_000;
 const RETURN_US_MAX: u64 = 6 * GRACE_US;
 /// A new master starts the counting only after this time, in which proxies bring their subscribers.
 const SETTLE_US: u64 = 1_000_000;
+/// Without the table, a new master delays PUBLISH until no subscriber has returned for this long.
+const QUIET_US: u64 = 300_000;
 /// The start of the counting does not wait for a node that has been silent for this long.
 const SILENT_US: u64 = 3_000_000;
 /// A longer time between two ticks counts as this much, because this process was then paused.
@@ -58,6 +61,8 @@ impl<'a> Local<'a> {
 struct Leadership {
     ballot: Ballot,
     began_us: u64,
+    /// Whether this process has known no earlier master, so that no subscriber can continue here.
+    is_first: bool,
     /// When a proxy last brought a subscriber of an earlier connection.
     returned_us: u64,
     heard_us: BTreeMap<u8, u64>,
@@ -80,6 +85,7 @@ pub(in crate::server) struct Registrar {
     rosters: BTreeMap<Group, Roster>,
     /// The node that logs the reports, and its ballot.
     master: Option<(NodeId, Ballot)>,
+    has_known_master: bool,
     leadership: Option<Leadership>,
     /// The time for which this process has run, on which all other times are based.
     now_us: u64,
@@ -113,6 +119,19 @@ impl Registrar {
 
     pub(super) fn leads(&self) -> bool {
         self.leadership.is_some()
+    }
+
+    /// Returns whether the table counts, or the proxies have had time to bring their subscribers here.
+    pub(super) fn knows_subscribers(&self) -> bool {
+        let due_us =
+            |it: &Leadership| (it.returned_us + QUIET_US).min(it.began_us + PUBLISH_DELAY_US_MAX);
+        self.is_counting()
+            || self.leadership.as_ref().is_some_and(|it| it.is_first || self.now_us >= due_us(it))
+    }
+
+    pub(super) fn awaits_subscribers(&mut self, local: Local) -> bool {
+        self.follow_master(local);
+        self.leads() && !self.knows_subscribers()
     }
 
     fn roster(&mut self, group: Group) -> &mut Roster {
@@ -220,6 +239,7 @@ impl Registrar {
             self.leadership = own.map(|ballot| Leadership {
                 ballot,
                 began_us: now_us,
+                is_first: !self.has_known_master,
                 returned_us: now_us,
                 heard_us,
             });
@@ -230,6 +250,7 @@ impl Registrar {
         }
         let other = status.master.filter(|it| it.0 != self.own_id);
         let master = own.map(|_| NodeId(self.own_id)).or(other).map(|it| (it, status.ballot));
+        self.has_known_master |= master.is_some();
         if std::mem::replace(&mut self.master, master) != master {
             self.rosters.values_mut().for_each(|roster| roster.repeat_now(now_us));
         }

@@ -196,17 +196,21 @@ pub fn wait_for_messages(cx: Context, state: &SessionState, call: Admitted) -> R
     Ok(())
 }
 
-/// Makes a transaction that counts subscribers wait until the subscription table counts.
+/// Makes a request that counts subscribers wait until this node knows them.
 #[inline]
 pub fn wait_for_counts(cx: Context, state: &SessionState, call: Admitted) -> Result<(), Wait> {
-    if matches!(call.spec().kind, Kind::Connection(Connection::Exec))
-        && subscribing::awaits_table(cx, &state.transaction)
-        && let Err(wait) = cx.await_counts()
-    {
+    use Connection::{Exec, Publish, SPublish};
+    let known = match call.spec().kind {
+        Kind::Connection(Exec) if subscribing::awaits_table(cx, &state.transaction) => {
+            cx.await_counts()
+        }
+        Kind::Connection(Publish | SPublish) if cx.client.is_proxied() => cx.await_subscribers(),
+        _ => Ok(()),
+    };
+    if known.is_err() {
         state.pipeline.require_empty()?;
-        return Err(wait);
     }
-    Ok(())
+    known
 }
 
 /// Makes a transaction wait until the log has its changes of subscriptions, or refuses it if the log

@@ -10,6 +10,7 @@ use crate::command::admission::NodePolicy;
 use crate::keyspace::{Round, V3, Version};
 use crate::proxy::control::Control;
 use crate::proxy::protocol::{Message, Note, ROUND_REQUESTS_MAX};
+use crate::proxy::resumption::InDoubt;
 use crate::server::clients::Attached;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::context::{Context, Response, Wait};
@@ -73,6 +74,9 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             // Below version 3, no log entry confirms that the round is closed.
             if close.is_some() && !cx.has_cluster_version(V3) {
                 cx.await_read_lease()?;
+            }
+            if InDoubt::of(args).awaits_count {
+                cx.await_subscribers()?;
             }
             if is_aborted {
                 state.transaction.begin();
