@@ -164,8 +164,11 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     assert_eq!(cluster.redis_cli(master, &["set", "a", "1"]), "OK");
     let count = ["eval", "return redis.call('publish', 'news', 1)", "0"];
     assert_eq!(cluster.redis_cli(master, &count), "0", "subscriptions need the log from now on");
-    let mut leaving = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
-    leaving.pipeline(&[vec!["subscribe", "news"]]).expect("it subscribes");
+    let [mut leaving, mut resetting] = [(); 2].map(|()| {
+        let mut client = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
+        client.call(&["subscribe", "news"]).expect("it subscribes");
+        client
+    });
     let dead = cluster.replica();
     let rack = format!("rack{}", dead + 1);
     cluster.kill(dead);
@@ -176,6 +179,9 @@ fn an_unavailable_zone_is_named_in_errors_info_and_status() {
     assert!(refused.contains(&rack), "{refused}");
     let mut client = Client::connect(cluster.address(master), WAIT_TIMEOUT).expect("connect");
     assert_eq!(leaving.pipeline(&[vec!["quit"]]).expect("QUIT needs no log"), [Reply::OK]);
+    let reply = resetting.call(&["reset"]).expect("RESET gets a reply");
+    assert!(matches!(&reply, Reply::Error(it) if it.starts_with("NOREPLICAS ")), "{reply:?}");
+    assert!(resetting.call(&["ping"]).is_err(), "a subscriber that stays counted is closed");
     let subscribe = vec!["subscribe", "news"];
     let commands = [vec!["multi"], subscribe.clone(), vec!["exec"], subscribe];
     let replies = client.pipeline(&commands).expect("the connection stays open");
