@@ -48,16 +48,14 @@ impl Commands {
         let sets_back = decided.sets_back();
         let is_guarded = sets_back && !undo.policy().discards();
         for (key, step) in &decided.steps {
-            let (db, name, other_name) = (key.key.db, &key.key.name, undo.other_name(key, *step));
+            let (db, name, other_name) =
+                (key.key.db, &key.key.name, undo.other_name(decided, key, *step));
             self.list.extend(other_name.iter().map(|it| (db, assertion(it, Version::ABSENT))));
             let mut target = name;
             match (step, &other_name) {
                 (Step::Copy, Some(other_name)) => target = other_name,
                 // The rename keeps whatever the key has by then, so a busy key cannot starve it.
-                (_, Some(other_name)) => {
-                    self.assert_present(db, name);
-                    self.list.push((db, vec!["RENAME".into(), name.clone(), other_name.clone()]));
-                }
+                (Step::SetBack { saves: true }, _) => self.assert_present(db, name),
                 _ if !is_guarded => {}
                 (Step::SetBack { .. } | Step::StayAbsent, _) => {
                     let polled = key.record.new.and_then(|it| it.polled);
@@ -68,6 +66,9 @@ impl Commands {
                 }
                 _ if key.record.is_source && key.exists() => self.assert_present(db, name),
                 _ => {}
+            }
+            if let (Step::SetBack { .. }, Some(other_name)) = (step, &other_name) {
+                self.list.push((db, vec!["RENAME".into(), name.clone(), other_name.clone()]));
             }
             if step.writes() {
                 let (old, renews) = (key.record.old, undo.options.renews_ttls);

@@ -116,7 +116,6 @@ impl Policy {
 
     pub fn facts(self, group: Group, keys: &[Observed]) -> Facts {
         let mut facts = Facts::new();
-        facts.extend((self.is_strict && group.lost_origins > 0).then_some(Fact::SourceLost));
         for key in keys.iter().filter(|key| !key.is_feed) {
             if key.record.is_source {
                 let is_lost = !key.exists() || key.later > Later::Edited;

@@ -1,13 +1,14 @@
 //! Enters the effects of each write into the ledger.
 
+use std::cell::Cell;
 use std::hash::Hasher;
 
 use bytes::Bytes;
 
-use super::copies::Copies;
 use super::groups::ALONE;
 use super::intent::{Intent, deliveries, entry_counts};
-use super::ledger::{Ledger, Origin};
+use super::ledger::Ledger;
+use super::losses::Losses;
 use super::record::{Later, NewValue, Record, WriteId};
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
@@ -20,7 +21,7 @@ const TOKEN_BYTES_MAX: u64 = 64;
 pub(super) struct Effects {
     selection: Selection,
     pub ledger: Ledger,
-    copies: Copies,
+    pub losses: Losses,
     /// The number of changed keys.
     pub keys: u64,
     /// The first key that a mere deletion has changed outside of the selection, with its database.
@@ -34,9 +35,9 @@ pub(super) struct Effects {
 }
 
 impl Effects {
-    pub fn new(selection: Selection, ledger: Ledger) -> Effects {
-        let (feeds, indexes, copies) = (Names::new(), Names::new(), Copies::default());
-        Effects { selection, ledger, copies, keys: 0, omitted: None, feeds, indexes, revived: None }
+    pub fn new(selection: Selection, ledger: Ledger, losses: Losses) -> Effects {
+        let (feeds, indexes) = (Names::new(), Names::new());
+        Effects { selection, ledger, losses, keys: 0, omitted: None, feeds, indexes, revived: None }
     }
 
     /// Adds a write that is to be undone. `report` gets the number of keys so far, now and then.
@@ -51,7 +52,7 @@ impl Effects {
         self.indexes.extend(lost.filter(|(db, _)| self.selection.has_database(*db)));
         let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
         let (mut first, mut omitted, mut has_several, mut stores) = (None, None, false, false);
-        let (mut creates, origin) = (false, Origin { group, index: write.0, is_lost: false });
+        let mut creates = false;
         let mut note_key = |db: u8, name: &[u8]| {
             let (first_db, first_name) = first.get_or_insert_with(|| (db, name.to_vec()));
             has_several |= (*first_db, &first_name[..]) != (db, name);
@@ -67,24 +68,25 @@ impl Effects {
             }
             note_key(key.db, key.name);
             stores |= key.after.is_some();
-            let is_new = key.after.is_some() && key.before.row_of(key.name)?.is_none();
-            creates |= is_new;
+            let before = key.before.row_of(key.name)?.map(|(header, _)| header);
+            creates |= before.is_none();
+            if let Some(header) = before.filter(|it| it.gone_ms() != 0) {
+                self.losses.note_expiry(key.before.clock().real_ms(header.gone_ms()));
+            }
             if !is_selected {
+                self.losses.note();
                 omitted.get_or_insert_with(owned);
                 return Ok(());
             }
             if self.keys % 1000 == 999 {
                 report(self.keys + 1);
             }
-            let is_set = intent.named.get(&(key.db, key.name)) == Some(&Later::Overwritten);
-            if (is_new || is_set) && !intent.names_source {
-                let after = difference.views(key.db).1;
-                self.copies.add_value(&mut self.ledger, origin, &after, key.name)?;
-            }
             self.add_changed(write, group, &key)
         })?;
+        self.ledger.groups.get(group).has_input |= stores && intent.has_input;
         let copied = intent.copied.iter().filter(|_| stores).map(|key| (*key, None));
-        let read = intent.read.iter().filter(|_| stores).map(|(key, it)| (*key, Some(it.finish())));
+        let read =
+            intent.read.iter().filter(|_| creates).map(|(key, it)| (*key, Some(it.finish())));
         for ((db, name), calls) in copied.chain(read) {
             let (before, after) = difference.views(db);
             let row = before.row_of(name)?;
@@ -97,9 +99,7 @@ impl Effects {
             if calls.is_some() && is_lock || row != after.row_of(name)? {
                 continue;
             }
-            if let Some(calls) = calls.filter(|_| !creates) {
-                self.copies.add_read(&mut self.ledger, origin, (db, name), calls)?;
-            } else if self.add_source(write, group, db, name, calls)? {
+            if self.add_source(write, group, db, name, calls)? {
                 note_key(db, name);
             }
         }
@@ -160,24 +160,6 @@ impl Effects {
         self.ledger.set(key.db, key.name, &record)
     }
 
-    /// Adds a change of a key without a record, which matters if a selected write has copied its data.
-    fn add_unrelated(
-        &mut self,
-        intent: &Intent,
-        key: &ChangedKey,
-        difference: &Difference,
-    ) -> anyhow::Result<()> {
-        let id = (key.db, key.name);
-        let deletes = !intent.ranges.is_empty() || intent.named.get(&id) == Some(&Later::Deleted);
-        match key.after {
-            None if deletes => self.copies.note(&mut self.ledger, key.before, id, true),
-            Some(_) if !intent.markers.is_empty() => {
-                self.copies.note(&mut self.ledger, &difference.views(key.db).1, id, false)
-            }
-            _ => Ok(()),
-        }
-    }
-
     /// Adds a write that stays.
     pub fn add_other(
         &mut self,
@@ -185,20 +167,30 @@ impl Effects {
         intent: &Intent,
         difference: &Difference,
     ) -> anyhow::Result<()> {
+        // An old value may not return once another write has reached its key, or one of its group.
+        let (holds_back, is_undo) = (Cell::new(false), !intent.markers.is_empty());
         for (&(db, name), _) in intent.named.iter().filter(|(_, it)| **it == Later::Deleted) {
-            self.ledger.edit(db, name, |it| it.note_deletion(write))?;
+            self.ledger.edit(db, name, |it| {
+                holds_back.set(true);
+                it.note_deletion(write);
+            })?;
         }
         for (db, range) in &intent.ranges {
             self.ledger.edit_range(*db, range, &|record| {
+                holds_back.set(true);
                 if record.later < Later::Deleted {
                     record.note_change(write, Later::Deleted);
                 }
             })?;
         }
         difference.each_key(&mut |key| {
-            let Some(mut record) = self.ledger.get(key.db, key.name)? else {
-                return self.add_unrelated(intent, &key, difference);
-            };
+            if !is_undo && !key.is_feed {
+                self.losses.note_change(intent, &key)?;
+            }
+            let Some(mut record) = self.ledger.get(key.db, key.name)? else { return Ok(()) };
+            if !record.is_source && self.ledger.groups.get(record.group).has_old_values {
+                holds_back.set(true);
+            }
             match (intent.named.get(&(key.db, key.name)), key.after) {
                 (_, None) if record.is_source => record.note_change(write, Later::Deleted),
                 (Some(Later::Nothing), Some(header)) if delivers_nothing(&key, difference)? => {
@@ -219,6 +211,9 @@ impl Effects {
             }
             self.ledger.set(key.db, key.name, &record)
         })?;
+        if holds_back.get() && !is_undo {
+            self.losses.note();
+        }
         for (db, marker) in &intent.markers {
             let Some(mut record) = self.ledger.get(*db, marker.name)? else { continue };
             if marker.is_copy {

@@ -15,8 +15,8 @@ pub(super) struct Group {
     pub has_old_values: bool,
     /// A lower bound for the size of the keys that the writes have created.
     pub created_bytes: u32,
-    /// The number of deleted keys from which the writes may have copied; see `copies`.
-    pub lost_origins: u32,
+    /// Whether a write has stored data from its client or script, which may be a copy; see `losses`.
+    pub has_input: bool,
 }
 
 /// A union-find structure with one element for each write.
@@ -66,7 +66,7 @@ impl Groups {
         group.is_cut |= joined.is_cut;
         group.has_old_values |= joined.has_old_values;
         group.created_bytes = group.created_bytes.saturating_add(joined.created_bytes);
-        group.lost_origins = group.lost_origins.saturating_add(joined.lost_origins);
+        group.has_input |= joined.has_input;
         first
     }
 }

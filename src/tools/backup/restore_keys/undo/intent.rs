@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::marker::Marker;
 use super::record::Later;
 use crate::command::arakoon::ranges::bounds;
-use crate::command::spec::{Behaviour, Group, KeyFlag, Spec};
+use crate::command::spec::{Behaviour, Flag, Group, KeyFlag, Spec};
 use crate::command::table;
 use crate::keyspace::{Elements, KeyRange, ReadError, ReadStream, StreamGroup, Type, View};
 
@@ -28,8 +28,8 @@ pub(super) struct Intent<'a> {
     pub read: BTreeMap<(u8, &'a [u8]), DefaultHasher>,
     /// The arguments of the writes of its scripts.
     pub stored: BTreeSet<&'a [u8]>,
-    /// Whether a command takes its data from another key, as RENAME does.
-    pub names_source: bool,
+    /// Whether a command stores data from its arguments, as SET does and RENAME does not.
+    pub has_input: bool,
     /// The named keys that may lose data.
     pub reduced: BTreeSet<(u8, &'a [u8])>,
     pub markers: Vec<(u8, Marker<'a>)>,
@@ -56,7 +56,7 @@ impl<'a> Intent<'a> {
                 writes += 1;
                 drops += usize::from(spec.group == Group::Search && spec.does(Behaviour::Deletes));
                 swaps += usize::from(spec.keys.is_empty() && spec.does(Behaviour::ChangesDatabase));
-                intent.names_source |= spec.keys.len() > 1 || spec.does(Behaviour::ChangesDatabase);
+                intent.has_input |= spec.has(Flag::DenyOom) && spec.keys.len() == 1;
                 intent.add_write(*db, spec, args);
                 if has_script {
                     intent.stored.extend(args.iter().skip(2).map(|it| &it[..]));

@@ -3,7 +3,6 @@
 //! ```text
 //! row:    space 1, tag `K`, 0, database u8, key                          a `Record` in postcard's encoding
 //! row:    space 1, tag `K`, 1, rank u8, group u32, phase u8, key, database u8      empty; see `Ledger::sort`
-//! row:    space 1, tag `K`, 2, hash of a value or a name u64, calls u64  an `Origin` in postcard's encoding
 //! rows:   space 2 and above                                              one old value each; see `View::copy_key`
 //! ```
 
@@ -11,7 +10,6 @@ use std::path::Path;
 
 use anyhow::{Context, bail};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::groups::{ALONE, Groups};
 use super::record::{OldValue, Record};
@@ -22,21 +20,11 @@ use crate::store::{BULK_TAG, EntryRows, FlushProgress, FrozenView, Rows, RowsMut
 const RECORDS: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 0];
 pub(super) const ORDER: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 1];
 pub(super) const ORDER_END: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 2];
-const ORIGINS: [u8; 6] = ORDER_END;
 /// The changes are handed to the store at this size, so that it can flush them.
 const COMMIT_BYTES: usize = 256 << 10;
 
 /// Is called with the database, the name and the record of a key.
 type Visit<'a> = &'a dyn Fn(&mut Ledger, u8, &[u8], Record) -> anyhow::Result<()>;
-
-/// Says that a write of `group` at the log index `index` may have copied some data.
-#[derive(Clone, Copy, Serialize, Deserialize)]
-pub(super) struct Origin {
-    pub group: u32,
-    pub index: u64,
-    /// Whether the key that had the data is deleted.
-    pub is_lost: bool,
-}
 
 pub(super) struct Ledger {
     store: Store,
@@ -95,32 +83,6 @@ impl Ledger {
                 this.set(db, name, &it)
             },
         )
-    }
-
-    /// Stores an origin under the hash of its data, in place of an earlier one with the same `calls`.
-    pub fn add_origin(&mut self, data: u64, calls: u64, origin: Origin) -> anyhow::Result<()> {
-        self.put(&origin_row(data, calls), postcard::to_allocvec(&origin)?.into())
-    }
-
-    /// Marks the origins with the hash `data` as lost, for the writes from the index `lost_since` on.
-    /// Without that index, it marks them all as present.
-    pub fn mark_origins(&mut self, data: u64, lost_since: Option<u64>) -> anyhow::Result<()> {
-        let (first, end, mut found) = (origin_row(data, 0), origin_row(data, u64::MAX), Vec::new());
-        self.rows().scan(&first, Some(&end[..]), false, &mut |row, value| {
-            found.push((row.to_vec(), value.clone()));
-            true
-        })?;
-        for (row, value) in found {
-            let origin: Origin = postcard::from_bytes(&value)?;
-            let is_lost = lost_since.is_some_and(|index| origin.is_lost || index <= origin.index);
-            if is_lost != origin.is_lost {
-                let group = self.groups.get(origin.group);
-                group.lost_origins =
-                    group.lost_origins.saturating_add_signed(if is_lost { 1 } else { -1 });
-                self.put(&row, postcard::to_allocvec(&Origin { is_lost, ..origin })?.into())?;
-            }
-        }
-        Ok(())
     }
 
     /// Lists the keys in the order in which they are written, and returns the rows.
@@ -204,10 +166,6 @@ impl Ledger {
         }
         Ok(())
     }
-}
-
-fn origin_row(data: u64, calls: u64) -> Vec<u8> {
-    [&ORIGINS[..], &data.to_be_bytes(), &calls.to_be_bytes()].concat()
 }
 
 fn record_row(db: u8, name: &[u8]) -> Vec<u8> {

@@ -5,17 +5,18 @@
 //!    notes in its `record` what others have done to it since. Writes that share a key form `groups`.
 //! 2. `survey` reads the keys' versions in the cluster, and applies the rules of `decision`.
 //! 3. `writer` decides again, and sets each group back in one transaction that asserts those versions.
-//!    A `marker` in that transaction tells later runs what is done.
+//!    A `marker` in that transaction tells later runs what is done. After `losses` of data, it renames the
+//!    values that it would otherwise discard.
 //!
 //! Beyond the two temporary stores, memory grows by one byte for each key and sixteen for each write.
 
 mod commands;
-mod copies;
 mod decision;
 mod effects;
 mod groups;
 mod intent;
 mod ledger;
+mod losses;
 mod marker;
 mod parts;
 mod record;
@@ -37,6 +38,7 @@ use self::decision::Policy;
 pub use self::decision::Reason;
 use self::effects::Effects;
 use self::ledger::Ledger;
+use self::losses::Losses;
 use self::parts::Parts;
 use self::tracer::Tracer;
 pub use self::writes::{IndexRange, Writes};
@@ -139,7 +141,7 @@ impl WriteUndo {
         let replay = Replay { until, memory_bytes: replay.memory_bytes - ledger_bytes, ..replay };
         let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
         let ledger = Ledger::create(&scratch.join("ledger"), ledger_bytes)?;
-        let effects = Effects::new(options.selection.clone(), ledger);
+        let effects = Effects::new(options.selection.clone(), ledger, Losses::new(span.last));
         let mut tracer = Tracer::new(state, writes.clone(), effects)?;
         let (chain, mut traced) = (chain_of(backup, span)?, Ok(()));
         let entries = chain.last_index + 1 - span.first;

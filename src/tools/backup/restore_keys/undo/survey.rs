@@ -11,6 +11,7 @@ use super::groups::Group;
 use super::parts::{PART_KEYS_MAX, Part};
 use super::{Action, Finding, Plan, WriteUndo};
 use crate::backup::restore_keys::selection::Unmatched;
+use crate::backup::restore_keys::staging::PREFIX;
 use crate::backup::restore_keys::{Answer, ClusterClock, Pipeline, definitions, refused};
 use crate::client::Master;
 use crate::keyspace::Version;
@@ -24,6 +25,8 @@ pub(super) struct Decided<'k> {
     pub group: Group,
     pub facts: Facts,
     pub steps: Vec<(Observed<'k>, Step)>,
+    /// Whether its present values may be the only copy of data that a client has read elsewhere.
+    pub may_be_last_copy: bool,
     /// The time of day for which the steps hold.
     pub now_ms: u64,
 }
@@ -97,7 +100,11 @@ impl<'a> Observer<'a> {
         // The log is read second, so that it explains each of those versions.
         let mut tracer = undo.tracer.lock();
         tracer.follow(master, progress)?;
-        let (ledger, now_ms) = (&mut tracer.effects.ledger, self.clock.now_ms());
+        let now_ms = self.clock.now_ms();
+        // Unread writes may have removed data too, but keeping a value needs the right to its new name.
+        let has_loss =
+            tracer.effects.losses.any_at(now_ms) || undo.may_mark && !tracer.is_following();
+        let ledger = &mut tracer.effects.ledger;
         let mut all = Vec::new();
         for part in parts {
             let (group, mut keys) = (*ledger.groups.get(part.group), Vec::new());
@@ -126,7 +133,8 @@ impl<'a> Observer<'a> {
             }
             let steps: Vec<_> = keys.iter().map(|key| policy.step(group, &facts, key)).collect();
             let steps = keys.into_iter().zip(steps).collect();
-            all.push(Decided { part, group, facts, steps, now_ms });
+            let may_be_last_copy = has_loss && group.has_input;
+            all.push(Decided { part, group, facts, steps, may_be_last_copy, now_ms });
         }
         Ok(all)
     }
@@ -143,6 +151,7 @@ impl WriteUndo {
         let progress = Progress::start("comparing", KEYS, Some(self.size().1));
         let mut observer = Observer::new(self, master, &progress)?;
         let (mut unmatched, mut risks) = (Unmatched::of(&self.options.selection), BTreeMap::new());
+        let mut kept = 0;
         self.parts.each_batch(&mut |parts| {
             let (batch, mut findings) = (observer.decide(master, parts, &progress)?, Vec::new());
             self.check_other_names(master, &batch)?;
@@ -150,8 +159,9 @@ impl WriteUndo {
                 for (key, step) in decided.steps.iter() {
                     unmatched.note(&key.key.name);
                     progress.add(u64::from(!key.record.is_source));
-                    self.announce(key, *step, &mut plan, &mut findings);
-                    for risk in risks_of(decided, key, *step) {
+                    kept += u64::from(self.keeps_last_copy(decided, key, *step));
+                    self.announce(decided, key, *step, &mut plan, &mut findings);
+                    for risk in risks_of(decided, key, *step, self.policy().discards()) {
                         *risks.entry(risk).or_insert(0) += 1;
                     }
                 }
@@ -165,10 +175,18 @@ impl WriteUndo {
         for (risk, count) in risks {
             plan.warnings.push(format!("{risk}; that affects {}", KEYS.amount(count)));
         }
+        plan.warnings.extend(describe_kept(kept, "will keep"));
         Ok(plan)
     }
 
-    fn announce(&self, key: &Observed, step: Step, plan: &mut Plan, findings: &mut Vec<Finding>) {
+    fn announce(
+        &self,
+        decided: &Decided,
+        key: &Observed,
+        step: Step,
+        plan: &mut Plan,
+        findings: &mut Vec<Finding>,
+    ) {
         let (db, name, old_value) = (key.key.db, &key.key.name, key.old_value);
         if key.is_feed {
             plan.warnings.push(definitions::describe_feed(db, name));
@@ -183,7 +201,7 @@ impl WriteUndo {
         };
         plan.announced.push(action.filter(|_| step.writes()));
         findings.extend(action.map(|action| Finding { db, name: name.clone(), action, old_value }));
-        if let Some(name) = self.other_name(key, step) {
+        if let Some(name) = self.other_name(decided, key, step) {
             let old_value = old_value.filter(|_| step == Step::Copy);
             findings.push(Finding { db, name, action: Action::Create, old_value });
         }
@@ -194,8 +212,24 @@ impl WriteUndo {
         }
     }
 
+    /// Returns whether `step` keeps the present value although the operator has not asked for that.
+    pub(super) fn keeps_last_copy(&self, decided: &Decided, key: &Observed, step: Step) -> bool {
+        let drops = step == Step::SetBack { saves: false };
+        drops && key.exists() && decided.may_be_last_copy && !self.policy().discards()
+    }
+
     /// Returns the name under which `step` keeps a second value of the key.
-    pub(super) fn other_name(&self, key: &Observed, step: Step) -> Option<Bytes> {
+    pub(super) fn other_name(
+        &self,
+        decided: &Decided,
+        key: &Observed,
+        step: Step,
+    ) -> Option<Bytes> {
+        if self.keeps_last_copy(decided, key, step) {
+            let (index, item) = key.record.first;
+            let prefix = format!("{PREFIX}kept:{index}.{item}:");
+            return Some([prefix.as_bytes(), &key.key.name[..]].concat().into());
+        }
         let keeps_both = matches!(step, Step::Copy | Step::SetBack { saves: true });
         let prefix = self.prefix.as_ref().filter(|_| keeps_both)?;
         Some([&prefix[..], &key.key.name[..]].concat().into())
@@ -207,34 +241,52 @@ impl WriteUndo {
         master: &mut Master,
         batch: &[Decided],
     ) -> anyhow::Result<()> {
-        let steps = batch.iter().flat_map(|decided| &decided.steps);
-        let names: Vec<_> =
-            steps.filter_map(|(it, step)| Some((it.key.db, self.other_name(it, *step)?))).collect();
+        let mut names = Vec::new();
+        for decided in batch {
+            for (it, step) in &decided.steps {
+                names.extend(self.other_name(decided, it, *step).map(|name| (it.key.db, name)));
+            }
+        }
         let versions = versions_of(master, names.iter().cloned())?;
         match names.iter().zip(versions).find(|(_, version)| *version != Version::ABSENT) {
-            Some(((db, name), _)) => {
-                Err(refused(*db, name, "it exists; pass another prefix to --keep-both"))
-            }
+            Some(((db, name), _)) => Err(refused(
+                *db,
+                name,
+                "it exists; rename it, or pass another prefix to --keep-both",
+            )),
             None => Ok(()),
         }
     }
 }
 
+/// Returns the warning about the values that may be last copies, if there are any.
+pub(super) fn describe_kept(count: u64, verb: &str) -> Option<String> {
+    (count > 0).then(|| {
+        format!(
+            "what the mistake wrote may be the only copy of data that another key has lost since. So \
+             the undo {verb} {} as {PREFIX}kept:WRITE:KEY. If you do not need them, run \
+             `AK.DELPREFIX {PREFIX}kept:` in their databases",
+            Unit::Items("values").amount(count)
+        )
+    })
+}
+
 /// Returns the warnings that apply to a step.
-fn risks_of(decided: &Decided, key: &Observed, step: Step) -> impl Iterator<Item = &'static str> {
+fn risks_of(
+    decided: &Decided,
+    key: &Observed,
+    step: Step,
+    discards: bool,
+) -> impl Iterator<Item = &'static str> {
     const _: () = assert!(PART_KEYS_MAX == 20_000, "a warning names the limit");
     let (sets_back, drops) =
         (matches!(step, Step::SetBack { .. }), step == Step::SetBack { saves: false });
-    let is_copy = decided.group.lost_origins > 0;
-    let is_loss = loss(decided.group, &decided.facts).is_some();
+    let is_loss =
+        loss(decided.group, &decided.facts).is_some() || discards && decided.may_be_last_copy;
     let risks = [
         (
             drops && key.is_written(),
             "--replace discards the later writes of others, even if they have changed further keys too",
-        ),
-        (
-            drops && key.exists() && is_copy && !is_loss,
-            "without --strict, this may remove the only copy of data from a key that was deleted since",
         ),
         (
             drops && key.exists() && is_loss,

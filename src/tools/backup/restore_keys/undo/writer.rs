@@ -11,7 +11,7 @@ use anyhow::{bail, ensure};
 use super::commands::Commands;
 use super::decision::{Reason, Step};
 use super::parts::Part;
-use super::survey::{Decided, Observer};
+use super::survey::{Decided, Observer, describe_kept};
 use super::{Action, Plan, WriteUndo};
 use crate::backup::restore_keys::staging::Stage;
 use crate::backup::restore_keys::transaction::{self, ASSERT_FAILED, Stop, assertion, first_error};
@@ -52,12 +52,16 @@ impl WriteUndo {
             master,
             tally: Tally { counts: Counts::default(), progress },
             left: plan.left.clone(),
+            kept: 0,
             stage: Stage::new(),
             stopped: BTreeSet::new(),
         };
         self.parts.each_batch(&mut |parts| writer.write_all(parts))?;
         self.tracer.lock().follow(writer.master, &writer.tally.progress)?;
         writer.delete_revived()?;
+        if let Some(warning) = describe_kept(writer.kept, "has kept") {
+            writer.tally.progress.note(&format!("WARNING: {warning}"));
+        }
         Ok((writer.tally.counts, writer.left))
     }
 }
@@ -69,6 +73,8 @@ struct Writer<'a> {
     master: &'a mut Master,
     tally: Tally,
     left: BTreeMap<Reason, u64>,
+    /// The number of values that were renamed because they may be last copies.
+    kept: u64,
     stage: Stage,
     /// The groups of which a part was not written. Their later parts could delete its data.
     stopped: BTreeSet<u32>,
@@ -234,6 +240,8 @@ impl Writer<'_> {
                 _ if key.has_expired() && action != Action::Delete => Fate::Expired,
                 _ => Fate::Restored,
             };
+            self.kept +=
+                u64::from(refusal.is_none() && self.undo.keeps_last_copy(decided, key, *step));
             let refusal = refusal.filter(|_| step.writes());
             self.tally.add(db, name, refusal.map_or(Ok(fate), |text| Err(text.to_owned())))?;
         }

@@ -3,41 +3,80 @@
 use test_support::Cluster;
 
 use super::incidents::undo_after;
-use super::{arakoon, next_command, run, shown};
+use super::{arakoon, finish, held_undo, run, shown};
+
+/// Returns the only name under which an undo has kept a value.
+#[track_caller]
+fn kept_name(cluster: &Cluster) -> String {
+    let names = shown(cluster, "KEYS arakoon:restoring:kept:*");
+    let [_, name, _] = names.split('"').collect::<Vec<_>>()[..] else { panic!("kept {names}") };
+    name.to_owned()
+}
 
 #[test]
-fn a_copy_stays_until_its_source_is_back() {
+fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
     let cluster = Cluster::single_node();
     let script = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
-    for (data, mistake) in [
-        ("MSET a ann@example.com b 1", "SET b ann@example.com"),
-        ("RPUSH a 1 2", "RPUSH b 1 2"),
-        ("SET a 1; HSET b g 2", script),
-        ("SET a 1 EX 3600", script),
+    for (data, mistake, removal) in [
+        ("MSET a ann@example.com b 1", "SET b ann@example.com", "DEL a"),
+        ("SET a ann,30", "HSET b name ann; HSET b age 30", "UNLINK a"),
+        ("RPUSH a 1 2 3", "SET b [1,2]", "LTRIM a 2 -1"),
+        ("SET a 1", "SADD c 1; RENAME c b", "SET a moved"),
+        ("SET a 1", "SADD b 1", "EXPIRE a 3600"),
+        ("SELECT 1; SET a 1", "RPUSH b 1", "SELECT 1; FLUSHDB"),
+        ("SET a 1; HSET b g 2", script, "DEL a"),
+        // The source does not return, although its deletion is selected too.
+        ("SET a 1", "SADD b 1; DEL a", "SET a 2"),
     ] {
         run(&cluster, &format!("FLUSHALL; {data}"));
-        let before = run(&cluster, "DUMP a; DUMP b");
-        let (copy, deletion) = (undo_after(&cluster, mistake), undo_after(&cluster, "DEL a"));
-        arakoon(&cluster, &copy).fails_with(&["only copy", "Nothing was changed"]);
-        for line in [&deletion, &copy] {
-            arakoon(&cluster, line).succeeds_with(&["Restored 1 key."]);
-        }
-        assert_eq!(run(&cluster, "DUMP a; DUMP b"), before, "{data}");
+        let before = run(&cluster, "DUMP b");
+        let undo = undo_after(&cluster, mistake).replace(" --strict", "");
+        let copy = run(&cluster, "DUMP b");
+        run(&cluster, removal);
+        arakoon(&cluster, &undo).succeeds_with(&["will keep 1 value", "has kept 1 value"]);
+        arakoon(&cluster, &undo).succeeds_with(&["Nothing was changed"]);
+        assert_eq!(run(&cluster, "DUMP b"), before, "{mistake}");
+        assert_eq!(run(&cluster, &format!("DUMP {}", kept_name(&cluster))), copy, "{mistake}");
     }
 }
 
 #[test]
-fn one_of_equal_values_stays_and_neither_a_flag_nor_a_lock_is_a_source() {
+fn nothing_is_kept_that_cannot_be_a_last_copy() {
     let cluster = Cluster::single_node();
-    run(&cluster, "MSET a ann@example.com flag 1; SET lock token EX 3600");
-    let locked = "EVAL redis.call('get','lock');redis.call('set','d',1) 0";
-    let mistake = format!("SET b ann@example.com; SET c ann@example.com; {locked}");
-    let undo = undo_after(&cluster, &mistake);
-    run(&cluster, "DEL a flag lock");
-    arakoon(&cluster, &undo.replace("--strict", "--dry-run"))
-        .succeeds_with(&["WARNING: without --strict, this may remove the only copy"]);
-    let next = next_command(&arakoon(&cluster, &undo), "--replace");
-    assert_eq!(shown(&cluster, "KEYS *"), r#"["c"]"#);
-    arakoon(&cluster, &next).succeeds_with(&["Restored 1 key."]);
-    assert_eq!(shown(&cluster, "EXISTS c; DBSIZE"), ":0 :1");
+    for (mistake, later) in [
+        ("SADD b 1; DEL a", "PING"),
+        ("SADD b 1", "RPUSH list 3; SET newer 1; DEL newer"),
+        ("RENAME a b", "LPOP list"),
+    ] {
+        run(&cluster, "FLUSHALL; SET a 1; RPUSH list 1 2");
+        let undo = undo_after(&cluster, mistake);
+        run(&cluster, later);
+        arakoon(&cluster, &undo).succeeds_with(&["Restored"]);
+        assert_eq!(shown(&cluster, "EXISTS a list; DBSIZE"), ":2 :2", "{mistake}");
+    }
+}
+
+#[test]
+fn a_copy_that_is_written_in_the_last_moment_stays_in_place() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET a 1");
+    let undo = undo_after(&cluster, "RPUSH b 1");
+    run(&cluster, "DEL a");
+    let (running, resume) = held_undo(&cluster, &undo);
+    run(&cluster, "RPUSH b 2");
+    resume.send(false).expect("the relay waits");
+    finish(running).fails_with(&["is INCOMPLETE for 1 key"]);
+    assert_eq!(shown(&cluster, "LLEN b; DBSIZE"), ":2 :1");
+}
+
+#[test]
+fn a_string_with_a_ttl_is_a_source_unless_it_is_a_lock() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET a 1 EX 3600; SET lock token EX 3600");
+    let copies = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
+    let locked = "EVAL redis.call('get','lock');redis.call('set','c',1) 0";
+    let undo = undo_after(&cluster, &format!("{copies}; {locked}"));
+    run(&cluster, "DEL a lock");
+    arakoon(&cluster, &undo).fails_with(&["its source has lost", "is INCOMPLETE for 1 key"]);
+    assert_eq!(shown(&cluster, "EXISTS b; EXISTS c"), ":1 :0");
 }
