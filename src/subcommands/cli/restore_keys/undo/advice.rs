@@ -35,9 +35,7 @@ impl Advice<'_> {
              the next command.\n",
             KEYS.amount(remaining(left))
         );
-        let (lenient, mut selection, mut policy) = (self.command(), String::new(), String::new());
-        let command =
-            format!("{lenient}{}", if self.args.writes.strict { " --strict" } else { "" });
+        let (command, mut selection, mut policy) = (self.command(), String::new(), String::new());
         selection.extend(self.args.db.iter().map(|db| option("--db", db)));
         selection.extend(self.args.patterns.iter().map(|it| option("--match", it)));
         policy.extend(self.args.replace.then_some(" --replace"));
@@ -52,9 +50,9 @@ impl Advice<'_> {
         let first = &self.args.writes.undo[0];
         if left.contains_key(&Reason::TooLarge) {
             return format!(
-                "{text}To set the keys back in several transactions, after you have stopped their clients:\n\
-                 {lenient}{selection}{policy}\n\
-                 To do that while clients write, and keep what they have written under other names:\n\
+                "{text}The next command uses several transactions, so stop the clients that must not see the keys \
+                 partly set back. It also sets back keys that others have written, and keeps their present \
+                 values under other names:\n\
                  {command}{selection} --replace --keep-both new:{first}:\n"
             );
         }
@@ -81,6 +79,7 @@ impl Advice<'_> {
         line.extend(writes.by_key.iter().map(|it| option("--by-key", it)));
         line.extend(args.renew_ttls.then_some(" --renew-ttls"));
         line.extend(args.skip_failed_commands.then_some(" --skip-failed-commands"));
+        line.extend(writes.strict.then_some(" --strict"));
         line
     }
 }

@@ -104,8 +104,6 @@ pub(super) type Facts = BTreeSet<Fact>;
 pub(super) struct Policy {
     pub replaces: bool,
     pub keeps_both: bool,
-    /// Whether a group also stays because of a risk that is otherwise a warning.
-    pub is_strict: bool,
 }
 
 impl Policy {
@@ -139,7 +137,7 @@ impl Policy {
             return Step::Ignore;
         }
         let loss = loss(group, facts);
-        let is_too_large = self.is_strict && group.moves && facts.contains(&Fact::Divided);
+        let is_too_large = group.moves && facts.contains(&Fact::Divided);
         let obstacle = match () {
             () if group.is_cut => Some(Reason::PartnerNotSelected),
             () if self.replaces => None,

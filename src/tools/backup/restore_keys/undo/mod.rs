@@ -111,7 +111,6 @@ pub struct WriteUndo {
     options: Options,
     /// What the second name of a key begins with, if both of its values are kept.
     prefix: Option<Bytes>,
-    is_strict: bool,
     /// Whether the user has the right to the keys that markers name.
     may_mark: bool,
     /// The streams of the cluster's feeds.
@@ -197,7 +196,6 @@ impl WriteUndo {
             tracer,
             options,
             prefix,
-            is_strict: false,
             may_mark,
             feeds,
             warnings,
@@ -212,12 +210,6 @@ impl WriteUndo {
         self.prefix = prefix;
     }
 
-    /// Leaves a group alone if its undo could stop halfway, or could remove the last copy of a value.
-    #[doc(hidden)]
-    pub fn set_strict(&mut self, is_strict: bool) {
-        self.is_strict = is_strict;
-    }
-
     /// Returns the number of selected writes, and of the keys that they have changed.
     pub fn size(&self) -> (u64, u64) {
         let tracer = self.tracer.lock();
@@ -225,11 +217,7 @@ impl WriteUndo {
     }
 
     fn policy(&self) -> Policy {
-        Policy {
-            replaces: self.options.replaces,
-            keeps_both: self.prefix.is_some(),
-            is_strict: self.is_strict,
-        }
+        Policy { replaces: self.options.replaces, keeps_both: self.prefix.is_some() }
     }
 
     fn sees_markers(&self) -> bool {

@@ -227,6 +227,11 @@ impl Writer<'_> {
                 Step::Leave(Reason::InUse) if is_in_doubt && !self.undo.sees_markers() => {
                     Fate::FoundOnRetry
                 }
+                // No client has written the key, which is what `Fate::Kept` would say.
+                Step::Leave(Reason::TooLarge) => {
+                    *self.left.entry(Reason::TooLarge).or_default() += 1;
+                    continue;
+                }
                 Step::Leave(reason) => {
                     *self.left.entry(reason).or_default() += 1;
                     is_stopped |= reason.is_incomplete() && !(completes && reason == Reason::InUse);

@@ -28,7 +28,8 @@ fn a_deletion_that_has_begun_to_return_leaves_only_the_written_key() {
 fn a_swap_returns_completely_or_not_at_all() {
     let cluster = node_with_long_names();
     run(&cluster, "SET 0 20");
-    let refused = arakoon(&cluster, &undo_after(&cluster, "SWAPDB 0 1"));
+    let refused = arakoon(&cluster, &undo_after(&cluster, "SWAPDB 0 1").replace(" --strict", ""));
+    refused.fails_with(&["will be INCOMPLETE", "Nothing was changed"]);
     assert_eq!(shown(&cluster, "DBSIZE"), ":0");
     let next = next_command(&refused, "--replace");
     let (running, resume) = held_undo(&cluster, &next);

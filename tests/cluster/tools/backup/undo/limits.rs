@@ -11,7 +11,7 @@ use arakoon_state::keyspace::{Limit, Quota};
 use resp::Reply;
 use test_support::Cluster;
 
-use super::{arakoon, run, shown, undo_of};
+use super::{arakoon, next_command, run, shown, undo_of};
 
 /// Relays one connection line by line, and refuses each transaction with more than two RESTOREs.
 fn relay(client: TcpStream, mut node: TcpStream) -> io::Result<()> {
@@ -49,10 +49,8 @@ fn relay(client: TcpStream, mut node: TcpStream) -> io::Result<()> {
     Ok(())
 }
 
-#[test]
-fn keys_that_exceed_the_limits_of_one_write_take_several() {
-    let cluster = Cluster::single_node();
-    run(&cluster, "MSET a 1 b 2 c 3 d 4 e 5; DEL a b c d e");
+/// Starts a relay, and returns the command that undoes the writes of `filter` through it.
+fn limited_undo(cluster: &Cluster, filter: &str) -> String {
     let (listener, server) =
         (TcpListener::bind("127.0.0.1:0").expect("bind"), cluster.address(0).to_owned());
     let connect = format!("--connect {}", listener.local_addr().expect("an address"));
@@ -62,7 +60,26 @@ fn keys_that_exceed_the_limits_of_one_write_take_several() {
             std::thread::spawn(move || relay(client, node));
         }
     });
-    let undo = undo_of(&cluster, "--command del").replace("--config cluster.toml", &connect);
+    undo_of(cluster, filter).replace("--config cluster.toml", &connect)
+}
+
+#[test]
+fn keys_that_exceed_the_limits_of_one_write_take_several() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET a 1 b 2 c 3 d 4 e 5; DEL a b c d e");
+    let undo = limited_undo(&cluster, "--command del");
     arakoon(&cluster, &undo).succeeds_with(&["exceed a limit of one write", "Restored 5 keys"]);
     assert_eq!(shown(&cluster, "MGET a b c d e"), r#"["1", "2", "3", "4", "5"]"#);
+}
+
+#[test]
+fn a_move_that_exceeds_them_is_not_begun() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "MSET a 1 b 2 c 3; SWAPDB 0 1");
+    let refused =
+        arakoon(&cluster, &limited_undo(&cluster, "--command swapdb").replace(" --strict", ""));
+    refused.fails_with(&["Restored 0 keys", "is INCOMPLETE for 6 keys"]);
+    assert!(!refused.has(&["meanwhile"]) && shown(&cluster, "DBSIZE") == ":0");
+    arakoon(&cluster, &next_command(&refused, "--replace")).succeeds_with(&["Restored 6 keys"]);
+    assert_eq!(shown(&cluster, "MGET a b c"), r#"["1", "2", "3"]"#);
 }

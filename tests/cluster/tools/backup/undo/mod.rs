@@ -42,7 +42,7 @@ fn undo_of(cluster: &Cluster, filter: &str) -> String {
 /// Returns the command that an incomplete undo has printed, and that contains `option`.
 #[track_caller]
 fn next_command(outcome: &Outcome, option: &str) -> String {
-    outcome.fails_with(&["will be INCOMPLETE", "the undo is incomplete"]);
+    outcome.fails_with(&["INCOMPLETE", "the undo is incomplete"]);
     let mut lines = outcome.text.lines().filter_map(|it| it.strip_prefix("    arakoon "));
     let line = lines.find(|it| it.contains(option)).expect(&outcome.text);
     format!("{} --config cluster.toml --yes", line.replace('\'', ""))
