@@ -16,10 +16,10 @@ pub struct ClusterArgs {
     /// case one is down. Without --connect and --config, the variable ARAKOON_CONNECT or ARAKOON_CONFIG
     /// names the cluster, or else it is that of `arakoon dev`.
     #[arg(long, short_alias = 'u', value_name = "SERVER")]
-    connect: Vec<String>,
+    pub(super) connect: Vec<String>,
     /// The cluster's config file, instead of --connect. Its TLS settings and password are used too.
     #[arg(long, value_name = "FILE", conflicts_with = "connect", value_parser = path_parser())]
-    config: Option<PathBuf>,
+    pub(super) config: Option<PathBuf>,
     /// The credentials and TLS settings.
     #[command(flatten)]
     pub client: ClientArgs,

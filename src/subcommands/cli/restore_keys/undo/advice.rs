@@ -30,11 +30,13 @@ impl Advice<'_> {
         if remaining(left) == 0 {
             return text;
         }
-        text += &format!(
-            "The undo {verb} INCOMPLETE for {}. Add your connection options, --spool-dir and --memory to \
-             the next command.\n",
-            KEYS.amount(remaining(left))
-        );
+        text += &format!("The undo {verb} INCOMPLETE for {}.\n", KEYS.amount(remaining(left)));
+        if self.args.cluster.client.options().password.is_some() {
+            text += "Add your --pass to the next command.\n";
+        }
+        if self.args.cluster.connect.iter().any(|it| may_hold_password(it)) {
+            text += "Add your --connect to the next command. It is left out because it may hold a password.\n";
+        }
         let (command, mut selection, mut policy) = (self.command(), String::new(), String::new());
         selection.extend(self.args.db.iter().map(|db| option("--db", db)));
         selection.extend(self.args.patterns.iter().map(|it| option("--match", it)));
@@ -57,14 +59,14 @@ impl Advice<'_> {
             );
         }
         format!(
-            "{text}To keep the keys that are in use, and get their old values under other names:\n\
+            "{text}To leave the keys in use alone, and restore old values under other names where necessary:\n\
              {command}{selection} --keep-both old:{first}:\n\
-             To set back those and any overwritten keys, and keep their present values under other names:\n\
+             Or, to set back even keys in use and overwritten ones, and keep their present values under other names:\n\
              {command}{selection} --replace --keep-both new:{first}:\n"
         )
     }
 
-    /// Returns the line that selects the same writes. It has no connection options, which can hold secrets.
+    /// Returns the line that selects the same writes in the same cluster.
     fn command(&self) -> String {
         let (args, writes) = (self.args, &self.args.writes);
         let ranges: Vec<String> = writes.undo.iter().map(ToString::to_string).collect();
@@ -80,8 +82,35 @@ impl Advice<'_> {
         line.extend(args.renew_ttls.then_some(" --renew-ttls"));
         line.extend(args.skip_failed_commands.then_some(" --skip-failed-commands"));
         line.extend(writes.strict.then_some(" --strict"));
+        line.extend(args.spool_dir.iter().map(|it| option("--spool-dir", it.display())));
+        line.extend(args.memory.map(|it| option("--memory", format!("{}MiB", it >> 20))));
+        line + &self.connection()
+    }
+
+    /// Returns the connection options, except those with a password.
+    fn connection(&self) -> String {
+        let (cluster, client) = (&self.args.cluster, self.args.cluster.client.options());
+        let servers = cluster.connect.iter().filter(|it| !may_hold_password(it));
+        let mut line: String = servers.map(|it| option("--connect", it)).collect();
+        for (name, file) in [
+            ("--config", &cluster.config),
+            ("--pass-file", &client.password_file),
+            ("--cacert", &client.tls.ca),
+            ("--cert", &client.tls.cert),
+            ("--key", &client.tls.key),
+        ] {
+            line.extend(file.iter().map(|it| option(name, it.display())));
+        }
+        line.extend(client.user.iter().map(|it| option("--user", it)));
+        line.extend(client.tls.server_name.iter().map(|it| option("--sni", it)));
+        line.extend(client.uses_tls.then_some(" --tls"));
+        line.extend(client.tls.insecure.then_some(" --insecure"));
         line
     }
+}
+
+fn may_hold_password(server: &str) -> bool {
+    server.contains(['@', '?'])
 }
 
 fn option(name: &str, value: impl ToString) -> String {

@@ -238,3 +238,23 @@ fn a_swap_that_takes_several_transactions_loses_nothing_when_its_undo_is_killed(
     assert!(shown(&cluster, "SELECT 1; DBSIZE").ends_with(":0"));
     assert_eq!(shown(&cluster, "DBSIZE; GET last"), r#":201 "1""#);
 }
+
+#[test]
+fn the_next_command_has_all_options_but_a_password() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "ACL SETUSER ann on >sesame ~* +@all; RPUSH jobs old");
+    let undo = undo_after(&cluster, "DEL jobs").replace(" --config cluster.toml", "");
+    run(&cluster, "RPUSH jobs new");
+    let address = cluster.address(0);
+    // `arakoon` fails the test if the output has the password.
+    arakoon(&cluster, &format!("{undo} --connect redis://ann:sesame@{address}"))
+        .fails_with(&["Add your --connect"]);
+    arakoon(&cluster, &format!("{undo} --connect {address} --user ann --pass sesame"))
+        .fails_with(&["Add your --pass"]);
+    std::fs::write(cluster.file().with_file_name("ann.txt"), "sesame").expect("write the file");
+    let options =
+        format!("--spool-dir . --memory 512MiB --connect {address} --pass-file ann.txt --user ann");
+    let next = next_command(&arakoon(&cluster, &format!("{undo} {options}")), &options);
+    arakoon(&cluster, &next).succeeds_with(&["Restored 1 key."]);
+    assert_eq!(shown(&cluster, "LRANGE jobs 0 -1; DBSIZE"), r#"["new"] :2"#);
+}

@@ -45,7 +45,8 @@ fn next_command(outcome: &Outcome, option: &str) -> String {
     outcome.fails_with(&["INCOMPLETE", "the undo is incomplete"]);
     let mut lines = outcome.text.lines().filter_map(|it| it.strip_prefix("    arakoon "));
     let line = lines.find(|it| it.contains(option)).expect(&outcome.text);
-    format!("{} --config cluster.toml --yes", line.replace('\'', ""))
+    assert!(line.contains(" --config ") || line.contains(" --connect "), "no cluster in {line}");
+    format!("{} --yes", line.replace('\'', ""))
 }
 
 #[test]
