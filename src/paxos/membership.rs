@@ -118,7 +118,18 @@ impl Membership {
         let mut members = self.members.clone();
         members.sort_by_key(position);
         let own_id = NodeId(position(self.own())? as u8);
-        Some(Membership::new(self.cluster_name.clone(), members, own_id))
+        Some(Membership::new(self.cluster_name.clone(), members, own_id).with_config_of(self))
+    }
+
+    /// Records the nodes that only the config of `other` lists. They do not become members.
+    #[doc(hidden)]
+    pub fn with_config_of(mut self, other: &Membership) -> Membership {
+        for node in &other.configured {
+            if self.configured(&node.name).is_none() {
+                self.configured.push(node.clone());
+            }
+        }
+        self
     }
 
     /// Returns the cluster's name, which is the `id` in the config file.

@@ -101,7 +101,7 @@ fn ask_for_list(connector: &Connector, address: &str, name: &str) -> anyhow::Res
     list.context("its reply to AK.MEMBER JOIN needs a newer release")
 }
 
-/// Leaves out the nodes that are not among `members`, if the config lists all of those.
+/// Starts with only `members`, if the config lists all of those. Its other nodes stay known for when they are added.
 fn with_only(mut options: ServerOptions, members: &[String]) -> ServerOptions {
     let mut config = options.config.clone();
     config.nodes.retain(|node| members.contains(&node.name));
@@ -111,7 +111,7 @@ fn with_only(mut options: ServerOptions, members: &[String]) -> ServerOptions {
             "the config lists further nodes than the members {}; add them with `arakoon member sync`",
             members.join(", ")
         );
-        (options.config, options.membership) = (config, Arc::new(membership));
+        options.membership = Arc::new(membership.with_config_of(&options.membership));
     }
     options
 }

@@ -72,7 +72,8 @@ fn a_name_that_returns_replaces_the_data_of_the_removed_member() {
     let new = cluster.reserve_node();
     let (three, four) = (config_of(&cluster, &[0, 1, 2]), config_of(&cluster, &[0, 1, 2, new]));
     // The larger config arrives before the change.
-    for node in [cluster.replica(), new] {
+    let early = cluster.replica();
+    for node in [early, new] {
         if cluster.is_running(node) {
             cluster.stop(node);
         }
@@ -84,6 +85,10 @@ fn a_name_that_returns_replaces_the_data_of_the_removed_member() {
     }
     member(&cluster, &["sync", &four]);
     wait_for_members(&cluster, &FOUR);
+    eventually("the early config agrees with the members", || {
+        let report = cluster.report(early)?;
+        (report.number("list_epoch")? > 0 && report.text("config_differs") != "1").then_some(())
+    });
     let swapped = config_of(&cluster, &[0, 1, new]);
     assert!(refusal(&cluster, &["sync", &swapped]).contains("pass --yes"));
 
