@@ -32,6 +32,8 @@ const BACKOFF_MIN: Duration = Duration::from_millis(20);
 /// after the end of a master's process waits for a refused connection.
 const REDIAL_AFTER: Duration = Duration::from_millis(2);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// A node gives no reason to a dialer whose certificate names no member.
+const CLOSED_AFTER_TLS: &str = "it closed the connection after TLS was established";
 /// The first time limit for the handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A peer that is killed ends one handshake without a reply. If it ends this many in a row, it is
@@ -170,10 +172,14 @@ impl Outbound {
         let name = self.name();
         let (error, reason) = match error.kind() {
             _ if *unanswered >= UNANSWERED_HANDSHAKES_MAX => {
-                let reason = format!(
-                    "{name} closes every connection during the handshake; if it is running, see \
-                     its log, and compare peers in [tls] on both nodes"
-                );
+                let advice = if error.to_string() == CLOSED_AFTER_TLS {
+                    "TLS works, so this node may not be a member yet; see that node's log, and \
+                     add this one with `arakoon member add` or `member sync`"
+                } else {
+                    "if it is running, see its log, and compare peers in [tls] on both nodes"
+                };
+                let reason =
+                    format!("{name} closes every connection during the handshake; {advice}");
                 (io::Error::other(reason.clone()), reason)
             }
             io::ErrorKind::InvalidData => {
@@ -286,7 +292,13 @@ impl Outbound {
         let identity = ours.identity;
         let own = introduction(&self.config, incarnation);
         let hello = Hello::ours(membership, own, self.to, self.channel, ours);
-        let Reply { verdict, description, introduction } = send_hello(&mut stream, &hello).await?;
+        let reply = send_hello(&mut stream, &hello).await;
+        let Reply { verdict, description, introduction } = match reply {
+            Err(error) if stream.is_tls() && is_closed(&error) => {
+                return Err(io::Error::new(error.kind(), CLOSED_AFTER_TLS));
+            }
+            reply => reply?,
+        };
         if let Some(theirs) =
             description.as_ref().filter(|it| self.handshake_state.has_newer_list(it))
         {
