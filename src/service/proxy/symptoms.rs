@@ -3,7 +3,7 @@
 //! The proxy appends it to its probes, where older nodes ignore it. A probe needs no login, so the report
 //! holds only numbers, and nothing but the diagnosis uses it.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::sync::Arc;
@@ -36,6 +36,15 @@ const UNOPENED_MIN: u64 = 4;
 /// Waits for memory are reported once there have been some for this long.
 const MEMORY_US: u64 = 500_000;
 const TROUBLES: usize = 15;
+/// Rare events are remembered for this many seconds.
+pub const HISTORY_SECONDS: usize = 60;
+
+/// Returns whether something keeps happening: it has in three different seconds, and the next time is not
+/// overdue. `ages` has the ages of those seconds.
+pub fn recurs(ages: &BTreeSet<usize>) -> bool {
+    let (Some(&newest), Some(&oldest)) = (ages.first(), ages.last()) else { return false };
+    ages.len() >= 3 && newest <= 2 * (oldest - newest) / (ages.len() - 1)
+}
 
 /// What a figure of a report means. The diagnosis has a sentence for each. Their order is part of the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,6 +84,14 @@ impl Trouble {
         Trouble::Stall,
         Trouble::AwaitsMemory,
     ];
+
+    /// Returns how many in the window are reported, even if they do not recur.
+    fn reported_from(self) -> u64 {
+        match self {
+            Trouble::Unaccepted | Trouble::Tls => UNOPENED_MIN,
+            _ => 1,
+        }
+    }
 
     /// Returns the trouble of the proxy itself that `error` reports, if any.
     pub fn of(error: &io::Error) -> Option<Trouble> {
@@ -166,7 +183,8 @@ impl Watch {
         }
     }
 
-    /// Returns the number of requests and of each trouble in the window.
+    /// Returns the number of requests and of each trouble in the window. A trouble that is rare but recurs is
+    /// counted over the whole history.
     fn count_recent(&mut self, it: &Counters, now_us: u64) -> (u64, [u64; TROUBLES]) {
         let (requests, mut totals) =
             (it.requests.get(), self.troubles.0.each_ref().map(Figure::get));
@@ -175,22 +193,29 @@ impl Watch {
         if self.earlier.back().is_none_or(|last| now_us >= last.0 + SECOND_US) {
             self.earlier.push_back((now_us, requests, totals));
         }
-        // One older total stays, so that the first report after an outage covers that outage.
-        while self.earlier.get(1).is_some_and(|next| now_us >= next.0 + WINDOW_US) {
+        if self.earlier.len() > HISTORY_SECONDS {
             self.earlier.pop_front();
         }
-        let (_, requests_before, before) = self.earlier[0];
-        (requests - requests_before, std::array::from_fn(|at| totals[at] - before[at]))
+        // The count begins before the window, so that the first report after an outage covers that outage.
+        let first = self.earlier.iter().rposition(|it| now_us >= it.0 + WINDOW_US).unwrap_or(0);
+        let (_, requests_before, before) = self.earlier[first];
+        let counts = Trouble::ALL.map(|trouble| {
+            let at = trouble as usize;
+            if totals[at] - before[at] >= trouble.reported_from() {
+                return totals[at] - before[at];
+            }
+            let seconds = self.earlier.iter().zip(self.earlier.iter().skip(1));
+            let ages = seconds
+                .filter(|(start, end)| start.2[at] < end.2[at])
+                .map(|(_, end)| (now_us.saturating_sub(end.0) / SECOND_US) as usize);
+            if recurs(&ages.collect()) { totals[at] - self.earlier[0].2[at] } else { 0 }
+        });
+        (requests - requests_before, counts)
     }
 
     /// Returns the report. `waiting` is the number of clients that wait for memory.
     pub fn report(&mut self, it: &Counters, route: Route, waiting: usize, now_us: u64) -> Symptoms {
         let (requests, mut figures) = self.count_recent(it, now_us);
-        for trouble in [Trouble::Unaccepted, Trouble::Tls, Trouble::Malformed] {
-            if figures[trouble as usize] < UNOPENED_MIN {
-                figures[trouble as usize] = 0;
-            }
-        }
         let (clients, lost_us) = (it.clients.get(), now_us.saturating_sub(route.changed_at_us));
         if route.master.is_none() && lost_us >= MASTERLESS_US && clients > 0 {
             figures[Trouble::Masterless as usize] = lost_us / SECOND_US;

@@ -1,5 +1,8 @@
 //! Each failure and closure is reported with the reason that was known where it happened.
 
+use std::io::Write;
+use std::net::TcpStream;
+
 use resp::Reply;
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
 use test_support::{Client, Proxy, WAIT_TIMEOUT, eventually, text};
@@ -91,4 +94,14 @@ fn a_node_without_file_descriptors_can_say_so() {
     expect_status(&cluster, &["its limit on open files"], || {
         leaked.extend((0..2).flat_map(|_| Client::connect(cluster.address(0), WAIT_TIMEOUT)));
     });
+}
+
+#[test]
+fn one_oversized_request_to_a_proxy_is_reported() {
+    let (cluster, _) = single();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
+    drop(proxy.connect());
+    let mut socket = TcpStream::connect(&proxy.address).expect("connect");
+    socket.write_all(b"*2\r\n$3\r\nGET\r\n$2000000000\r\n").expect("send");
+    expect_status(&cluster, &["Not healthy", "malformed or too large"], || ());
 }

@@ -20,6 +20,8 @@ pub(super) struct Shown {
     is_broadcast: AtomicBool,
     /// The number of commands before the latest error.
     failed_at: AtomicU64,
+    /// The number of commands up to and including the latest that got NOSCRIPT, or 0.
+    missed_script_at: AtomicU64,
 }
 
 /// A total that only the client's own session adds to, which therefore needs no atomic addition.
@@ -128,6 +130,13 @@ impl ClientState {
     pub fn note_error(&self) -> u64 {
         let commands = self.traffic.commands.get();
         commands.saturating_sub(self.shown.failed_at.swap(commands, Ordering::Relaxed))
+    }
+
+    /// Records NOSCRIPT, and returns whether the previous command has got it too, so that no script was sent.
+    pub fn note_missing_script(&self) -> bool {
+        let commands = self.traffic.commands.get();
+        let previous = self.shown.missed_script_at.swap(commands + 1, Ordering::Relaxed);
+        previous > 0 && previous == commands
     }
 
     pub(super) fn waits(&self) -> bool {

@@ -13,8 +13,8 @@ pub enum Harm {
     IfLasting,
     /// Probes and typing errors cause a few, so they must last, and be frequent or concern data.
     IfFrequent,
-    /// Working programs cause some, so they must also be a noticeable share of all requests, of the calls of
-    /// their command, or of the requests of their connections.
+    /// They must last. Probes and scripts cause some on purpose, so theirs must also be a noticeable share of
+    /// all requests, of the calls of their command, or of the requests of their connections.
     IfCommon,
     /// Programs try again after a conflict, so nearly all attempts must fail, or all those of a connection.
     IfNearlyAll,

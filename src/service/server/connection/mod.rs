@@ -255,7 +255,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 state
                     .registration
                     .client()
-                    .note_loss(("its request was malformed or too large", Harm::IfLasting));
+                    .note_loss(("its request was malformed or too large", Harm::Always));
                 match state.input.explain(error) {
                     Some(reply) => reply.encode(resp::Protocol::Resp2, &mut state.out),
                     None => state.handler.on_decode_error(error, &mut state.out),

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::figures::{Figures, Second, WINDOW_SECONDS};
 use super::symptoms::{FAILING_REQUESTS, LASTING_SECONDS, LOST_CONNECTIONS, ago};
+use crate::command::table;
+use crate::proxy::symptoms::recurs;
 use crate::server::clients::registry::{EVICTED, REFUSED};
 use crate::server::clients::tally::{
     Event, Events, Harm, IDLE, KILLED, OUT_OF_FILES, Occurrences, STEPPED_DOWN,
@@ -20,8 +22,8 @@ const CONSTANT_SECONDS: usize = 7;
 /// The commands that load a script.
 const LOADS: [&str; 3] = ["eval", "eval_ro", "script|load"];
 /// The commands with which libraries and monitors probe a server, and whose errors they may expect.
-const PROBES: &str = "acl ak.top auth client cluster command config debug hello info latency \
-    memory module ping role sentinel slowlog";
+const PROBES: &str = "acl ak.top auth client cluster command config debug ft.dropindex ft.info hello info \
+    latency memory module ping role sentinel slowlog xgroup xinfo";
 /// A rolling restart of three nodes causes fewer elections in a minute.
 const ELECTIONS: usize = 4;
 /// It also takes more seconds for three.
@@ -29,7 +31,7 @@ const RAPID_ELECTIONS: (usize, usize) = (3, 20);
 const ELECTIONS_STEP: &str = "The cause is unknown. The logs of the former masters show whether they restarted, \
     lost their majority, or were asked for a failover.";
 
-/// The events of one kind in the window, of one command or of all.
+/// The events of one kind in a period, of one command or of all.
 #[derive(Default)]
 struct Series<'a> {
     count: u64,
@@ -58,50 +60,73 @@ impl<'a> Series<'a> {
     }
 
     /// `command` is set if all are calls of that command, and it is no probe. Other traffic cannot hide those.
-    fn harms(&self, figures: &Figures, event: Event, command: Option<&str>) -> bool {
+    fn harms(&self, period: &[&Second], event: Event, command: Option<&str>) -> bool {
         let Series { count, repeated, .. } = *self;
-        let loads = || LOADS.iter().map(|it| figures.calls(it)).sum::<u64>();
+        let calls = |name: &str| period.iter().filter_map(|it| it.calls.get(name)).sum::<u64>();
+        let loads = || LOADS.into_iter().map(calls).sum::<u64>();
+        let windows = period.len().div_ceil(WINDOW_SECONDS) as u64;
+        let lasts = recurs(&self.ages) || windows == 1 && self.lasts();
+        let (frequent, is_repeated) = (FREQUENT_COUNT * windows, 2 * repeated > count);
         match event.1 {
-            Harm::Always => true,
-            _ if !self.lasts() => false,
-            Harm::IfLasting => true,
-            Harm::IfFrequent => count >= FREQUENT_COUNT || command.is_some_and(|it| !it.is_empty()),
+            Harm::Always if windows == 1 => true,
+            _ if !lasts => false,
+            Harm::Always | Harm::IfLasting => true,
+            Harm::IfFrequent => count >= frequent || command.is_some_and(|it| !it.is_empty()),
             Harm::IfConstant => self.ages.len() >= CONSTANT_SECONDS,
             // A library answers NOSCRIPT by sending the script.
-            Harm::IfCommon if event.0 == "NOSCRIPT" && 2 * loads() >= count => false,
+            Harm::IfCommon if event.0 == "NOSCRIPT" => is_repeated || 2 * loads() < count,
             Harm::IfCommon => {
-                let of_all = figures.sum(|it| it.commands) * COMMON_PERCENT / 100;
-                count >= of_all.max(FREQUENT_COUNT / 2)
-                    || command
-                        .is_some_and(|it| 2 * repeated > count || 2 * count >= figures.calls(it))
+                let of_all =
+                    period.iter().map(|it| it.commands).sum::<u64>() * COMMON_PERCENT / 100;
+                count >= of_all.max(frequent / 2)
+                    || command.is_some_and(|it| {
+                        !may_be_intended(event, it) || is_repeated || 2 * count >= calls(it)
+                    })
             }
             Harm::IfNearlyAll => command.is_some_and(|it| {
                 let guarded = if event == CONFLICT { "watch" } else { it };
-                repeated >= LASTING_COUNT
-                    || 10 * count >= 9 * figures.calls(it).min(figures.calls(guarded))
+                repeated >= LASTING_COUNT || 10 * count >= 9 * calls(it).min(calls(guarded))
             }),
         }
     }
+}
+
+/// Returns whether a script may have returned the error as its result.
+fn may_be_intended(event: Event, command: &str) -> bool {
+    event.0 == "ERR" && table::find_with_index(command.as_bytes()).is_some_and(|it| it.1.runs_lua())
 }
 
 /// The events of one kind that show harm, with the command and a client that they hit the most.
 pub struct Harmful<'a> {
     pub name: &'static str,
     event: Event,
-    count: u64,
+    pub count: u64,
+    /// The time in which they were counted, and all requests of that time.
+    pub period_s: u64,
+    requests: u64,
     pub age_s: usize,
-    command: &'static str,
-    client: Option<&'a String>,
+    pub command: &'static str,
+    pub client: Option<&'a String>,
 }
 
 fn is_probe(command: &str) -> bool {
     PROBES.split(' ').any(|it| command.split('|').next() == Some(it))
 }
 
-/// Returns the events that show harm, the most frequent first.
+/// Returns the events that show harm, the most frequent first. Those that are too rare for the window are
+/// judged by the last minute.
 pub fn harmful(figures: &Figures, events: fn(&Second) -> &Events) -> Vec<Harmful<'_>> {
+    let mut found = harmful_in(&Vec::from_iter(&figures.seconds), events);
+    let mut rare = harmful_in(&Vec::from_iter(figures.history()), events);
+    rare.retain(|it| found.iter().all(|known| known.event != it.event));
+    found.extend(rare);
+    found.sort_by_key(|it| Reverse(it.count));
+    found
+}
+
+fn harmful_in<'a>(period: &[&'a Second], events: fn(&Second) -> &Events) -> Vec<Harmful<'a>> {
     let mut kinds = BTreeMap::<Event, (Series, BTreeMap<&'static str, Series>)>::new();
-    for (age_s, second) in figures.seconds.iter().enumerate() {
+    for (age_s, second) in period.iter().copied().enumerate() {
         for (&(event, command), occurrences) in events(second) {
             let (all, by_command) = kinds.entry(event).or_default();
             all.add(age_s, occurrences);
@@ -110,23 +135,23 @@ pub fn harmful(figures: &Figures, events: fn(&Second) -> &Events) -> Vec<Harmful
     }
     let found = kinds.into_iter().filter_map(|(event, (all, by_command))| {
         let judged = by_command.into_iter().map(|(command, series)| {
-            let harms = !is_probe(command) && series.harms(figures, event, Some(command));
+            let harms = !is_probe(command) && series.harms(period, event, Some(command));
             (harms, series.count, command, series.client)
         });
         let (harms, _, command, client) = judged.max()?;
         let (name, count, age_s) = (event.0, all.count, *all.ages.first()?);
-        (harms || all.harms(figures, event, None)).then_some(Harmful {
+        (harms || all.harms(period, event, None)).then_some(Harmful {
             name,
             event,
             count,
+            period_s: period.iter().map(|it| it.us).sum::<u64>() / 1_000_000,
+            requests: period.iter().map(|it| it.commands).sum::<u64>().max(count),
             age_s,
             command,
             client,
         })
     });
-    let mut found: Vec<_> = found.collect();
-    found.sort_by_key(|it| Reverse(it.count));
-    found
+    found.collect()
 }
 
 fn step_after_failure(event: Event) -> &'static str {
@@ -188,25 +213,25 @@ fn step_after_loss(event: Event) -> &'static str {
 
 /// Returns a finding for each kind of event, so that each has its own client and next step.
 pub fn describe(figures: &Figures) -> Vec<Finding> {
-    let (node, window_s) = (&figures.node, figures.sum(|it| it.us) / 1_000_000);
+    let node = &figures.node;
     let mut found = Vec::new();
-    for Harmful { name, event, count, age_s, command, client } in harmful(figures, |it| &it.errors)
+    for Harmful { name, event, count, period_s, requests, age_s, command, client } in
+        harmful(figures, |it| &it.errors)
     {
-        let total = figures.sum(|it| it.commands).max(count);
         let such_as = if command.is_empty() { "" } else { ", such as " };
         let (command, ago) = (command.to_uppercase(), ago(age_s));
         let evidence = format!(
-            "In {window_s} s, {count} of {total} requests got {name}{such_as}{command}{ago}."
+            "In {period_s} s, {count} of {requests} requests got {name}{such_as}{command}{ago}."
         );
         let finding = FAILING_REQUESTS.with_step(step_after_failure(event)).on(node, evidence);
         found.push(Finding { client: client.cloned(), ..finding });
     }
-    for Harmful { name, event, count, age_s, client, .. } in
+    for Harmful { name, event, count, period_s, age_s, client, .. } in
         harmful(figures, |it| &it.lost_connections)
     {
         let times = if count == 1 { "Once".to_owned() } else { format!("{count} times") };
         let evidence = format!(
-            "{times} in {window_s} s{}, a client lost its connection because {name}.",
+            "{times} in {period_s} s{}, a client lost its connection because {name}.",
             ago(age_s)
         );
         let finding = LOST_CONNECTIONS.with_step(step_after_loss(event)).on(node, evidence);

@@ -116,6 +116,8 @@ pub struct Figures {
     pub is_master: bool,
     /// The window, newest first.
     pub seconds: VecDeque<Second>,
+    /// The rest of the last minute, newest first.
+    pub earlier: VecDeque<Second>,
     /// The ages of the last minute's elections in seconds, newest first.
     pub elections: VecDeque<usize>,
     pub proxies: Vec<ProxyReport>,
@@ -137,6 +139,11 @@ pub struct Figures {
 }
 
 impl Figures {
+    /// Returns the last minute, newest first.
+    pub fn history(&self) -> impl Iterator<Item = &Second> {
+        self.seconds.iter().chain(&self.earlier)
+    }
+
     pub fn sum(&self, figure: impl Fn(&Second) -> u64) -> u64 {
         self.seconds.iter().map(figure).sum()
     }

@@ -36,10 +36,12 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
     };
     let of = |fill: &Fill| format!("{} of {}", mib(fill.used), mib(fill.max));
 
-    if figures.is_master && store.data.max > 0 && (!store.can_evict || has("OOM")) {
+    // A script can return that code too.
+    let is_full = has("OOM") && store.data.used >= store.data.max / 2;
+    if figures.is_master && store.data.max > 0 && (!store.can_evict || is_full) {
         add(
             &store.data,
-            has("OOM"),
+            is_full,
             format!(
                 "The data takes {} (`maxmemory`), and eviction cannot free it.",
                 of(&store.data)

@@ -15,7 +15,7 @@ use crate::net::tasks;
 use crate::node::Role;
 use crate::node::timings::Timing;
 use crate::paxos::Index;
-use crate::proxy::symptoms::TIMER_INTERVAL_MS;
+use crate::proxy::symptoms::{HISTORY_SECONDS, TIMER_INTERVAL_MS};
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::experience::Wait;
 use crate::server::statistics::histogram::coarse_bound_us;
@@ -129,7 +129,10 @@ impl Meter {
         backend.timings().tick();
         self.connections.advance(shared, &mut second, figures);
         figures.seconds.push_front(second);
-        figures.seconds.truncate(WINDOW_SECONDS);
+        if let Some(oldest) = figures.seconds.remove(WINDOW_SECONDS) {
+            figures.earlier.push_front(oldest);
+            figures.earlier.truncate(HISTORY_SECONDS - WINDOW_SECONDS);
+        }
         self.follow_log(backend, figures);
         measure_peers(backend, figures);
 
@@ -156,7 +159,7 @@ impl Meter {
         if status.master.is_some() && self.round.replace(round).is_some_and(|it| it != round) {
             figures.elections.push_front(0);
             // The failover is over, and so is what it has caused.
-            for second in &mut figures.seconds {
+            for second in figures.seconds.iter_mut().chain(&mut figures.earlier) {
                 second.errors.clear();
                 second.waits[..Wait::Processor as usize].fill(Default::default());
             }

@@ -5,7 +5,7 @@ use super::figures::{Figures, Fill, Heaviest, Peer, Second, Stage, ThreadUse};
 use crate::node::timings::Recent;
 use crate::proxy::symptoms::Trouble;
 use crate::server::clients::registry::{EVICTED, REFUSED};
-use crate::server::clients::tally::{Event, IDLE, Occurrences};
+use crate::server::clients::tally::{Event, Events, IDLE, Occurrences};
 use crate::server::statistics::costs::{Cost, KeyName};
 use crate::server::statistics::experience::{CONFLICT, REDIRECTED, Wait, Waited, failure};
 use crate::server::statistics::long_calls::LongCall;
@@ -59,6 +59,15 @@ impl Scene {
 
     fn each(mut self, change: impl FnMut(&mut Second)) -> Scene {
         self.0.seconds.range_mut(self.1.clone()).for_each(change);
+        self
+    }
+
+    /// Extends the figures to a minute, and changes the seconds with these ages.
+    fn at(mut self, ages: &[usize], change: impl Fn(&mut Second)) -> Scene {
+        let Figures { seconds, earlier, .. } = &mut self.0;
+        earlier.resize(50, seconds[9].clone());
+        let all = seconds.iter_mut().chain(earlier).enumerate();
+        all.filter(|it| ages.contains(&it.0)).for_each(|it| change(it.1));
         self
     }
 
@@ -221,7 +230,7 @@ fn failures_that_working_programs_get_count_once_a_program_makes_no_progress() {
     busy().fails(Some(CONFLICT), "exec", 60, 0).says("");
     busy().fails(Some(CONFLICT), "exec", 95, 0).says("failing_requests");
     busy().fails(Some(CONFLICT), "exec", 2, 2).says("failing_requests");
-    busy().fails(failure("WRONGTYPE", false), "incr", 2, 0).says("");
+    busy().fails(failure("WRONGTYPE", false), "incr", 2, 0).says("failing_requests");
     busy().fails(failure("WRONGTYPE", false), "incr", 2, 2).says("failing_requests");
     busy().fails(failure("NOPERM", false), "incr", 1, 0).says("failing_requests");
     busy().during(0..4).fails(Some(REDIRECTED), "", 50, 0).says("");
@@ -260,7 +269,11 @@ fn other_traffic_does_not_hide_a_command_that_mostly_fails() {
         ("ft.search", 3, "No such index books", "failing_requests"),
         ("ft.info", 3, "Unknown index name", ""),
         ("fcall", 3, "locked", ""),
-        ("incr", 100, "ERR value is not an integer", ""),
+        ("bf.info", 3, "ERR not found", ""),
+        ("xinfo|consumers", 3, "NOGROUP No such consumer group", ""),
+        ("incr", 100, "ERR value is not an integer", "failing_requests"),
+        ("fcall", 100, "ERR sold out", ""),
+        ("fcall", 100, "ERR nil value script: f, on @user_function:1.", "failing_requests"),
         ("auth", 3, "ERR AUTH called without any password configured", ""),
     ] {
         let event = failure(text, command == "fcall");
@@ -423,4 +436,20 @@ fn a_suspicion_is_checked_against_the_suspect() {
         reports.extend(own.as_deref().map(|it| ("n2", it)));
         assert_eq!(Vec::from_iter(merge(&reports).into_iter().map(|it| it.cause)), [expected]);
     }
+}
+
+fn once(event: Event, command: &'static str) -> Events {
+    [((event, command), Occurrences { count: 1, ..Occurrences::default() })].into()
+}
+
+#[test]
+fn rare_failures_count_while_they_recur() {
+    for text in ["WRONGTYPE", "OOM", "NOPERM", "TRYAGAIN", "NOSCRIPT"] {
+        let event = failure(text, false).expect("a failure");
+        let at = |ages: &[usize]| master().at(ages, |it| it.errors = once(event, "evalsha"));
+        at(&[12, 27, 42]).says("failing_requests");
+        at(&[12, 27]).says("");
+        at(&[12, 14, 16, 18]).says("");
+    }
+    master().errors("NOAUTH", 1).at(&[], |_| ()).says("");
 }

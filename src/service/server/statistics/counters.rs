@@ -163,7 +163,11 @@ impl Counters {
         self.error(text);
         let spec = index.and_then(table::at);
         if let Some(event) = failure(text, spec.is_none_or(|it| it.runs_commands())) {
-            let is_repeated = event.1 == Harm::IfCommon && client.note_error() <= REPEATED_WITHIN;
+            let is_repeated = match event {
+                ("NOSCRIPT", _) => client.note_missing_script(),
+                (_, Harm::IfCommon) => client.note_error() <= REPEATED_WITHIN,
+                _ => false,
+            };
             let command = spec.map_or("", |it| it.name);
             self.failures.add_call(event, command, is_repeated, || Some(with_error(client, text)));
         }

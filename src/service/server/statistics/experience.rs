@@ -41,7 +41,12 @@ const FAILURES: [Event; 22] = [
     ("ASSERTFAILED", Harm::IfNearlyAll),
 ];
 /// Libraries provoke these errors to find out whether a feature or an object exists.
-const EXPECTED: [&str; 8] = [
+const EXPECTED: [&str; 13] = [
+    "ERR Unrecognized option",
+    "ERR lib-name cannot",
+    "ERR not found",
+    "ERR Library not found",
+    "no such key",
     "Unknown index name",
     "ERR unknown subcommand",
     "ERR no such key",
@@ -59,6 +64,11 @@ pub fn failure(text: &str, may_be_invented: bool) -> Option<Event> {
     let is_expected =
         EXPECTED.iter().any(|it| text.starts_with(it)) || text.ends_with("already exists");
     let known = FAILURES.into_iter().find(|it| it.0 == code);
+    // Only an error that has aborted a script says where it happened.
+    let has_aborted = text.contains(" script: ") && text.contains(", on @");
+    if has_aborted && known.is_none_or(|it| it.0 == "ERR") || text == "ERR Function not found" {
+        return Some(("ERR", Harm::IfLasting));
+    }
     known.or((!may_be_invented).then_some(("an error", Harm::IfCommon))).filter(|_| !is_expected)
 }
 
