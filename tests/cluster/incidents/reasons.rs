@@ -105,3 +105,19 @@ fn one_oversized_request_to_a_proxy_is_reported() {
     socket.write_all(b"*2\r\n$3\r\nGET\r\n$2000000000\r\n").expect("send");
     expect_status(&cluster, &["Not healthy", "malformed or too large"], || ());
 }
+
+#[test]
+fn clients_that_give_up_or_fall_behind_are_named() {
+    let (cluster, mut wire) = single();
+    let mut reader = wire.another(&cluster);
+    wire.ask("SETRANGE large 1000000 x");
+    reader.ask("CLIENT SETNAME reader");
+    reader.send(&["GET large"; 30].join("; "));
+    let parts = ["was unanswered", "(affected) after BLPOP", "takes them", "name=reader"];
+    expect_status(&cluster, &parts, || {
+        wire.await_info("blocked_clients", 0);
+        let mut worker = wire.another(&cluster);
+        worker.send("BLPOP jobs 0");
+        wire.await_info("blocked_clients", 1);
+    });
+}

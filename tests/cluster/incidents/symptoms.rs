@@ -52,7 +52,13 @@ fn expected_errors_and_blocking_pops_are_no_symptoms() {
         "EVALSHA {} 0; EVAL return 0; XGROUP CREATE s g $ MKSTREAM; CLIENT NEW; GET s",
         "0".repeat(40)
     );
-    let shown = expect_status(&cluster, &["got WRONGTYPE, such as GET"], || drop(wire.ask(&round)));
+    let shown = expect_status(&cluster, &["got WRONGTYPE, such as GET"], || {
+        wire.ask(&round);
+        let mut stopping = wire.another(&cluster);
+        stopping.ask("BLPOP other 0.01");
+        stopping.send("BLPOP other 0");
+    });
+    assert!(!shown.contains("unanswered"), "{shown}");
     assert_eq!(shown.matches("requests got").count(), 1, "{shown}");
     assert!(!shown.contains("held back"), "{shown}");
 }

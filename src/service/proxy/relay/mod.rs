@@ -298,6 +298,12 @@ impl Relay {
 
     /// Records that the client sends nothing more. Its complete requests are still passed on.
     pub fn end_input(&mut self, now_us: u64) {
+        let awaits_data = self.requests.unanswered().iter().any(|it| it.command.is_none());
+        let is_unanswered = awaits_data || self.requests.missing_bytes() > 0;
+        // The node reports a blocked client, and can name it.
+        if is_unanswered && self.input_ended_at_us.is_none() && !self.is_blocked() {
+            self.context.troubles.count(Trouble::Unanswered);
+        }
         self.input_ended_at_us.get_or_insert(now_us);
     }
 

@@ -62,7 +62,7 @@ impl Relay {
                 self.close_unrestored();
             }
             Ok(notes) => self.apply(now_us, header, notes),
-            Err(_) => self.is_closing = true,
+            Err(_) => self.close_unrestored(),
         }
         true
     }

@@ -30,11 +30,14 @@ use self::listing::Totals;
 use self::promotion::{Mastership, PROBE_NAME};
 use self::registry::ClientRegistry;
 use self::state::{ClientFlag, ClientState};
+use crate::command::spec::Flag;
 
 /// The most clients of proxies whose dismissal is remembered until they connect again.
 const DISMISSED_MAX: usize = 65_536;
 /// From this `timeout` on, the connections that it closes count as abandoned, and not as lost.
 const ABANDONED_AFTER: Duration = Duration::from_secs(60);
+/// A program that keeps giving up on its requests has younger connections, unlike a worker that is shut down.
+const ESTABLISHED_S: u64 = 60;
 
 /// Whether a connection has become that of a proxy's client.
 pub(super) enum Attached {
@@ -87,8 +90,11 @@ impl Clients {
         if let Some(registry) = self.registry()
             && let Some(reason) = client.connection().and_then(|it| it.loss())
             && !is_hidden_by_proxy(&client, reason)
+            && (reason != tally::UNANSWERED || has_given_up(&client))
         {
-            registry.losses().add(reason, || Some(client.description_as_affected()));
+            let command = client.last_spec().map(|it| format!(" after {}", it.name.to_uppercase()));
+            let affected = || Some(client.description_as_affected() + &command.unwrap_or_default());
+            registry.losses().add(reason, affected);
         }
     }
 
@@ -180,4 +186,13 @@ impl Clients {
 /// Returns whether a proxy opens another connection in place of this one, so that no client notices.
 fn is_hidden_by_proxy(client: &ClientState, reason: tally::Event) -> bool {
     client.labels().name == PROBE_NAME || reason == tally::STEPPED_DOWN && client.is_proxied()
+}
+
+/// Returns whether a client that has left during a request seems to have wanted the reply.
+fn has_given_up(client: &ClientState) -> bool {
+    let is_admin = client.last_spec().is_some_and(|it| it.has(Flag::Admin));
+    !is_admin
+        && !client.is_listener()
+        && !client.has_awaited_timeout()
+        && client.age_s() < ESTABLISHED_S
 }

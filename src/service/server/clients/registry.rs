@@ -15,7 +15,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
-use super::tally::{Event, Harm, Tally};
+use super::tally::{Event, Harm, Tally, UNANSWERED};
 use crate::client_memory::{Account, Budget, Limit, Signal};
 use crate::server::clients::announced::AnnouncedBytes;
 
@@ -105,6 +105,13 @@ impl Client {
 
     pub(in crate::server) fn note_loss(&self, reason: Event) {
         self.loss.get_or_init(|| reason);
+    }
+
+    /// Records that the connection ends during a request, unless the node has asked for that.
+    pub(in crate::server) fn note_unanswered(&self) {
+        if !self.must_finish() {
+            self.note_loss(UNANSWERED);
+        }
     }
 
     pub(super) fn loss(&self) -> Option<Event> {

@@ -30,6 +30,8 @@ pub type Events = BTreeMap<(Event, &'static str), Occurrences>;
 pub const KILLED: Event = ("another client sent CLIENT KILL", Harm::IfLasting);
 pub const IDLE: Event = ("it was idle for longer than the setting `timeout`", Harm::IfLasting);
 pub const STEPPED_DOWN: Event = ("the node stopped being the master", Harm::IfLasting);
+pub const UNANSWERED: Event =
+    ("it or the network closed it while a request was unanswered", Harm::IfLasting);
 pub const OUT_OF_FILES: Event = ("the node has reached its limit on open files", Harm::Always);
 
 #[derive(Clone, Debug, Default)]

@@ -191,6 +191,7 @@ impl<H: ConnectionHandler> Connection<H> {
                         biased;
                         handled = &mut handled => handled,
                         () = stream.closed() => {
+                            client.note_unanswered();
                             client.set_closed();
                             handled.await
                         }
@@ -405,6 +406,9 @@ impl<H: ConnectionHandler> Connection<H> {
             // before it.
             let detects_disconnect = state.handler.ends_when_closed();
             let is_full = state.input.undecoded_bytes() >= state.limits.input_bytes_max;
+            if state.sending != Sending::Open {
+                state.registration.client().note_unanswered();
+            }
             let half_closed_end = match state.sending {
                 Sending::Open if detects_disconnect && is_full => {
                     return Err(state
@@ -419,7 +423,9 @@ impl<H: ConnectionHandler> Connection<H> {
             tokio::select! {
                 biased;
                 outcome = &mut ticket => return Ok(outcome),
-                transferred = self.transfer(need) => transferred?,
+                transferred = self.transfer(need) => {
+                    transferred.inspect_err(|_| self.state.registration.client().note_unanswered())?;
+                }
                 () = until(half_closed_end) => return Err(End::Immediate),
             }
         }
@@ -499,6 +505,9 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn close_at_once(self) {
         let Connection { stream, mut state } = self;
         stream.close();
+        if state.has_unsent_output() || state.input.missing_bytes() > 0 {
+            state.registration.client().note_unanswered();
+        }
         if let Some(ticket) = state.unfinished.take() {
             let outcome = ticket.await;
             state.handler.resume(outcome, &mut BytesMut::new());

@@ -6,8 +6,10 @@ use std::sync::Arc;
 
 use super::figures::{Figures, Fill, Heaviest, Second, mib};
 use crate::client_memory::Buffer;
+use crate::command::spec::Flag;
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
+use crate::server::clients::tally::{Event, Harm, Tally};
 use crate::server::statistics::experience::{Wait, Waited};
 
 /// Connections stand out if each takes this many times as much as any other. A pool also uses its
@@ -17,6 +19,8 @@ const GAP: f64 = 5.0;
 const LAST_SECOND_WEIGHT: f64 = 0.3;
 /// A connection with less than this rate is idle.
 const ACTIVE_RATE: f64 = 0.2;
+const LATE_OUTPUT: Event =
+    ("Replies or messages wait for over a second until their client takes them", Harm::IfLasting);
 
 #[derive(Clone, Copy, Default)]
 struct Seen {
@@ -25,6 +29,7 @@ struct Seen {
     rates: [f64; 3],
     /// The time since the current request was first seen waiting.
     waited_us: Option<u64>,
+    unsent_bytes: u64,
 }
 
 /// The connections at the last look, by id.
@@ -35,6 +40,7 @@ impl Connections {
     pub fn advance(&mut self, shared: &Shared, second: &mut Second, figures: &mut Figures) {
         let (known, clients) = (std::mem::take(&mut self.0), shared.clients.all());
         let mut active: [Vec<(f64, &ClientState)>; 3] = Default::default();
+        let late = Tally::default();
         for client in &clients {
             let (before, it) =
                 (known.get(&client.id()).copied().unwrap_or_default(), &client.traffic);
@@ -55,9 +61,20 @@ impl Connections {
                 *sum = sum.plus(Waited { count: 1, us, longest_us: us });
                 us
             });
-            self.0.insert(client.id(), Seen { totals, rates, waited_us });
+            if totals[2].saturating_sub(before.totals[2]) < before.unsent_bytes
+                && (client.is_listener()
+                    || client.last_spec().is_some_and(|it| !it.has(Flag::Admin)))
+            {
+                late.add(LATE_OUTPUT, || Some(client.description_as_affected()));
+            }
+            let unsent_bytes = client.connection().map_or(0, |it| it.output_bytes()) as u64;
+            // A mailbox counts more bytes than are sent, so it matters only behind a full socket.
+            let unsent_bytes =
+                unsent_bytes + if unsent_bytes > 0 { client.mailbox().bytes() as u64 } else { 0 };
+            self.0.insert(client.id(), Seen { totals, rates, waited_us, unsent_bytes });
         }
         [figures.by_calls, figures.by_input, figures.by_output] = active.map(heaviest);
+        second.late_output = late.take();
 
         let Some(registry) = shared.clients.registry() else { return };
         let fill =

@@ -4,12 +4,12 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::figures::{Figures, Second, WINDOW_SECONDS};
-use super::symptoms::{FAILING_REQUESTS, LASTING_SECONDS, LOST_CONNECTIONS, ago};
+use super::symptoms::{FAILING_REQUESTS, LASTING_SECONDS, LOST_CONNECTIONS, WAITING_REQUESTS, ago};
 use crate::command::table;
 use crate::proxy::symptoms::recurs;
 use crate::server::clients::registry::{EVICTED, REFUSED};
 use crate::server::clients::tally::{
-    Event, Events, Harm, IDLE, KILLED, OUT_OF_FILES, Occurrences, STEPPED_DOWN,
+    Event, Events, Harm, IDLE, KILLED, OUT_OF_FILES, Occurrences, STEPPED_DOWN, UNANSWERED,
 };
 use crate::server::statistics::experience::{CONFLICT, REDIRECTED, RETRIED, TOO_FEW_COPIES};
 use crate::status::diagnosis::Finding;
@@ -30,6 +30,8 @@ const ELECTIONS: usize = 4;
 const RAPID_ELECTIONS: (usize, usize) = (3, 20);
 const ELECTIONS_STEP: &str = "The cause is unknown. The logs of the former masters show whether they restarted, \
     lost their majority, or were asked for a failover.";
+pub const UNANSWERED_STEP: &str = "Check whether that program crashes, or its timeout or that of a load balancer \
+    is shorter than its commands take or block. Such a write may still be applied, and a popped element is lost.";
 
 /// The events of one kind in a period, of one command or of all.
 #[derive(Default)]
@@ -197,6 +199,7 @@ fn step_after_failure(event: Event) -> &'static str {
 
 fn step_after_loss(event: Event) -> &'static str {
     match event {
+        UNANSWERED => UNANSWERED_STEP,
         KILLED => "Stop the program that sends CLIENT KILL, or take that right from its user.",
         IDLE => {
             "Raise `timeout` above the time for which pools keep idle connections, or set it to 0."
@@ -235,6 +238,12 @@ pub fn describe(figures: &Figures) -> Vec<Finding> {
             ago(age_s)
         );
         let finding = LOST_CONNECTIONS.with_step(step_after_loss(event)).on(node, evidence);
+        found.push(Finding { client: client.cloned(), ..finding });
+    }
+    for Harmful { name, age_s, client, .. } in harmful(figures, |it| &it.late_output) {
+        let step = "That program reads too slowly, or its link or proxy is too slow. \
+            CLIENT LIST shows the backlog as omem.";
+        let finding = WAITING_REQUESTS.with_step(step).on(node, format!("{name}{}.", ago(age_s)));
         found.push(Finding { client: client.cloned(), ..finding });
     }
     let elections = &figures.elections;

@@ -31,6 +31,8 @@ pub struct Second {
     pub is_serving: bool,
     pub errors: Events,
     pub lost_connections: Events,
+    /// The connections that have not taken the output which was waiting at the previous look.
+    pub late_output: Events,
     /// It is indexed by [`crate::server::statistics::experience::Wait`].
     pub waits: [Waited; WAIT_KINDS],
     pub queue: Stage,

@@ -110,6 +110,7 @@ impl Meter {
                 .registry()
                 .map(|it| it.losses().take())
                 .unwrap_or_default(),
+            late_output: Default::default(),
             waits: stats.waits.take(),
             queue,
             sync,

@@ -1,6 +1,7 @@
 //! The symptoms that proxies report, and the proxies that have stopped reporting.
 
 use super::Cause;
+use super::events::UNANSWERED_STEP;
 use super::figures::Figures;
 use super::symptoms::{FAILING_REQUESTS, LOST_CONNECTIONS, WAITING_REQUESTS, Waits};
 use crate::proxy::symptoms::Trouble;
@@ -65,6 +66,9 @@ fn meaning(trouble: Trouble) -> (Cause, &'static str, &'static str) {
             "has closed # connections whose state it could not restore on the master",
             READ_LOG,
         ),
+        Trouble::Unanswered => {
+            (lost, "has lost # clients while their requests were unanswered", UNANSWERED_STEP)
+        }
         Trouble::Masterless => (waiting, "has not reached a master for # s", READ_LOG),
         Trouble::SlowAnswer => (waiting, "has waited # ms for an answer of the master", READ_LOG),
         Trouble::Stall => (
