@@ -5,7 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 /// The kinds of findings which say that clients suffer.
-pub const SYMPTOMS: [&str; 3] = ["failing_requests", "waiting_requests", "lost_connections"];
+pub const SYMPTOMS: [&str; 4] =
+    ["failing_requests", "waiting_requests", "lost_connections", "lost_keys"];
 /// The next step for a peer that is slow for an unknown reason.
 pub const SLOW_NODE_STEP: &str = "Check that node's processor (top), the delay and bandwidth of its link (mtr), and its disk (iostat -x 1).";
 

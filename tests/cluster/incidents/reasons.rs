@@ -121,3 +121,11 @@ fn clients_that_give_up_or_fall_behind_are_named() {
         wire.await_info("blocked_clients", 1);
     });
 }
+
+#[test]
+fn the_sender_of_repeated_flushes_is_named() {
+    let (cluster, mut wire) = single();
+    expect_status(&cluster, &["Not healthy", "LOST KEYS on n1: FLUSHALL", "name=cleaner"], || {
+        wire.ask("CLIENT SETNAME cleaner; SET a b; FLUSHALL");
+    });
+}

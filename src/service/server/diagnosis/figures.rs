@@ -41,6 +41,10 @@ pub struct Second {
     pub apply: Stage,
     pub log_bytes: u64,
     pub evicted_keys: u64,
+    pub flushes: Events,
+    /// The latest counts at the end of the second.
+    pub keys: u64,
+    pub keys_without_ttl: u64,
     /// Threads with the same name are added up.
     pub threads: BTreeMap<String, ThreadUse>,
 }
@@ -103,6 +107,7 @@ pub struct Peer {
 pub struct StoreFigures {
     pub data: Fill,
     pub keys: u64,
+    pub keys_without_ttl: u64,
     pub can_evict: bool,
     /// The free bytes on the disk, and those that writes need.
     pub disk: (u64, u64),

@@ -3,6 +3,7 @@
 use super::Cause;
 use super::events::harmful;
 use super::figures::{Figures, Fill, mib};
+use super::lost_keys::rapid_eviction;
 use super::symptoms::{LASTING_SECONDS, Waits};
 use crate::proxy::symptoms::Trouble;
 use crate::server::clients::registry::{EVICTED, REFUSED};
@@ -10,9 +11,6 @@ use crate::status::diagnosis::{Finding, duration_text};
 
 pub const NEAR_LIMIT: Cause = Cause("near_limit", "");
 pub const LIMIT_REACHED: Cause = Cause("limit_reached", "");
-
-/// Eviction is normal for a cache, unless it replaces all keys within this many windows.
-const TURNOVER_WINDOWS: u64 = 6;
 
 /// Returns whether a limit accounts for waits.
 pub fn explain(figures: &Figures, waits: &Waits) -> bool {
@@ -50,8 +48,7 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
              `redis-cli --memkeys` finds large keys.",
         );
     }
-    let evicted = figures.sum(|it| it.evicted_keys);
-    if figures.is_master && evicted * TURNOVER_WINDOWS > store.keys {
+    if let Some(evicted) = rapid_eviction(figures) {
         let (max, keys) = (mib(store.data.max), store.keys);
         add(
             &Fill { used: 1, max: 1, holder: None },

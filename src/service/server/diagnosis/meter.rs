@@ -110,14 +110,14 @@ impl Meter {
                 .registry()
                 .map(|it| it.losses().take())
                 .unwrap_or_default(),
-            late_output: Default::default(),
+            flushes: stats.counters().flushes.take(),
             waits: stats.waits.take(),
             queue,
             sync,
             apply,
-            log_bytes: 0,
             evicted_keys: growth_of(&mut self.evicted_keys, backend.evicted_keys()),
             threads: self.threads.advance(),
+            ..Second::default()
         }
     }
 
@@ -129,6 +129,8 @@ impl Meter {
         stats.profile.tick(second.us, used_ns, now_us);
         backend.timings().tick();
         self.connections.advance(shared, &mut second, figures);
+        (second.keys, second.keys_without_ttl) =
+            (figures.store.keys, figures.store.keys_without_ttl);
         figures.seconds.push_front(second);
         if let Some(oldest) = figures.seconds.remove(WINDOW_SECONDS) {
             figures.earlier.push_front(oldest);
@@ -197,6 +199,8 @@ pub fn measure_store(backend: &NodeBackend, feeds: &mut Feeds, now_us: u64) -> S
     let policy = limits.policy.name();
     figures.data = Fill { used: limits.used_bytes, max: limits.maxmemory_bytes, holder: None };
     figures.keys = meta.databases.iter().map(|it| it.keys).sum();
+    figures.keys_without_ttl =
+        meta.databases.iter().map(|it| it.keys.saturating_sub(it.keys_with_deadline)).sum();
     figures.can_evict = policy.starts_with("allkeys") || policy.starts_with("volatile") && has_ttls;
     let behind = meta.backlogs(backend.stamp_ms()).filter(|(_, it)| {
         matches!(it, Backlog::LateMs(LATE_MS..) | Backlog::Tasks(1..) | Backlog::Bytes(1..))

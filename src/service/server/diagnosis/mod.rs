@@ -2,8 +2,8 @@
 //!
 //! `meter` collects the [`Figures`] of the last ten seconds, and [`Diagnosis::judge`] takes three steps:
 //!
-//! 1. Do requests wait (`symptoms`) or fail, or are connections lost (`events`), here or on `proxies`? That is
-//!    reported with the reason that was known where it happened, even without a cause.
+//! 1. Do requests wait (`symptoms`) or fail, or are connections lost (`events`), here or on `proxies`? Are there
+//!    `lost_keys`? That is reported with the reason that was known where it happened, even without a cause.
 //! 2. Which resource is used up: one of the `limits`, or a thread or the log's bandwidth (`load`)?
 //! 3. Which command, client or job takes most of it? `machines` are blamed only if the load explains nothing.
 //!
@@ -16,6 +16,7 @@ mod figures;
 mod growth;
 mod limits;
 mod load;
+mod lost_keys;
 mod machines;
 mod meter;
 mod proxies;
@@ -48,10 +49,11 @@ const NO_CAUSE: &str = "The cause is unknown to this node. Look at the other nod
 pub struct Cause(pub &'static str, &'static str);
 
 /// All kinds of findings.
-pub const CAUSES: [Cause; 19] = [
+pub const CAUSES: [Cause; 20] = [
     symptoms::FAILING_REQUESTS,
     symptoms::WAITING_REQUESTS,
     symptoms::LOST_CONNECTIONS,
+    lost_keys::LOST_KEYS,
     limits::NEAR_LIMIT,
     limits::LIMIT_REACHED,
     load::COSTLY_WRITE,
@@ -93,6 +95,7 @@ impl Diagnosis {
         let mut symptoms = events::describe(figures);
         symptoms.extend(symptoms::describe(figures, &waits));
         symptoms.extend(proxies::describe(figures, &waits));
+        symptoms.extend(lost_keys::describe(figures));
         let limits = limits::examine(figures, &waits);
         self.1 += 1;
         if !waits.any() || self.1 >= WINDOW_SECONDS {

@@ -7,7 +7,7 @@ use crate::proxy::symptoms::Trouble;
 use crate::server::clients::registry::{EVICTED, REFUSED};
 use crate::server::clients::tally::{Event, Events, IDLE, Occurrences};
 use crate::server::statistics::costs::{Cost, KeyName};
-use crate::server::statistics::experience::{CONFLICT, REDIRECTED, Wait, Waited, failure};
+use crate::server::statistics::experience::{CONFLICT, FLUSHED, REDIRECTED, Wait, Waited, failure};
 use crate::server::statistics::long_calls::LongCall;
 use crate::server::statistics::proxy_reports::ProxyReport;
 use crate::status::diagnosis::{Finding, merge};
@@ -290,7 +290,7 @@ fn a_limit_warns_first_and_names_its_holder_only_when_clients_suffer() {
     data(89).says("");
     let evicting = |keys| master().each(|it| it.evicted_keys = 50).with(|it| it.store.keys = keys);
     evicting(100_000).says("");
-    evicting(100).says("limit_reached");
+    evicting(100).says("lost_keys limit_reached");
     data(92).says("near_limit");
     data(101).errors("OOM", 1).says("failing_requests limit_reached");
     master().with(|it| it.connections = fill(95)).says("near_limit");
@@ -452,4 +452,17 @@ fn rare_failures_count_while_they_recur() {
         at(&[12, 14, 16, 18]).says("");
     }
     master().errors("NOAUTH", 1).at(&[], |_| ()).says("");
+}
+
+#[test]
+fn keys_that_vanish_in_bulk_are_a_symptom_unless_they_expire() {
+    let full = || master().each(|it| (it.keys, it.keys_without_ttl) = (5000, 1000));
+    let flush = |it: &mut Second| it.flushes = once(FLUSHED, "flushdb");
+    let empty = |it: &mut Second| (it.keys, it.keys_without_ttl) = (0, 0);
+    full().at(&[2], flush).says("");
+    full().at(&[2, 12, 22], flush).says("lost_keys");
+    full().at(&[2], flush).at(&[0, 1], empty).says("lost_keys");
+    full().at(&[0, 1], empty).says("");
+    full().at(&[2, 12, 22], empty).says("lost_keys");
+    full().at(&[2, 12, 22], |it| it.keys = 1000).says("");
 }

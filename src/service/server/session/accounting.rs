@@ -273,6 +273,8 @@ impl Accounting {
                     continue;
                 }
                 counters.failed(index);
+            } else {
+                counters.note_flush(client, index);
             }
             if let (Pending::Transaction(layout, _), Ok(reply)) = (item, reply) {
                 self.failures.count_conflict(shared, client, index, reply);

@@ -10,10 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use crate::command::spec::{Category, Group};
 use crate::command::table;
 use crate::server::clients::state::ClientState;
 use crate::server::clients::tally::{Harm, Tally};
-use crate::server::statistics::experience::{failure, with_error};
+use crate::server::statistics::experience::{FLUSHED, failure, with_error};
 use crate::server::statistics::histogram::Histogram;
 
 /// The most distinct error prefixes that are counted. Further ones count only in the total.
@@ -56,6 +57,7 @@ pub struct Counters {
     errors: Mutex<BTreeMap<String, u64>>,
     errors_total: AtomicU64,
     pub(in crate::server) failures: Tally,
+    pub(in crate::server) flushes: Tally,
     hits: AtomicU64,
     misses: AtomicU64,
     bytes_read: AtomicU64,
@@ -70,6 +72,7 @@ impl Default for Counters {
             by_command: (0..table::index_count()).map(|_| CommandCounters::default()).collect(),
             errors: Mutex::default(),
             failures: Tally::default(),
+            flushes: Tally::default(),
             errors_total: AtomicU64::new(0),
             hits: AtomicU64::new(0),
             misses: AtomicU64::new(0),
@@ -170,6 +173,18 @@ impl Counters {
             };
             let command = spec.map_or("", |it| it.name);
             self.failures.add_call(event, command, is_repeated, || Some(with_error(client, text)));
+        }
+    }
+
+    /// Tells the diagnosis if a command that has succeeded takes all keys out of a database.
+    #[inline]
+    pub(in crate::server) fn note_flush(&self, client: &ClientState, index: usize) {
+        if let Some(spec) = table::at(index)
+            && matches!(spec.group, Group::Server)
+            && spec.is_write()
+            && spec.is_in(Category::Keyspace)
+        {
+            self.flushes.add_call(FLUSHED, spec.name, false, || Some(client.description()));
         }
     }
 

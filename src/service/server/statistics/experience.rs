@@ -9,6 +9,7 @@ pub const CONFLICT: Event = ("a null reply because a watched key had changed", H
 pub const TOO_FEW_COPIES: Event =
     ("fewer copies than their WAIT or WAITAOF asked for", Harm::IfLasting);
 pub const REDIRECTED: Event = ("a redirect to the master on a new connection", Harm::IfConstant);
+pub const FLUSHED: Event = ("a database was emptied or replaced", Harm::IfLasting);
 pub const RETRIED: Event = ("a refusal that makes their proxy wait and try again", Harm::IfLasting);
 
 /// Separates a client from the text of its error. That can hold keys and values, so not every reader may see it.

@@ -62,6 +62,7 @@ const SERIES_COLOURS = 7;
 const STATE_TONES = { master: "accent", replica: "neutral", witness: "neutral", learner: "neutral" };
 /** @type {Record<string, string>} The verdict for each finding that says that clients suffer, the worst first. */
 const SYMPTOMS = {
+  lost_keys: "Keys are lost",
   failing_requests: "Requests fail",
   lost_connections: "Connections are lost",
   waiting_requests: "Requests wait",

@@ -439,5 +439,7 @@ pub(super) fn count_call(counters: &Counters, client: &ClientState, index: usize
     if let Reply::Error(text) = reply {
         counters.error_of(client, Some(index), text);
         counters.failed(index);
+    } else {
+        counters.note_flush(client, index);
     }
 }
