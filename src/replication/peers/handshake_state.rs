@@ -1,8 +1,9 @@
 //! The cluster information that nodes exchange in the handshake, and the state that results from
 //! handshakes.
 
-use std::sync::Arc;
+use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -241,8 +242,14 @@ impl HandshakeState {
 
 /// Returns this node's description of itself.
 pub(super) fn introduction(config: &PeersConfig, incarnation: Incarnation) -> Introduction {
+    static RUN_ID: LazyLock<u64> = LazyLock::new(|| RandomState::new().hash_one(0));
     let has_entries = (config.standing)().has_entries;
-    Introduction { incarnation, has_entries, profile: (*config.profile).clone() }
+    Introduction {
+        incarnation,
+        has_entries,
+        profile: (*config.profile).clone(),
+        run_id: Some(*RUN_ID),
+    }
 }
 
 /// Returns why the node `name`, which sent `theirs`, does not belong to this node's cluster, or

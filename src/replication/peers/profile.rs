@@ -59,6 +59,8 @@ pub(super) struct Introduction {
     /// Whether the node's log has reached any entry.
     pub(super) has_entries: bool,
     pub(super) profile: Profile,
+    /// A random number that changes when the node restarts. Releases up to 0.5.0 send none.
+    pub(super) run_id: Option<u64>,
 }
 
 /// The process at the other end of one open connection.
@@ -73,7 +75,14 @@ struct Process {
 /// The processes that are connected under one member's name, in the order of their connections. A
 /// closed connection does not count, because its node may have restarted with another config.
 #[derive(Debug, Default)]
-pub(super) struct Processes(Mutex<Vec<Arc<Process>>>);
+pub(super) struct Processes(Mutex<Vec<Arc<Process>>>, Mutex<Restarts>);
+
+/// How often another process has answered at a member's address.
+#[derive(Debug, Default)]
+struct Restarts {
+    run_id: Option<u64>,
+    count: u64,
+}
 
 /// Keeps a process in its [`Processes`] while its connection is open.
 pub(super) struct Registered<'a>(&'a Processes, Arc<Process>);
@@ -85,11 +94,21 @@ impl Processes {
         introduction: Option<Introduction>,
         address: Option<String>,
     ) -> Option<Registered<'_>> {
-        let Introduction { incarnation, profile, .. } =
+        let Introduction { incarnation, profile, run_id, .. } =
             introduction.filter(|it| it.profile.is_printable())?;
+        if let Some(run_id) = run_id.filter(|_| address.is_some()) {
+            let mut restarts = self.1.lock();
+            if restarts.run_id.replace(run_id).is_some_and(|before| before != run_id) {
+                restarts.count += 1;
+            }
+        }
         let process = Arc::new(Process { incarnation, profile: Arc::new(profile), address });
         self.0.lock().push(process.clone());
         Some(Registered(self, process))
+    }
+
+    pub(super) fn restarts(&self) -> u64 {
+        self.1.lock().count
     }
 
     /// Returns the profile of the process that this node has dialed last, or else of the one that has

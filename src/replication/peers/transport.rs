@@ -187,6 +187,12 @@ impl Peers {
         }
     }
 
+    /// Returns how many restarts of a member this node has seen.
+    #[doc(hidden)]
+    pub fn restarts(&self, node: NodeId) -> u64 {
+        self.handshake_state.processes(node).restarts()
+    }
+
     /// Returns what is wrong with a member's peer address, if anything is known to be.
     pub fn address_problem(&self, node: NodeId) -> Option<AddressProblem> {
         self.handshake_state.address_problem(node)

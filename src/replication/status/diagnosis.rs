@@ -1,5 +1,6 @@
 //! The findings with which a node names the symptoms and causes of an incident. `server/diagnosis` has the rules.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -7,6 +8,8 @@ use serde::{Deserialize, Serialize};
 /// The kinds of findings which say that clients suffer.
 pub const SYMPTOMS: [&str; 4] =
     ["failing_requests", "waiting_requests", "lost_connections", "lost_keys"];
+/// The kind of finding for a node that keeps restarting.
+pub const RESTARTING: &str = "restarting_node";
 /// The next step for a peer that is slow for an unknown reason.
 pub const SLOW_NODE_STEP: &str = "Check that node's processor (top), the delay and bandwidth of its link (mtr), and its disk (iostat -x 1).";
 
@@ -85,6 +88,11 @@ pub fn merge(reports: &[(&str, &[Finding])]) -> Vec<Finding> {
             all.iter().filter_map(|it| if it.node == *name { Some(it.clone()) } else { check(it) }),
         );
     }
+    // Every peer reports the restarts, and they make a node seem slow.
+    let mut restarting = BTreeSet::new();
+    merged.retain(|it: &Finding| it.cause != RESTARTING || restarting.insert(it.node.clone()));
+    let suspicions = ["slow_node", "slow_link", "unreachable_node"];
+    merged.retain(|it| !(restarting.contains(&it.node) && suspicions.contains(&it.cause.as_str())));
     merged.sort_by_key(|it: &Finding| !it.is_symptom());
     merged
 }

@@ -129,3 +129,18 @@ fn the_sender_of_repeated_flushes_is_named() {
         wire.ask("CLIENT SETNAME cleaner; SET a b; FLUSHALL");
     });
 }
+
+#[test]
+fn a_node_in_a_crash_loop_is_named_once() {
+    let (mut cluster, _) = start(3, "", |_| ());
+    let replica = cluster.replica();
+    let title = format!("RESTARTING NODE on n{}", replica + 1);
+    eventually(&title, || {
+        cluster.kill(replica);
+        cluster.start_node(replica);
+        cluster.wait_until_caught_up(replica);
+        let output = super::tool(&cluster, "status --strict");
+        let count = String::from_utf8_lossy(&output.stdout).matches(&title).count();
+        (count == 1 && !output.status.success()).then_some(())
+    });
+}

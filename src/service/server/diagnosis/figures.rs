@@ -42,6 +42,8 @@ pub struct Second {
     pub log_bytes: u64,
     pub evicted_keys: u64,
     pub flushes: Events,
+    /// The members that have restarted.
+    pub restarted: Vec<String>,
     /// The latest counts at the end of the second.
     pub keys: u64,
     pub keys_without_ttl: u64,

@@ -13,7 +13,8 @@ use crate::status::diagnosis::{Finding, SLOW_NODE_STEP, duration_text};
 
 pub const BUSY_PROCESSOR: Cause = Cause(
     "busy_processor",
-    "Check what else runs on that machine (top), its swapping, and the CPU limit of its container.",
+    "Check what else runs on that machine (top), its swapping, the CPU limit of its container, and \
+     whether the process or machine was paused.",
 );
 pub const SLOW_DISK: Cause = Cause(
     "slow_disk",
@@ -24,6 +25,8 @@ pub const SLOW_LINK: Cause = Cause(
     "Check that network path (ping, mtr), and then that node's processor. If all links of the master are slow, run `arakoon failover`.",
 );
 pub const SLOW_NODE: Cause = Cause("slow_node", SLOW_NODE_STEP);
+pub const UNREACHABLE_NODE: Cause =
+    Cause("unreachable_node", "Start that node, or check its link.");
 
 const SAMPLES_MIN: u64 = 8;
 /// A sync, a round trip or the wait for a processor is slow from this time on.
@@ -86,9 +89,7 @@ fn awaited_peers(figures: &Figures, waits: &Waits) -> Vec<Finding> {
     for (name, peer) in figures.peers.iter().filter(|it| it.0 != master) {
         if lacks_copies && peer.heartbeat.count == 0 {
             let evidence = format!("It does not answer {master}, so WAIT cannot count its copy.");
-            found.push(
-                SLOW_NODE.with_step("Start that node, or check its link.").on(name, evidence),
-            );
+            found.push(UNREACHABLE_NODE.on(name, evidence));
         } else if (lacks_copies || delays_writes) && is_slow(peer) {
             let [entry, heartbeat] =
                 [peer.entry.mean_us, peer.heartbeat.mean_us].map(duration_text);

@@ -14,7 +14,7 @@ use crate::keyspace::{Backlog, Meta};
 use crate::net::tasks;
 use crate::node::Role;
 use crate::node::timings::Timing;
-use crate::paxos::Index;
+use crate::paxos::{Index, NodeId};
 use crate::proxy::symptoms::{HISTORY_SECONDS, TIMER_INTERVAL_MS};
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::experience::Wait;
@@ -55,6 +55,7 @@ pub struct Meter {
     lookups: u64,
     evicted_keys: u64,
     calls: BTreeMap<String, u64>,
+    restarts: BTreeMap<NodeId, u64>,
     stages: [Stage; 4],
     last_entry: Option<Index>,
     /// The round of the last known master.
@@ -99,7 +100,14 @@ impl Meter {
             let more = growth_of(self.calls.entry(name.clone()).or_default(), count.calls);
             calls.insert(name, more);
         }
+        let mut restarted = Vec::new();
+        for (id, member) in backend.membership().iter() {
+            if growth_of(self.restarts.entry(id).or_default(), backend.restarts_of(id)) > 0 {
+                restarted.push(member.name.clone());
+            }
+        }
         Second {
+            restarted,
             calls,
             us: growth_of(&mut self.at_us, shared.clock.now_us()).max(1),
             commands,

@@ -20,6 +20,7 @@ mod lost_keys;
 mod machines;
 mod meter;
 mod proxies;
+mod restarts;
 mod symptoms;
 #[cfg(test)]
 mod tests;
@@ -49,7 +50,7 @@ const NO_CAUSE: &str = "The cause is unknown to this node. Look at the other nod
 pub struct Cause(pub &'static str, &'static str);
 
 /// All kinds of findings.
-pub const CAUSES: [Cause; 20] = [
+pub const CAUSES: [Cause; 22] = [
     symptoms::FAILING_REQUESTS,
     symptoms::WAITING_REQUESTS,
     symptoms::LOST_CONNECTIONS,
@@ -68,6 +69,8 @@ pub const CAUSES: [Cause; 20] = [
     machines::SLOW_DISK,
     machines::SLOW_LINK,
     machines::SLOW_NODE,
+    machines::UNREACHABLE_NODE,
+    restarts::RESTARTING_NODE,
     growth::GROWING_FEED,
     growth::LOG_HELD_BACK,
 ];
@@ -108,7 +111,8 @@ impl Diagnosis {
             }
         }
         let mut causes = self.0.clone();
-        let machines = machines::examine(figures, &waits, &causes);
+        let mut machines = machines::examine(figures, &waits, &causes);
+        machines.retain(|it| !restarts::is_recent(figures, &it.node));
         if causes.is_empty() && machines.is_empty() {
             causes.extend(load::hot_key(figures));
         }
@@ -116,6 +120,7 @@ impl Diagnosis {
         let is_explained =
             !causes.is_empty() || !machines.is_empty() || limits::explain(figures, &waits);
         causes.extend(limits.into_iter().chain(machines).map(|it| (it, None)));
+        causes.extend(restarts::examine(figures).into_iter().map(|it| (it, None)));
         causes.extend(figures.store.growth.iter().cloned());
         for symptom in symptoms.iter_mut().filter(|it| it.next_step.is_empty() && !is_explained) {
             NO_CAUSE.clone_into(&mut symptom.next_step);

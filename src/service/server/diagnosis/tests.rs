@@ -383,7 +383,7 @@ fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
     let stalling = || with_peer(Peer { heartbeat: steady(1), entry, distance_us: 0 });
     stalling().says("");
     stalling().waits(Wait::Write, 200).says("waiting_requests slow_node");
-    with_peer(Peer::default()).waits(Wait::Copies, 900).says("waiting_requests slow_node");
+    with_peer(Peer::default()).waits(Wait::Copies, 900).says("waiting_requests unreachable_node");
     master().peer(900, 900, 0).says("slow_node");
     master().peer(1, 80, 0).says("slow_disk");
     master().syncs(40).thread("snapshot", 10, 0, 90 << 20).says("");
@@ -426,6 +426,7 @@ fn a_suspicion_is_checked_against_the_suspect() {
     for (suspected, own, expected) in [
         ("slow_link", Some(""), "slow_link"),
         ("slow_link", Some("busy_processor"), "busy_processor"),
+        ("slow_node restarting_node restarting_node", None, "restarting_node"),
         ("slow_link", None, "slow_node"),
         ("slow_disk", Some("slow_disk"), "slow_disk"),
         ("slow_node", Some("slow_disk"), "slow_disk"),
@@ -465,4 +466,12 @@ fn keys_that_vanish_in_bulk_are_a_symptom_unless_they_expire() {
     full().at(&[0, 1], empty).says("");
     full().at(&[2, 12, 22], empty).says("lost_keys");
     full().at(&[2, 12, 22], |it| it.keys = 1000).says("");
+}
+
+#[test]
+fn a_node_that_restarts_is_not_called_slow() {
+    let restart = |it: &mut Second| it.restarted = vec!["n2".to_owned()];
+    master().peer(900, 900, 0).at(&[2], restart).says("");
+    master().peer(900, 900, 0).at(&[2, 20], restart).says("restarting_node");
+    master().at(&[30, 33, 36], restart).says("");
 }

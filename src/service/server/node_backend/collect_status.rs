@@ -234,6 +234,10 @@ impl NodeBackend {
         self.services.peers.is_connected(node)
     }
 
+    pub(in crate::server) fn restarts_of(&self, node: NodeId) -> u64 {
+        self.services.peers.get().map_or(0, |peers| peers.restarts(node))
+    }
+
     fn trouble_of(&self, status: &Status) -> Option<String> {
         let (now_us, refusal) = (self.handle.boot_us(), |node| self.services.peers.refusal(node));
         let is_connected = |node| self.is_connected(node);

@@ -17,6 +17,7 @@ use super::cluster_args::ClusterArgs;
 use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters};
 use crate::admin::top;
 use crate::client::{ClientError, Report};
+use crate::status::diagnosis::RESTARTING;
 use crate::status::disagreements::describe_claim;
 use crate::status::{MemberInfo, NodeInfo, NodeState};
 use crate::terminal::print;
@@ -48,7 +49,7 @@ pub struct StatusArgs {
     /// Print the status as one JSON object, with all fields.
     #[arg(long)]
     json: bool,
-    /// Also exit with 1 while requests fail or wait, or connections are lost.
+    /// Also exit with 1 while requests fail or wait, connections or keys are lost, or a node keeps restarting.
     #[arg(long)]
     strict: bool,
     /// The cluster to query.
@@ -65,8 +66,11 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let mut causes: String = explained.map(|(_, node)| usage::disk(node)).collect();
     causes.extend(status.master().and_then(|(_, master)| usage::write_stages(master)));
     let clients_suffer = findings.iter().any(|it| it.is_symptom());
+    let keeps_restarting = findings.iter().any(|it| it.cause == RESTARTING);
     if clients_suffer {
         causes += "\nNot healthy: clients are affected.\n";
+    } else if keeps_restarting {
+        causes += "\nNot healthy: a node keeps restarting.\n";
     }
     causes.extend(findings.iter().map(|finding| format!("\n{finding}")));
     let text = match (args.json, args.protocol) {
@@ -80,7 +84,7 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
         (false, false) => to_text(&status) + &causes,
     };
     print(&text)?;
-    let succeeds = status.is_healthy() && !(args.strict && clients_suffer);
+    let succeeds = status.is_healthy() && !(args.strict && (clients_suffer || keeps_restarting));
     Ok(if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
