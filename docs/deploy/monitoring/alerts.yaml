@@ -27,6 +27,13 @@ groups:
         annotations:
           summary: "The clients of {{ $labels.job }} have {{ $labels.symptom }}."
           description: Run arakoon status, which shows the errors or waits, and their cause if it is known.
+      - alert: ArakoonNodeRestarting
+        expr: changes(arakoon_start_time_seconds[15m]) >= 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps restarting."
+          description: Read the end of its log, and ask its supervisor why it ends.
       - alert: ArakoonNearLimit
         expr: arakoon_limits_near > 0
         for: 10m

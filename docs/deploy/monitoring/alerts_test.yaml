@@ -339,3 +339,16 @@ tests:
             exp_annotations:
               summary: The clients of arakoon have failing_requests.
               description: Run arakoon status, which shows the errors or waits, and their cause if it is known.
+  # A node restarts once, and later twice more.
+  - interval: 1m
+    input_series:
+      - {series: 'arakoon_start_time_seconds{job="arakoon", instance="a"}', values: 0 60x4 360 420}
+    alert_rule_test:
+      - {alertname: ArakoonNodeRestarting, eval_time: 5m}
+      - alertname: ArakoonNodeRestarting
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a keeps restarting.
+              description: Read the end of its log, and ask its supervisor why it ends.
