@@ -654,9 +654,14 @@ impl Parameters {
         self.memory_bytes.store(bytes, Ordering::Relaxed);
     }
 
+    /// Returns the node's `memory`.
+    pub(super) fn memory_bytes(&self) -> u64 {
+        self.memory_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns the limit that `maxmemory-clients` stands for.
     pub(super) fn client_memory(&self) -> Limit {
-        self.client_memory.lock().limit(self.memory_bytes.load(Ordering::Relaxed))
+        self.client_memory.lock().limit(self.memory_bytes())
     }
 
     /// Sets the highest value that `maxclients` may be given.

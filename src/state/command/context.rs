@@ -17,12 +17,27 @@ use super::users::Caller;
 use crate::keyspace::{Keyspace, Metering, View};
 use crate::store::StoreError;
 
+/// Keeps very long strings of a reply outside of memory.
+pub trait ReplySpool {
+    /// Begins a string of about `bytes`, and returns the reply that stands for it. Returns `None` if the
+    /// string must be built in memory.
+    fn begin(&self, bytes: u64) -> Result<Option<Reply>, Failure>;
+
+    /// Appends to the latest string.
+    fn append(&self, part: &[u8]) -> Result<(), Failure>;
+
+    /// Returns the size of all strings.
+    fn bytes(&self) -> u64;
+}
+
 /// The context of a command that works on `D`.
 pub struct Context<'c, D> {
     data: D,
     caller: Option<&'c Caller>,
     scripts: &'c ScriptState,
     pager: Option<&'c dyn Pager>,
+    /// Scripts and log entries have none, because they use their replies.
+    pub(super) spool: Option<&'c dyn ReplySpool>,
 }
 
 /// The context of a read, or of a write that is tried without changing anything.
@@ -33,12 +48,18 @@ pub type WriteContext<'c, 'a> = Context<'c, &'c mut Keyspace<'a>>;
 impl<'c, D> Context<'c, D> {
     /// Creates a context. Without a caller, scripts may call every command.
     pub fn new(data: D, caller: Option<&'c Caller>, scripts: &'c ScriptState) -> Context<'c, D> {
-        Context { data, caller, scripts, pager: None }
+        Context { data, caller, scripts, pager: None, spool: None }
     }
 
     /// Returns the context with access to the cursors of this node.
     pub fn with_pager(self, pager: Option<&'c dyn Pager>) -> Context<'c, D> {
         Context { pager, ..self }
+    }
+
+    /// Returns the context of a read whose reply goes directly to a connection.
+    #[doc(hidden)]
+    pub fn with_spool(self, spool: Option<&'c dyn ReplySpool>) -> Context<'c, D> {
+        Context { spool, ..self }
     }
 
     /// Returns the access to the cursors of this node. Scripts and transactions have none, because
@@ -77,9 +98,10 @@ impl ReadContext<'_, '_> {
     /// Runs a read that shares its quota with later ones. It is charged for its reply instead of
     /// what it has loaded, because only the reply stays in memory.
     pub fn run_sharing_quota(&self, read: Read, args: &[Bytes]) -> Outcome {
-        let bytes_left = self.meter().left().bytes;
+        let spooled_bytes = || self.spool.map_or(0, |spool| spool.bytes());
+        let (bytes_left, spooled_before) = (self.meter().left().bytes, spooled_bytes());
         let outcome = read(self, args);
-        self.charge_reply(outcome, bytes_left)
+        self.charge_reply(outcome, bytes_left.saturating_sub(spooled_bytes() - spooled_before))
     }
 
     /// Replaces the charges of a command that began with `bytes_left` by the size of its reply.

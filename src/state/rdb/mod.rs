@@ -49,7 +49,7 @@ mod ziplist;
 mod zipmap;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use crc::{CRC_64_REDIS, Crc};
+use crc::{CRC_64_REDIS, Crc, Table};
 
 pub use bloom::Bloom;
 pub use functions::{decode_libraries, encode_libraries};
@@ -58,7 +58,7 @@ pub use stream::{Consumer, Group, Id, Pending, Stream};
 pub use strings::string_bytes_max;
 use strings::{Reader, put_length, put_string};
 
-const CRC: Crc<u64> = Crc::<u64>::new(&CRC_64_REDIS);
+static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_REDIS);
 const FOOTER_BYTES: usize = 2 + 8;
 
 /// RDB format versions, named after the oldest Redis that reads them.
@@ -301,6 +301,32 @@ pub(crate) fn encode_bloom<E>(
     }
     bloom::put_before_layer(&mut out, filter, filter.layers.len());
     Ok(sealed(out, VERSION_4_0))
+}
+
+/// Passes the same payload as [`encode_bloom`] to `write`, in parts. `bits` returns the bits with an offset and a length.
+pub(crate) fn write_bloom<E>(
+    filter: &bloom::Filter,
+    bits: impl Fn(u64, u64) -> Result<Vec<u8>, E>,
+    write: impl Fn(&[u8]) -> Result<(), E>,
+) -> Result<(), E> {
+    const PART_BYTES: u64 = 1 << 20;
+    let (mut checksum, mut fields) = (CRC.digest(), BytesMut::new());
+    let mut put = |part: &[u8]| {
+        checksum.update(part);
+        write(part)
+    };
+    fields.put_u8(types::MODULE);
+    for (number, (offset, layer)) in filter.placed_layers().enumerate() {
+        bloom::put_before_layer(&mut fields, filter, number);
+        put(&fields.split())?;
+        for start in (0..layer.bytes).step_by(PART_BYTES as usize) {
+            put(&bits(offset + start, PART_BYTES.min(layer.bytes - start))?)?;
+        }
+    }
+    bloom::put_before_layer(&mut fields, filter, filter.layers.len());
+    fields.put_u16_le(VERSION_4_0);
+    put(&fields)?;
+    write(&checksum.finalize().to_le_bytes())
 }
 
 /// Appends the version and the checksum to an encoded type and value.

@@ -133,6 +133,45 @@ fn slow_readers_wait_and_hold_up_no_smaller_request() {
     });
 }
 
+#[test]
+fn dumps_of_a_filter_that_is_larger_than_memory_stay_within_it() {
+    let setup = Setup::start();
+    let reserve = ["BF.RESERVE", "k", "0.001", "150000000"];
+    assert_eq!(call(&mut setup.connect(0), &reserve), Reply::OK);
+    setup.within_memory(|| {
+        setup.run_clients(2, |client| {
+            client.send_bytes(b"DUMP k\r\nMULTI\r\nDUMP k\r\nEXEC\r\nQUIT\r\n").expect("send");
+            client.socket().set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
+            let bytes = std::io::copy(&mut client.socket(), &mut std::io::sink()).expect("read");
+            assert!(bytes as usize > 2 * 256 * MIB, "{bytes}");
+        });
+    });
+}
+
+#[test]
+fn a_dump_from_a_file_equals_one_from_memory() {
+    let setup = Setup::start();
+    let client = &mut setup.connect(0);
+    // The third layer takes 11 MB.
+    let mut insert =
+        Vec::from_iter("BF.INSERT k CAPACITY 1 EXPANSION 2500 ITEMS".split(' ').map(String::from));
+    insert.extend((0..4000).map(|item| item.to_string()));
+    client.call(&insert).expect("a reply");
+    let dump = call(client, &["EVAL", "return redis.call('DUMP', 'k')", "0"]);
+    assert!(matches!(&dump, Reply::Bulk(it) if it.len() > 8 * MIB));
+    setup.run_clients(4, |client| {
+        let lines =
+            "SET a ?,DUMP k,SET a ?,CLIENT REPLY SKIP,DUMP k,MULTI,DUMP k,GET a,DUMP k,EXEC,";
+        client.send_bytes(lines.replace(',', "\r\n").as_bytes()).expect("send");
+        let mut expected = vec![Reply::OK, dump.clone(), Reply::OK, Reply::OK];
+        expected.extend([Reply::QUEUED; 3]);
+        expected.push(Reply::Array(vec![dump.clone(), Reply::bulk("?"), dump.clone()]));
+        for (number, reply) in expected.into_iter().enumerate() {
+            assert!(client.receive().expect("a reply") == reply, "reply {number}");
+        }
+    });
+}
+
 /// One reply fills the proxy, so the others wait on the master. That closes their connections, and then dies.
 #[test]
 fn readers_of_a_proxy_that_is_short_of_memory_survive_a_failover() {

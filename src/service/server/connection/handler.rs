@@ -1,6 +1,7 @@
 //! The interface between a connection and the session that handles its requests.
 
 use std::collections::VecDeque;
+use std::io::{Read, Take};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -9,6 +10,9 @@ use resp::{DecodeError, Protocol, Request};
 
 use super::super::parameters::Parameters;
 use crate::config::OutputLimit;
+
+/// Output of a known length, whose reading may wait for the disk.
+pub type SpooledOutput = Take<Box<dyn Read + Send>>;
 
 /// The action that a handler asks its connection to take next.
 #[derive(Debug)]
@@ -51,6 +55,12 @@ pub trait ConnectionHandler: Send + 'static {
         out: &mut BytesMut,
     ) -> Step<Self::Ticket> {
         self.handle(requests, out)
+    }
+
+    /// Takes `out` if `handle_blocking` has left parts of it in files, and returns the whole output.
+    #[doc(hidden)]
+    fn take_spooled_output(&mut self, _out: &mut BytesMut) -> Option<SpooledOutput> {
+        None
     }
 
     /// Passes the handler the result of the future that `handle` last returned in `Step::Wait`.

@@ -31,6 +31,7 @@ mod port;
 mod refusal;
 pub(super) mod socket;
 mod spare_files;
+mod spooled_output;
 #[cfg(test)]
 mod tests;
 mod thread_buffers;
@@ -51,7 +52,7 @@ use tokio::task::{consume_budget, spawn_blocking, yield_now};
 use tokio::time::{Instant, sleep_until};
 
 use self::backlog::Backlog;
-pub use self::handler::{ConnectionHandler, Step};
+pub use self::handler::{ConnectionHandler, SpooledOutput, Step};
 pub use self::immediate::{ImmediateHandler, ImmediateReplies};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
@@ -124,6 +125,8 @@ struct State<H: ConnectionHandler> {
     out: BytesMut,
     /// Earlier replies that have not been written yet.
     backlog: Backlog,
+    /// The size of the output that is still in files. It counts towards all limits like the backlog.
+    spooled_bytes: usize,
     /// Whether TLS may hold bytes that were written since the stream was last flushed.
     needs_flush: bool,
     /// When the connection began to wait, without progress, for the client to take pending replies.
@@ -155,6 +158,7 @@ impl<H: ConnectionHandler> Connection<H> {
             input: Input::new(limits.requests),
             out: BytesMut::new(),
             backlog: Backlog::default(),
+            spooled_bytes: 0,
             needs_flush: false,
             progress_at: None,
             is_delivering: false,
@@ -171,7 +175,10 @@ impl<H: ConnectionHandler> Connection<H> {
         let mut pending_step = None;
         loop {
             let next = match pending_step.take() {
-                Some(step) => self.run_step(step).await,
+                Some(step) => match self.write_spooled().await {
+                    Ok(()) => self.run_step(step).await,
+                    Err(end) => Err(end),
+                },
                 None => self.turn().await,
             };
             match next {
@@ -448,8 +455,8 @@ impl<H: ConnectionHandler> Connection<H> {
         }
         state.backlog.push(&mut state.out);
         thread_buffers::give_back(&mut state.out);
-        state.registration.count_unsent(state.backlog.bytes());
-        state.memory().set(Buffer::Output, state.backlog.memory_bytes());
+        state.registration.count_unsent(state.backlog.bytes() + state.spooled_bytes);
+        state.memory().set(Buffer::Output, state.backlog.memory_bytes() + state.spooled_bytes);
         if state.has_unsent_output() {
             // Poll once without waiting, so that replies go out while further requests are handled.
             let written =
@@ -705,9 +712,10 @@ impl<H: ConnectionHandler> State<H> {
     /// Ends the connection if its output exceeds `client-output-buffer-limit`, or the limit of the
     /// node.
     fn check_output(&mut self) -> Result<(), End> {
-        self.registration.client().set_output_bytes(self.backlog.bytes());
-        let bytes = self.backlog.bytes() + self.out.len();
-        self.memory().set(Buffer::Output, self.backlog.memory_bytes() + self.out.len());
+        self.registration.client().set_output_bytes(self.backlog.bytes() + self.spooled_bytes);
+        let unqueued_bytes = self.out.len() + self.spooled_bytes;
+        let bytes = self.backlog.bytes() + unqueued_bytes;
+        self.memory().set(Buffer::Output, self.backlog.memory_bytes() + unqueued_bytes);
         if !self.registration.count_unsent(bytes) {
             return Err(self.close("the unsent replies of all clients take too much memory"));
         }

@@ -18,7 +18,7 @@ use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
 use crate::server::backend::refusal::ClientRefusal;
 use crate::server::clients::registry::Client;
-use crate::server::connection::{self, ConnectionHandler};
+use crate::server::connection::{self, ConnectionHandler, SpooledOutput};
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::{Session, Step};
 use crate::server::shared::Shared;
@@ -188,6 +188,10 @@ impl ConnectionHandler for SessionHandler {
         self.session.state.accounting.begin_long_step();
         let step = self.session.handle_blocking(requests, out, &*self.backend);
         self.wait(step)
+    }
+
+    fn take_spooled_output(&mut self, out: &mut BytesMut) -> Option<SpooledOutput> {
+        self.session.state.reader.spooled.take_output(out)
     }
 
     fn resume(&mut self, outcome: Option<Outcome>, out: &mut BytesMut) {

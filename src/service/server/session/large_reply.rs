@@ -4,6 +4,8 @@
 use bytes::{Bytes, BytesMut};
 use resp::{Protocol, Reply};
 
+use super::spooled::Spooled;
+
 /// Shorter strings are always copied.
 const LARGE_BYTES_MIN: usize = 16 << 20;
 /// The room for a proxy's notes behind the reply. Growing the buffer for them would copy it.
@@ -17,12 +19,13 @@ pub fn has_large_string(reply: &Reply) -> bool {
 }
 
 /// Appends any reply to `out`, and frees each element once it is encoded.
-pub fn append(reply: Reply, protocol: Protocol, out: &mut BytesMut) {
+pub fn append(reply: Reply, protocol: Protocol, spooled: &mut Spooled, out: &mut BytesMut) {
     match reply {
+        Reply::Bulk(string) if spooled.encode(&string, out) => (),
         Reply::Bulk(string) if string.len() >= LARGE_BYTES_MIN => append_bulk(string, out),
         Reply::Array(items) => {
             out.extend_from_slice(format!("*{}\r\n", items.len()).as_bytes());
-            items.into_iter().for_each(|item| append(item, protocol, out));
+            items.into_iter().for_each(|item| append(item, protocol, spooled, out));
         }
         other => other.encode(protocol, out),
     }
@@ -61,7 +64,7 @@ mod tests {
         let (mut expected, mut out) = (BytesMut::new(), BytesMut::new());
         reply.encode(Protocol::Resp3, &mut expected);
         assert!(has_large_string(&reply));
-        append(reply, Protocol::Resp3, &mut out);
+        append(reply, Protocol::Resp3, &mut Spooled::default(), &mut out);
         assert!(out == expected && out.as_ptr() == address);
     }
 

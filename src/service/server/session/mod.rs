@@ -50,6 +50,7 @@ mod rewind;
 mod rights;
 mod round;
 mod sampling;
+mod spooled;
 mod state;
 mod subscribing;
 mod transaction;

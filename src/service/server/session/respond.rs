@@ -83,6 +83,9 @@ impl Responder<'_> {
         let round = &mut self.state.pipeline.round;
         if round.is_active() {
             round.count_reply(&reply);
+            if !self.state.reader.spooled.is_empty() {
+                round.end_early();
+            }
             if is_sent_now {
                 round.carry(&reply);
             }
@@ -109,11 +112,12 @@ impl Responder<'_> {
 
     /// Like [`Responder::send`], but avoids a second copy of a very long string.
     fn send_owned(&mut self, reply: Reply) {
-        if large_reply::has_large_string(&reply)
+        let spooled = &mut self.state.reader.spooled;
+        if (large_reply::has_large_string(&reply) || !spooled.is_empty())
             && self.state.reply_mode.is_on()
             && !self.client.is_changing_subscriptions()
         {
-            large_reply::append(reply, self.client.protocol(), self.out);
+            large_reply::append(reply, self.client.protocol(), spooled, self.out);
         } else {
             self.send(&reply);
         }

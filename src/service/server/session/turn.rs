@@ -230,6 +230,10 @@ fn handle_requests(
         if ends_submission || skips_write || state.pipeline.is_full() {
             return submit(cx, state);
         }
+        // Nothing may move or hold back output that has gaps.
+        if !state.reader.spooled.is_empty() {
+            return Step::Idle;
+        }
         if is_output_full(cx, responder.out.len())
             || !requests.is_empty() && has_slice_ended(cx, state, began_us, requests.len())
         {

@@ -8,11 +8,12 @@ use resp::Reply;
 use super::chain::Chain;
 use super::{NOT_FOUND, filter_of, open};
 use crate::command::collection::collection;
+use crate::command::context::ReplySpool;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::integer;
-use crate::keyspace::{BloomBlocks, Elements, Keyspace, Metering, Type, View};
+use crate::keyspace::{BloomBlocks, Elements, Keyspace, Limit, Metering, Type, View};
 use crate::rdb::bloom::Filter;
-use crate::rdb::{Bloom, encode_bloom};
+use crate::rdb::{Bloom, encode_bloom, write_bloom};
 
 /// The most bits in one reply of BF.SCANDUMP, in bytes.
 const CHUNK_BYTES_MAX: u64 = 4 << 20;
@@ -81,17 +82,32 @@ pub(super) fn load_chunk(keyspace: &mut Keyspace, Chunk { key, iterator, data }:
     Ok(Reply::OK)
 }
 
-/// Returns the payload for DUMP, which is the only copy of the bits in memory.
-pub(in crate::command) fn dump(blocks: &Elements) -> Result<Bytes, Failure> {
+/// Returns the reply to DUMP. Unless `spool` takes it, it is the only copy of the bits in memory.
+pub(in crate::command) fn dump(blocks: &Elements, spool: Option<&dyn ReplySpool>) -> Outcome {
     let (filter, view) = (filter_of(blocks)?, blocks.view());
-    // The capacity is reserved only for a filter that the quota allows.
-    let bytes = Some(filter.bytes()).filter(|bytes| *bytes <= view.meter().left().bytes);
-    encode_bloom(&filter, bytes.unwrap_or(0) as usize, |offset, length, out| {
+    let fits = filter.bytes() <= view.meter().left().bytes;
+    // An entry of cluster version 5 is first charged for reading the layers that fit.
+    if !fits && (view.rules().buffers_bloom_bits || view.item_meter().is_none()) {
+        return Err(view.meter().refuse(Limit::Bytes).into());
+    }
+    if let Some(spool) = spool
+        && let Some(reply) = spool.begin(filter.bytes())?
+    {
+        view.charge_element(filter.bytes() as usize)?;
+        let bits = |offset: u64, length: u64| -> Result<Vec<u8>, Failure> {
+            view.spend(length / 8192)?;
+            Ok(blocks.bits(offset, length as usize)?)
+        };
+        return write_bloom(&filter, bits, |part| spool.append(part)).map(|()| reply);
+    }
+    let capacity = if fits { filter.bytes() as usize } else { 0 };
+    let payload = encode_bloom::<Failure>(&filter, capacity, |offset, length, out| {
         charge_bits(view, length)?;
         let start = out.len();
         out.resize(start + length as usize, 0);
         Ok(blocks.copy_bits(offset, &mut out[start..])?)
-    })
+    });
+    payload.map(Reply::Bulk)
 }
 
 /// Stores a filter at a key, replacing any existing value.

@@ -5,6 +5,7 @@ use resp::Reply;
 
 use crate::command::bloom;
 use crate::command::collection::check_elements;
+use crate::command::context::ReadContext;
 use crate::command::json::metering::metered;
 use crate::command::limits::too_large_to_restore;
 use crate::command::outcome::{Failure, Outcome};
@@ -68,10 +69,10 @@ const RULES_BEFORE_V2: rdb::Rules = rdb::Rules {
     reads_bloom: false,
 };
 
-fn dump(view: &View, args: &[Bytes]) -> Outcome {
+fn dump(view: &ReadContext, args: &[Bytes]) -> Outcome {
     let Some(stored) = view.find(&args[1])? else { return Ok(Reply::Null) };
     if stored.header.kind == Type::Bloom {
-        return bloom::transfer::dump(&view.elements(&stored)?).map(Reply::Bulk);
+        return bloom::transfer::dump(&view.elements(&stored)?, view.spool);
     }
     let value = value_of(view, &stored)?;
     if let Value::Stream(stream) = &value

@@ -17,6 +17,7 @@ use crate::keyspace::View;
 use crate::planted::{Bug, panic_if_planted, plants};
 use crate::server::session::context::{Handled, Lookahead};
 use crate::server::session::key_use;
+use crate::server::session::spooled::Spooling;
 
 /// The number of a command's keys that are prefetched together.
 const PREFETCHED_KEYS_MAX: usize = 1024;
@@ -66,7 +67,10 @@ pub fn run(
             if is_script { scripts::state_on_view(cx, rows)? } else { ScriptState::default() };
         paging = (spec.group == Group::Search).then(|| Paging::new(cx, budget == LONG));
         let pager = paging.as_ref().map(|paging| paging as &dyn Pager);
-        let context = ReadContext::new(&view, caller.as_ref(), &scripts).with_pager(pager);
+        let spooling = Spooling::new(cx, budget == LONG);
+        let context = ReadContext::new(&view, caller.as_ref(), &scripts)
+            .with_pager(pager)
+            .with_spool(Some(&spooling));
         if let Some(run) = &run {
             run.prefetch_rows(&view);
         } else if args.len() > 2 && call.keys().nth(1).is_some() {
@@ -93,12 +97,14 @@ pub fn run(
         // The meter bounds the size of a reply, except that of a script.
         let may_be_large = is_script || view.meter().bytes() > UNCOUNTED_BYTES as u64;
         observed.reply_bytes = if may_be_large { reply.memory_bytes() as u64 } else { 0 };
-        Ok((reply, observed))
+        let spooled = spooling.finish();
+        observed.reply_bytes += spooled.bytes();
+        Ok(((reply, spooled), observed))
     });
     // A failed read has not confirmed the master's lease, so also drop `ahead`, the replies
     // precomputed for the next reads in the pipeline.
-    let reply = match result {
-        Ok(reply) => reply,
+    let (reply, spooled) = match result {
+        Ok(result) => result,
         Err(no_result) => return no_result.handle(cx, call.first_key()),
     };
     let reply = match paging {
@@ -107,7 +113,7 @@ pub fn run(
     };
     let place = if spec.runs_lua() { DeniedIn::Script } else { DeniedIn::TopLevel };
     denials.iter().for_each(|denial| cx.log_denial(place, denial));
-    data.reader.ahead = ahead;
+    (data.reader.ahead, data.reader.spooled) = (ahead, spooled);
     data.reader.count_lookups(lookups);
     data.tracking.end_command();
     Ok(match is_scan {

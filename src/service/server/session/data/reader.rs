@@ -31,6 +31,7 @@ use crate::keyspace::{Limit, Quota, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response, Wait};
+use crate::server::session::spooled::Spooled;
 use crate::server::statistics::counters::Counters;
 use crate::store::{Loads, Missed, Rows, StoreError};
 
@@ -158,6 +159,8 @@ pub struct Reader {
     needs_room: bool,
     /// The memory that the current read has reserved for its reply, or waits for.
     reply_bytes: usize,
+    /// The strings of the latest reply that are in files, until the connection takes them.
+    pub spooled: Spooled,
     /// Whether the current read has made way for the client's pending invalidations.
     has_sent_pushes: bool,
     /// Whether the current read runs scripts.
@@ -182,6 +185,7 @@ impl Reader {
             retry: None,
             needs_room: false,
             reply_bytes: 0,
+            spooled: Spooled::default(),
             has_sent_pushes: false,
             has_scripts: false,
             loads: Loads::default(),
@@ -283,10 +287,11 @@ impl Reader {
 
     /// Ends the current read's reservation. `output_bytes` is the size of the encoded replies.
     pub fn release_room(&mut self, cx: Context, output_bytes: usize) {
+        self.spooled.drop_unsent();
         if std::mem::take(&mut self.reply_bytes) > 0
             && let Some(connection) = cx.client.connection()
         {
-            connection.memory().finish_output(output_bytes);
+            connection.memory().finish_output(output_bytes + self.spooled.bytes() as usize);
         }
     }
 

@@ -10,6 +10,7 @@ use crate::proxy::protocol::{self, Flags, HEADER_BYTES, Header, Note};
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::respond::Responder;
+use crate::server::session::spooled::Spooled;
 use crate::server::session::state::SessionState;
 use crate::server::statistics::experience::{RETRIED, with_error};
 
@@ -34,6 +35,7 @@ pub fn close(responder: Responder, start: usize) {
     if is_refused || attachment.phase == Phase::Ended && attachment.notes.is_empty() {
         attachment.notes.retain(|note| matches!(note, Note::Refused { .. }));
         out.truncate(output_start);
+        state.reader.spooled = Spooled::default();
     } else if attachment.phase == Phase::Ended
         || is_settled(state, &attachment)
             && !client.is_changing_subscriptions()
@@ -67,7 +69,7 @@ pub fn close(responder: Responder, start: usize) {
         state.attachment = Some(attachment);
         return;
     }
-    header.output_bytes = (out.len() - output_start) as u64;
+    header.output_bytes = (out.len() - output_start) as u64 + state.reader.spooled.bytes();
     if !attachment.notes.is_empty() {
         let notes = protocol::encode(&std::mem::take(&mut attachment.notes));
         header.notes_bytes = notes.len() as u32;

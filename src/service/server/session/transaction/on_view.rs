@@ -13,22 +13,23 @@ use super::watches::{self, Watches};
 use super::{Transaction, db_after};
 use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
-use crate::command::context::ReadContext;
+use crate::command::context::{ReadContext, ReplySpool};
 use crate::command::limits::rolled_back;
 use crate::command::outcome::settle;
 use crate::command::scripting::state::ScriptState;
 use crate::command::scripting::trace;
-use crate::command::spec::{Behaviour, Spec};
+use crate::command::spec::{Behaviour, Flag, Spec};
 use crate::command::subscribers;
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::{ChannelMessage, ClusterRecord, Limit, Meter, Quota, ReadError, V2, View};
 use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::data::questions::Asker;
-use crate::server::session::data::reader::{BRIEF, NoResult, Observed};
+use crate::server::session::data::reader::{BRIEF, LONG, NoResult, Observed};
 use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, questions, scan, scripts};
 use crate::server::session::sampling::Sampler;
+use crate::server::session::spooled::{Spooled, Spooling};
 use crate::server::session::{key_use, subscribing};
 use crate::store::{Rows, StoreError};
 
@@ -80,7 +81,11 @@ pub(super) fn run(
         (Vec::new(), transaction.calls().find_map(|it| cx.caller(it.spec())));
     let asker = transaction.calls().map(|call| Asker::of(call.spec())).max().unwrap_or(Asker::None);
     let has_scripts = asker == Asker::Script;
+    // SUBSCRIBE and CONFIG SET can hold the reply back, which a spooled one does not allow.
+    let may_spool = !transaction.any(|spec| spec.changes_subscriptions() || spec.has(Flag::Admin));
+    let mut spooled = Spooled::default();
     let viewed = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
+        let spooling = Spooling::new(cx, budget == LONG);
         let mut views = Views {
             rows,
             now_ms,
@@ -89,11 +94,14 @@ pub(super) fn run(
             killed: cx.client.kill_flag(),
             caller: caller.as_ref(),
             scripts: scripts::state_on_view(cx, rows)?,
+            spool: may_spool.then_some(&spooling as &dyn ReplySpool),
             opened: BTreeMap::new(),
             observed: Observed::default(),
         };
         let viewed = job.run(&mut views);
         denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
+        spooled = spooling.finish();
+        views.observed.reply_bytes += spooled.bytes();
         Ok((viewed?, views.observed))
     });
     if let Ok(Viewed::Parts(parts)) = &viewed
@@ -113,6 +121,7 @@ pub(super) fn run(
             if let Some(sampler) = sampler.filter(|it| it.is_drawn() || cx.is_long_step) {
                 sample(cx, sampler, transaction, &parts);
             }
+            data.reader.spooled = spooled;
             Some(Ok(merge(data, transaction, parts)))
         }
         Ok(Viewed::Aborted(reply)) => Some(Ok(reply.into())),
@@ -331,6 +340,7 @@ struct Views<'a> {
     killed: &'a AtomicBool,
     caller: Option<&'a Caller>,
     scripts: ScriptState,
+    spool: Option<&'a dyn ReplySpool>,
     opened: BTreeMap<u8, View<'a>>,
     observed: Observed,
 }
@@ -349,7 +359,8 @@ impl Views<'_> {
             }
         };
         view.meter().allow(self.left);
-        let result = read(&ReadContext::new(view, self.caller, &self.scripts));
+        let result =
+            read(&ReadContext::new(view, self.caller, &self.scripts).with_spool(self.spool));
         self.left = view.meter().left();
         self.observed.add(view);
         self.observed.write = self.scripts.tried_write();
