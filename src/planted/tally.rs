@@ -24,11 +24,13 @@ pub enum Tally {
     ExemptSteps,
     /// The same for bytes.
     ExemptBytes,
+    /// The bytes that were charged to the limit of one indexed document, and not to their item.
+    DocumentBytes,
 }
 
 #[cfg(feature = "planted-bugs")]
 thread_local! {
-    static TOTALS: [std::cell::Cell<u64>; 9] = const { [const { std::cell::Cell::new(0) }; 9] };
+    static TOTALS: [std::cell::Cell<u64>; 10] = const { [const { std::cell::Cell::new(0) }; 10] };
 }
 
 impl Tally {
@@ -43,7 +45,7 @@ impl Tally {
 
     /// Returns this thread's totals in the order of the variants, and resets them.
     #[cfg(feature = "planted-bugs")]
-    pub fn take_totals() -> [u64; 9] {
+    pub fn take_totals() -> [u64; 10] {
         TOTALS.with(|totals| totals.each_ref().map(std::cell::Cell::take))
     }
 }

@@ -132,6 +132,11 @@ impl<'m> Budget<'m> {
         if self.meter.has_room(self.bytes) { Ok(()) } else { Err(Exceeded::Meter) }
     }
 
+    /// Returns the memory that is charged.
+    pub(crate) fn charged_bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// Takes back the charge for memory that has been freed.
     pub fn release(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64);

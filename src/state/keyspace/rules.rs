@@ -73,6 +73,9 @@ rules! {
     charges_feeds: V3,
     /// Every cursor charges the elements that it loads, and a reply's list its real size.
     charges_all_loads: V3,
+    /// The costs in which versions 4 and 5 differ are overhead: how a hash or set is divided into nodes, and the
+    /// rows of a document in an index.
+    exempts_layout_costs: V6,
 
     // Texts, RESTORE and documents.
     /// Help texts and some errors have their current wording instead of that in `v1_texts.rs`.

@@ -509,10 +509,13 @@ impl<'a> Keyspace<'a> {
         let copy = Location { space: self.selected_space(), id: allocation.id };
         let copied = self.copy_overhead(source.header.kind, &mut content, (location, copy))?;
         let (mut nodes, mut total, are_parts) = (Vec::new(), 0, content.has_order());
-        content.all_nodes(self.rows.node_reader(are_parts), location, &mut |node, bytes| {
-            total += if node == ORDER_NODE { 0 } else { bytes.len() as u64 };
-            self.rows.meter.reserve(total);
-            nodes.push((node, bytes));
+        let is_flat = self.rules().has_flat_nodes(source.header.kind);
+        self.rows.read_flat(is_flat, || {
+            content.all_nodes(self.rows.node_reader(are_parts), location, &mut |node, bytes| {
+                total += if node == ORDER_NODE { 0 } else { bytes.len() as u64 };
+                self.rows.meter.reserve(total);
+                nodes.push((node, bytes));
+            })
         })?;
         if are_parts {
             self.rows.meter.spend(2 * (total / STEP_BYTES as u64));
@@ -520,7 +523,9 @@ impl<'a> Keyspace<'a> {
         for (node, bytes) in nodes {
             match node {
                 ORDER_NODE => self.rows.unmetered.put(&copy.row(node), bytes),
-                _ => self.rows.write_nodes(are_parts, |rows| rows.put(&copy.row(node), bytes)),
+                _ => self
+                    .rows
+                    .write_tree(are_parts, is_flat, |rows| rows.put(&copy.row(node), bytes)),
             }
         }
         content.trees.extend(copied);

@@ -39,8 +39,8 @@ impl Reasons {
     }
 
     fn explain(&mut self, finding: &str, shape: &str, command: &str) -> bool {
-        // Nothing excuses a higher charge than at version 5.
-        if HIGHER_CHARGES[1].contains(&finding) {
+        // Nothing excuses a higher charge than at an earlier version.
+        if HIGHER_CHARGES.as_flattened().contains(&finding) {
             return false;
         }
         let reason = self.0.iter_mut().find(|([kind, shapes, commands], _)| {
@@ -92,7 +92,8 @@ pub fn measure(client: &mut Client, line: &str) -> Option<(Traffic, Charges)> {
         |all: Tally, exempt: Tally| totals[all as usize].saturating_sub(totals[exempt as usize]);
     let (steps, bytes) =
         (net(Tally::Steps, Tally::ExemptSteps), net(Tally::Held, Tally::ExemptBytes));
-    let charges = Charges { steps, bytes };
+    let charges =
+        Charges { steps, bytes: bytes.saturating_sub(totals[Tally::DocumentBytes as usize]) };
     let mut node = client.node.0.lock();
     (node.rows, node.index) = (rows, index);
     matches!(reply, Reply::Array(replies) if !is_error(&replies[0], ""))

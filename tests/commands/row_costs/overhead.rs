@@ -1,6 +1,6 @@
-//! Calls on schedules and full buffers, which the sweep's shapes lack.
+//! Calls on schedules and full buffers, which the sweep's shapes lack, and scripts at their limit.
 
-use arakoon::keyspace::{CLUSTER_VERSION, V5};
+use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
 use arakoon_state::planted::Tally;
 use resp::Reply;
 
@@ -84,5 +84,18 @@ fn a_script_fills_and_copies_as_large_a_filter_as_at_version_5() {
         let reply = client.run_with("EVAL", &[script, "0", "one", "two"]);
         assert!(is_error(&reply, "script-max-written-bytes"), "{reply:?}");
         assert_eq!(client.run_with("EVAL", &[script, "0", "one"]), Reply::Null);
+    }
+}
+
+#[test]
+fn a_script_changes_as_many_outgrown_sets_as_at_version_4() {
+    for (version, fits) in [(V4, true), (V5, false), (CLUSTER_VERSION, true)] {
+        let mut client = Client::at_version(version);
+        client.run(&format!("SADD k{}", repeated(" 1000000000#", 513, 0)));
+        client.run_with("EVAL", &["for i = 1, 700 do redis.call('COPY', 'k', i) end", "0"]);
+        assert_eq!(client.run("CONFIG SET script-max-written-bytes 1mb"), Reply::OK);
+        let reply =
+            client.run_with("EVAL", &["for i = 1, 700 do redis.call('SADD', i, 7) end", "0"]);
+        assert_eq!(reply == Reply::Null, fits, "version {version}: {reply:?}");
     }
 }

@@ -91,6 +91,14 @@ pub fn all() -> Vec<Shape> {
     ] {
         all.extend(sizes.iter().map(|(count, bytes)| collection(kind, *count, *bytes)));
     }
+    // These outgrow their order in a later command, which gives them the leaves of version 4 instead of 5.
+    all.push(collection("hash", 512, 64).with(", outgrown", "HSET k last 1"));
+    all.push(collection("set", 128, 64).with(", outgrown", "SADD k last"));
+    all.push(collection("integers", 512, 13).with(", outgrown", "SADD k 2"));
+    for kind in ["TAG", "TEXT"] {
+        let index = format!("FT.CREATE i SCHEMA m1 {kind} m2 {kind} 7 NUMERIC");
+        all.push(collection("hash", 3, 2).with(&format!(" in a {kind} index"), &index));
+    }
     let expiry = format!("HEXPIRE k 100 FIELDS 500{}", repeated(" @", 500, 32));
     all.push(collection("hash", 500, 32).with(" with TTLs", &expiry));
     let index = format!("FT.CREATE i SCHEMA {} NUMERIC 7 TAG", repeated("@", 1, 32));

@@ -39,7 +39,7 @@ pub fn replay(release: &str) -> String {
     for log in &logs {
         Tally::take_totals();
         findings.replay(log, Replies::Wanted);
-        let [totals @ .., exempt_steps, exempt_bytes] = Tally::take_totals();
+        let [totals @ .., exempt_steps, exempt_bytes, _] = Tally::take_totals();
         let mut totals = Vec::from(totals.map(|total| total.to_string()));
         // Only logs from cluster version 6 on have this column.
         if (exempt_steps, exempt_bytes) != (0, 0) {

@@ -130,7 +130,9 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.cache.keeps_order =
             (is_ordered && self.rules().orders_small_collections).then_some(self.count);
         let rows = self.keyspace.rows.node_reader(self.has_order());
-        let changed = self.trees[tree].change(layout, seek, action, rows, &mut self.cache)?;
+        let is_flat = self.rules().has_flat_nodes(self.kind);
+        let change = || self.trees[tree].change(layout, seek, action, rows, &mut self.cache);
+        let changed = self.keyspace.rows.read_flat(is_flat, change)?;
         if self.keyspace.rules().charges_element_work {
             self.keyspace.meter().spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
             self.reserve(0)?;
@@ -163,7 +165,8 @@ impl<'k, 'a> Collection<'k, 'a> {
     ) -> Result<R, StoreError> {
         let rows = self.keyspace.rows.node_reader(self.has_order());
         let nodes = CachedNodes { rows, cache: &self.cache };
-        read(self.trees[tree].reader(&nodes, layout))
+        let is_flat = self.rules().has_flat_nodes(self.kind);
+        self.keyspace.rows.read_flat(is_flat, || read(self.trees[tree].reader(&nodes, layout)))
     }
 
     pub(in crate::keyspace) fn uncharged_nodes(&self) -> CachedNodes<'_> {
@@ -475,10 +478,11 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.write_order();
         self.keyspace.rows.overhead(|rows| self.cache.write_overhead(rows));
         let are_parts = !matches!(self.order, OrderRow::Absent);
+        let is_flat = self.rules().has_flat_nodes(self.kind);
         let next_node = self.cache.next_node() | if self.has_order() { ORDER_NODE } else { 0 };
         let Collection { keyspace, bytes, stale, trees, cache, .. } = self;
         let allocation = Allocation { id: cache.location().id, next_node };
-        keyspace.rows.write_nodes(are_parts, |rows| cache.write(rows));
+        keyspace.rows.write_tree(are_parts, is_flat, |rows| cache.write(rows));
         let is_large = trees.len() > 1 || trees[0].level > 0;
         (keyspace, Content { allocation: is_large.then_some(allocation), bytes, stale, trees })
     }

@@ -42,8 +42,10 @@ impl Keyspace<'_> {
         }
         if !stored.header.is_paged {
             let content = Content::decode(&stored.content())?;
-            // Buffers and schedules also decide whether the other nodes are deleted at once or queued.
-            let before = self.meter().is_overhead.replace(self.has_overhead(stored.header.kind));
+            // Buffers, schedules and the division into leaves decide whether nodes are deleted at once or queued.
+            let kind = stored.header.kind;
+            let is_overhead = self.has_overhead(kind) || self.rules().has_flat_nodes(kind);
+            let before = self.meter().is_overhead.replace(is_overhead);
             let freed = self.free_nodes(space, &content);
             self.meter().is_overhead.set(before);
             return freed;

@@ -1,12 +1,19 @@
-//! Says which work on streams and filters is overhead (`limits/meter.rs`).
+//! Says which work on collections is overhead (`limits/meter.rs`).
 
 use super::editing::Collection;
 use crate::keyspace::tree::{Content, Location, Root, read_node};
-use crate::keyspace::{Header, Keyspace, Type};
+use crate::keyspace::{Header, Keyspace, Rules, Type};
 use crate::store::{RowsMut, StoreError};
 
 /// The tree with the buffers of a filter, or with the groups of a stream and their schedules.
 const THIRD_TREE: usize = 2;
+
+impl Rules {
+    /// Returns whether the nodes of this type have a flat charge (`limits/metered_rows.rs`), unless they are parts.
+    pub(in crate::keyspace) fn has_flat_nodes(&self, kind: Type) -> bool {
+        self.exempts_layout_costs && matches!(kind, Type::Hash | Type::Set)
+    }
+}
 
 impl Collection<'_, '_> {
     /// Calls `work`, whose steps and changed nodes are overhead.
@@ -31,9 +38,12 @@ impl Keyspace<'_> {
     }
 
     /// Returns the overhead in a key's row. Buffers can enlarge each root of a filter, and schedules the root of a
-    /// stream's groups.
+    /// stream's groups. The size of a branch depends on how a hash or set is divided.
     pub(in crate::keyspace) fn overhead_bytes(&self, header: &Header, content: &[u8]) -> usize {
         match header.kind {
+            kind if self.rules().has_flat_nodes(kind) && !Content::has_order_in(content) => {
+                Content::first_branch_bytes(content).unwrap_or(0)
+            }
             kind if !self.has_overhead(kind) => 0,
             Type::Bloom => content.len(),
             _ => {

@@ -43,6 +43,8 @@ pub(in crate::keyspace) struct ViewNodes<'v, 'a> {
     location: Location,
     /// Whether the nodes cost no steps (`limits/metered_rows.rs`).
     are_parts: bool,
+    /// Whether the first step for each node is overhead in a log entry.
+    is_flat: bool,
 }
 
 impl Nodes for ViewNodes<'_, '_> {
@@ -51,6 +53,11 @@ impl Nodes for ViewNodes<'_, '_> {
     fn node(&self, node: u64) -> Result<Node<'_>, ReadError> {
         let bytes = read_node(self.view.rows, self.location, node)?;
         if !self.are_parts {
+            if self.is_flat
+                && let Some(meter) = self.view.item_meter()
+            {
+                meter.exempt(1, 0);
+            }
             self.view.spend(steps_of(&bytes))?;
         }
         Ok(Node::Shared(bytes))
@@ -74,7 +81,9 @@ impl<'a> View<'a> {
         let content = Content::decode(&stored.content())?;
         let id = content.allocation.map(|allocation| allocation.id).unwrap_or_default();
         let location = Location { space: self.database.space, id };
-        let nodes = ViewNodes { view: self, location, are_parts: content.has_order() };
+        let is_flat =
+            self.meter().outer.is_some() && self.rules().has_flat_nodes(stored.header.kind);
+        let nodes = ViewNodes { view: self, location, are_parts: content.has_order(), is_flat };
         let Header { kind, size, fields, .. } = stored.header;
         let expired = Expired::default();
         let mut elements = Elements { nodes, kind, count: size, content, expired };

@@ -176,12 +176,15 @@ impl Indexer<'_, '_> {
             weights[1] = new.summary.weight();
             (old.summary.number, new.summary.is_large) = (stored.number, is_large);
             self.rows.meter.spend(old.steps + new.steps);
-            self.replace_rows(
+            let before = self.rows.meter.is_overhead.replace(self.rules.exempts_layout_costs);
+            let replaced = self.replace_rows(
                 index,
                 key,
                 (&row, old_row.as_deref().unwrap_or_default()),
                 [old, new],
-            )?;
+            );
+            self.rows.meter.is_overhead.set(before);
+            replaced?;
         }
         if !self.rows.meter.is_enforced() {
             // With posting lists, about every other step writes a block.

@@ -29,6 +29,7 @@ use crate::keyspace::tree::{
     Content, Location, Node, Nodes, Reader, put_string, read_node, string_at,
 };
 use crate::keyspace::{Stored, Type};
+use crate::planted::Tally;
 use crate::search::{Document, Failure, Family, FieldKind, Norms, Postings, Terms, Values, varint};
 use crate::store::{Rows, StoreError};
 
@@ -135,6 +136,7 @@ impl Record {
             let get = |name: &[u8]| hash.find(name).map(|found| found.map(|found| found.value));
             Document::of_hash_fields(&index.schema, budget, get, is_wanted)?
         };
+        Tally::DocumentBytes.add(budget.charged_bytes());
         let record = match document {
             Ok(document) => Record::Indexed(document),
             Err(Failure::Invalid(reason)) => Record::Invalid(reason),

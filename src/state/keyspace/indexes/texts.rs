@@ -143,11 +143,19 @@ impl Indexer<'_, '_> {
             let rows = (&*self.rows.unmetered as &dyn Rows, space);
             let read = || read_texts(index, rows, key, |field| index.has_words_in(field));
             let (texts, steps) = found.take().map_or_else(read, Ok)?;
-            self.rows.meter.spend(steps);
+            self.charge_former_texts(steps);
             insert_texts(index, document, texts.ok_or_else(damaged)?);
         }
-        self.rows.meter.spend(found.map_or(0, |(_, steps)| steps));
+        self.charge_former_texts(found.map_or(0, |(_, steps)| steps));
         Ok(record)
+    }
+
+    /// A record of cluster version 4 has its texts, so reading them from the key is overhead.
+    fn charge_former_texts(&self, steps: u64) {
+        if self.rules.exempts_layout_costs {
+            self.rows.meter.exempt(steps, 0);
+        }
+        self.rows.meter.spend(steps);
     }
 }
 

@@ -214,13 +214,17 @@ impl Meter<'_> {
     /// Makes room for overhead, up to [`EXEMPT_MAX`]. A tentative item gets none, because it can be repeated.
     pub(in crate::keyspace) fn exempt(&self, steps: u64, bytes: u64) {
         let (quota, before) = (self.quota(), self.exempted.get());
-        if quota.steps == u64::MAX || self.is_tentative() {
+        if !self.is_enforced() || self.is_tentative() {
             return;
         }
         let steps = steps.min(EXEMPT_MAX.steps - before.steps);
         let bytes = bytes.min(EXEMPT_MAX.bytes - before.bytes);
         Tally::ExemptSteps.add(steps);
         Tally::ExemptBytes.add(bytes);
+        // `begin_exemption` has lifted the quota.
+        if quota.steps == u64::MAX {
+            return;
+        }
         let raised = |it: Quota| Quota {
             steps: it.steps.saturating_add(steps),
             bytes: it.bytes.saturating_add(bytes),

@@ -5,6 +5,9 @@
 //! and the pages of a string of up to 128 KiB. What fitted a limit must still fit, so parts cost no steps,
 //! and together no more memory than that row. Their tombstones are overhead (`meter.rs`), because a loop can
 //! produce any number of them.
+//!
+//! The nodes of a larger hash or set have a *flat* charge. The same commands divide it differently at versions 4
+//! and 5, so only a charge that is independent of the division can be below both. The rest is overhead.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -16,7 +19,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, STEP_BYTES, steps_of};
 use crate::keyspace::debts::{Account, Debts};
 use crate::keyspace::row_keys::PREFIX_BYTES;
-use crate::keyspace::tree::NODE_TAG;
+use crate::keyspace::tree::{NODE_BYTES_MAX, NODE_TAG};
 use crate::store::{RowList, Rows, RowsMut, SharedIdIndex, StoreError};
 
 /// The memory that a changed row takes until its log entry is fully applied, in addition to its key
@@ -31,6 +34,9 @@ const UNTRACKED_BYTES_MAX: u64 = 1 << 20;
 const SCRIPT_VALUE_BYTES_MIN: usize = 256;
 /// The most bytes that a part adds to its key's row, where they are charged.
 const PART_REFERENCE_BYTES: usize = 40;
+/// The flat charge for the value of a node. Two such rows, as after a split, count less than the smallest half of a
+/// full leaf of short elements, which has 959 bytes.
+const FLAT_NODE_BYTES: usize = 400;
 
 /// The size of the latest write to each row, by the hash of the row's key. Only the latest write
 /// counts, because it replaces the earlier ones in memory.
@@ -88,6 +94,8 @@ pub(in crate::keyspace) struct MeteredRows<'a> {
     deleted_rows: Option<DeletedRows>,
     row_sizes: RowSizes,
     writes_parts: bool,
+    /// Whether the rows that are read or written now are nodes with a flat charge.
+    is_flat: Cell<bool>,
     /// The overhead in the value that is being written.
     overhead_bytes: usize,
 }
@@ -105,6 +113,7 @@ impl<'a> MeteredRows<'a> {
             deleted_rows: None,
             row_sizes: RowSizes::default(),
             writes_parts: false,
+            is_flat: Cell::new(false),
             overhead_bytes: 0,
         }
     }
@@ -163,6 +172,21 @@ impl<'a> MeteredRows<'a> {
         self.writes_parts = false;
     }
 
+    /// Calls `read`, whose rows are nodes with a flat charge if `is_flat` is set.
+    pub fn read_flat<T>(&self, is_flat: bool, read: impl FnOnce() -> T) -> T {
+        let before = self.is_flat.replace(is_flat);
+        let result = read();
+        self.is_flat.set(before);
+        result
+    }
+
+    /// Like [`MeteredRows::write_nodes`], for the nodes of a tree.
+    pub fn write_tree(&mut self, are_parts: bool, is_flat: bool, write: impl FnOnce(&mut Self)) {
+        self.is_flat.set(is_flat && !are_parts);
+        self.write_nodes(are_parts, write);
+        self.is_flat.set(false);
+    }
+
     /// Returns whether the running item holds so much memory that its rows are tracked.
     pub fn is_large_write(&self) -> bool {
         self.meter.is_enforced() && self.meter.bytes() > UNTRACKED_BYTES_MAX
@@ -191,6 +215,9 @@ impl<'a> MeteredRows<'a> {
     }
 
     fn count(&self, value: &[u8]) {
+        if self.is_flat.get() {
+            self.meter.exempt(1, 0);
+        }
         if !self.writes_parts {
             self.meter.spend(steps_of(value));
         }
@@ -202,11 +229,17 @@ impl<'a> MeteredRows<'a> {
     fn hold_row(&mut self, row: &[u8], value_bytes: Option<usize>) {
         let part_bytes = value_bytes.filter(|_| self.writes_parts);
         let part_bytes = part_bytes.map(|bytes| bytes.saturating_sub(PART_REFERENCE_BYTES));
-        let is_overhead =
-            self.meter.is_overhead.get() || self.writes_parts && value_bytes.is_none();
+        let is_overhead = self.meter.is_overhead.get()
+            || (self.writes_parts || self.is_flat.get()) && value_bytes.is_none();
+        let overhead_bytes = match value_bytes {
+            Some(bytes @ FLAT_NODE_BYTES..=NODE_BYTES_MAX) if self.is_flat.get() => {
+                bytes - FLAT_NODE_BYTES
+            }
+            _ => self.overhead_bytes,
+        };
         if let Some(script_rows) = &mut self.script_rows {
             let length = part_bytes.or(value_bytes).filter(|_| !is_overhead).unwrap_or(0);
-            script_rows.set(row, length.saturating_sub(self.overhead_bytes));
+            script_rows.set(row, length.saturating_sub(overhead_bytes));
             script_rows.deletions += u64::from(value_bytes.is_none() && !is_overhead);
         }
         if !self.meter.is_enforced() {
@@ -222,7 +255,7 @@ impl<'a> MeteredRows<'a> {
         let bytes = part_bytes.map_or(size as u64 + ROW_OVERHEAD_BYTES, |bytes| bytes as u64);
         let is_tracked = self.meter.bytes() + bytes > UNTRACKED_BYTES_MAX;
         let old = if is_tracked { self.row_sizes.insert(xxh3_64(row), bytes) } else { None };
-        let exempt_bytes = if is_overhead { bytes } else { self.overhead_bytes as u64 };
+        let exempt_bytes = if is_overhead { bytes } else { overhead_bytes as u64 };
         if exempt_bytes > 0 {
             self.meter.exempt(0, exempt_bytes);
         }

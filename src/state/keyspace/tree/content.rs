@@ -259,6 +259,14 @@ impl Content {
         content.len().checked_sub(start)
     }
 
+    /// Returns the size of the first root if that is a branch, in an encoded content without stale members.
+    pub(in crate::keyspace) fn first_branch_bytes(content: &[u8]) -> Option<usize> {
+        if content.first() != Some(&LARGE) || *content.get(LARGE_BYTES)? == 0 {
+            return None;
+        }
+        Some(string_at(content, LARGE_BYTES + 1)?.end - LARGE_BYTES)
+    }
+
     /// Returns the children of all roots, and the row with the insertion order as a further leaf.
     pub fn root_children(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
