@@ -31,6 +31,8 @@ pub enum Fault {
     RepaidReplyStaysHeld,
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,
+    /// The master sends its time to consistent replicas before its own sessions have it.
+    TimeSentBeforePublished,
     /// The replicated clock follows the master's wall clock against those of the majority.
     MasterFollowsOwnClock,
     /// After a stop of all nodes, the time of the first election is final although a slow clock set it.

@@ -24,6 +24,7 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::BackdatedEntryNotScheduled, crate::deferred_work::plan),
     (Fault::BufferOverwritesBlock, crate::mixed::plan_of_divided_values),
     (Fault::RemovedElementStaysInOrder, crate::mixed::plan_of_divided_values),
+    (Fault::TimeSentBeforePublished, crate::replica_reads::plan),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),
     (Fault::DoubtNotPassedOn, crate::outages::plan),

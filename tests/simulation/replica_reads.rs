@@ -1,16 +1,17 @@
 //! A scenario with `replica_reads = "consistent"`. Besides the usual workload, some clients only read,
 //! on any node, and the checker judges their reads like those on the master.
 
-use arakoon::node::Role;
+use arakoon::node::{NodeMessage, Role};
 
 use crate::features::Feature;
+use crate::machine::Effect;
 use crate::panics::Panics;
 use crate::plan::{Fault, Plan};
 use crate::runner::run_seeds;
 use crate::world::World;
 
 /// Returns the parameters of the run `seed` of this scenario.
-fn plan(seed: u64) -> Plan {
+pub fn plan(seed: u64) -> Plan {
     let mut plan = Plan::new(seed).with_features(&[Feature::Clients]);
     plan.member_count = plan.member_count.max(3);
     (plan.panics, plan.faults_us) = (Panics::Nowhere, 10_000_000);
@@ -20,6 +21,36 @@ fn plan(seed: u64) -> Plan {
 }
 
 impl World {
+    /// Checks that no read could see the time go back if the driver of `node` were delayed right after `effect`.
+    pub fn check_rising_time(&mut self, node: usize, effect: &Effect, clock_us: u64) {
+        const IN_MICROSECONDS: u64 = 1 << 63;
+        let process = self.machines[node].process.as_ref();
+        let Some(process) = process.filter(|_| self.plan.replica_readers > 0) else { return };
+        let shown = &process.status;
+        let shown_ms = shown.stamp_floor.stamp_ms(clock_us);
+        let (earlier_ms, later_ms) = match effect {
+            Effect::Send(_, NodeMessage::Stamp { stamp_ms, .. }) => (*stamp_ms, shown_ms),
+            Effect::Send(_, NodeMessage::ReadIndexReply { granted: Some((_, index)), .. }) => {
+                let sent_us = index.stamp_ms.checked_sub(IN_MICROSECONDS);
+                (sent_us.map_or(index.stamp_ms, |us| us / 1000), shown_ms)
+            }
+            Effect::Publish(next)
+                if next.role == Role::Replica
+                    && next.master.is_some()
+                    && (next.master, next.ballot) == (shown.master, shown.ballot) =>
+            {
+                (shown_ms, next.stamp_floor.stamp_ms(clock_us))
+            }
+            _ => return,
+        };
+        if later_ms < earlier_ms {
+            self.violate(
+                "rising time",
+                format!("n{} shows {later_ms} after {earlier_ms}", node + 1),
+            );
+        }
+    }
+
     /// Counts a read that `node` has served to a client that only reads.
     pub fn note_read(&mut self, node: usize) {
         match self.process(node).map(|process| process.status.role) {

@@ -644,6 +644,7 @@ impl World {
         self.trace.mix(status.last.0 << 20 ^ status.chosen.0 ^ status.ballot.round << 40);
         self.track_chosen_list(node);
         for effect in recorder.effects {
+            self.check_rising_time(node, &effect, clock_us);
             self.perform(node, effect);
         }
         let chunk_bytes = self.plan.chunk_bytes.max(self.entry_bytes_max);

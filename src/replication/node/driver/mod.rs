@@ -388,7 +388,7 @@ impl Driver {
         self.update_log_pins(environment);
         self.stop_if_asked(environment);
         self.publish(environment);
-        self.finish_rounds();
+        self.finish_rounds(environment);
     }
 
     /// Returns how often the driver must run when there are no inputs, in microseconds.
@@ -612,6 +612,7 @@ impl Driver {
                     self.stalled = stalled.into_iter().flatten().collect();
                     self.versions.note_announced(cluster_version.unwrap_or(0));
                     self.clock.observe(stamp_ms, self.now_us);
+                    self.note_masters_time(ballot, stamp_ms.saturating_mul(1000));
                     self.master_ballot = self.replica.state().promised;
                     self.report_wall_clock(from, environment);
                 }

@@ -245,7 +245,7 @@ impl Driver {
     /// Returns the master, if this node knows one. A leader becomes the master, and serves clients,
     /// once it has applied its first entry. Other nodes learn of this when the leader starts
     /// sending them the replicated clock's value.
-    fn master(&self) -> Option<NodeId> {
+    pub(super) fn master(&self) -> Option<NodeId> {
         let leader = self.replica.leader()?;
         let serves = match leader == self.settings.node {
             true => self.serves(),

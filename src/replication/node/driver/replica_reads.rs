@@ -8,8 +8,9 @@
 //! A replica must also not show a write that a later read on the master would miss. The master
 //! therefore reports an entry as chosen only after it has applied that entry itself.
 //!
-//! The reply also has the master's time. While a replica serves such reads, its sessions continue that time at
-//! the slowest rate of the clock. They are thus neither behind an earlier read on the master, nor ahead of a later one.
+//! The reply also has the master's time, which the replica's sessions continue at the slowest rate of the clock.
+//! They are thus not behind an earlier read on any node. The master sends a time only after it has published
+//! it to its own sessions, so they are not ahead of a later read either.
 //!
 //! [`barriers`] uses the read index whether or not the cluster offers such reads.
 
@@ -26,15 +27,13 @@ use crate::node::message::NodeMessage;
 use crate::node::read_index::{ReadIndex, ReadIndexUser, ReadWaiter};
 use crate::node::refusal::Refusal;
 use crate::paxos::{Ballot, NodeId};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, Fault, has_fault, plants};
 
 /// The most requests of replicas that wait for the read lease, or for the master to apply their read
 /// index.
 const UNSENT_MAX: usize = 1024;
 /// Marks a time in a reply as microseconds. Only nodes that support cluster version 6 get those.
 const IN_MICROSECONDS: u64 = 1 << 63;
-/// How long after their last read index the sessions use the master's time. It loses a tenth meanwhile.
-const MASTERS_TIME_VALID_US: u64 = 1_000_000;
 
 #[derive(Debug, Default)]
 pub(super) struct ReplicaReads {
@@ -49,8 +48,10 @@ pub(super) struct ReplicaReads {
     unsent: VecDeque<(NodeId, u64, ReadIndex)>,
     /// It is `None` until the first barrier arrives.
     barriers: Option<Barriers>,
-    /// The master's time from the latest reply, and until when the sessions use it.
-    masters_time: Option<(StampFloor, u64)>,
+    /// The latest time that the master has sent, with its ballot.
+    masters_time: Option<(Ballot, StampFloor)>,
+    /// On the master: the messages with a time that the published status does not have yet.
+    unpublished: Vec<(NodeId, NodeMessage)>,
 }
 
 /// The reads that share one read index.
@@ -115,19 +116,38 @@ impl Driver {
             None => read_index.stamp_ms.saturating_mul(1000),
         };
         read_index.stamp_ms = stamp_us / 1000;
-        // A delayed reply must not turn back the time of the reads that are running.
-        let shown_us = self.masters_time().map_or(0, |floor| floor.stamp_us(self.now_us));
-        let floor = StampFloor::at(stamp_us.max(shown_us), self.now_us);
-        self.replica_reads.masters_time = Some((floor, self.now_us + MASTERS_TIME_VALID_US));
+        self.note_masters_time(ballot, stamp_us);
         self.replica.note_chosen(ballot, read_index.index);
         self.replica_reads.granted.push_back((round, read_index));
     }
 
-    /// Returns the time for the sessions of a replica that is serving consistent reads.
+    /// Records a time that the master of `ballot` has sent. A delayed message does not turn the time back.
+    pub(super) fn note_masters_time(&mut self, ballot: Ballot, stamp_us: u64) {
+        let known = &mut self.replica_reads.masters_time;
+        if known.is_none_or(|(of, floor)| (of, floor.stamp_us(self.now_us)) < (ballot, stamp_us)) {
+            *known = Some((ballot, StampFloor::at(stamp_us, self.now_us)));
+        }
+    }
+
+    /// Returns the time for the sessions of a replica that offers consistent reads.
     pub(super) fn masters_time(&self) -> Option<StampFloor> {
-        let (floor, until_us) = self.replica_reads.masters_time?;
-        let is_in_use = self.now_us < until_us || !self.replica_reads.granted.is_empty();
-        (is_in_use && self.lead.is_none()).then_some(floor)
+        let (_, floor) = self.replica_reads.masters_time?;
+        (self.serves_replica_reads && self.lead.is_none() && self.master().is_some())
+            .then_some(floor)
+    }
+
+    /// Sends a message with the master's time. If the receiver serves reads at that time, the message waits for
+    /// [`Driver::finish_rounds`], because it can arrive before this step ends.
+    pub(super) fn send_time(
+        &mut self,
+        to: NodeId,
+        message: NodeMessage,
+        environment: &mut dyn Environment,
+    ) {
+        match self.serves_replica_reads && !has_fault(Fault::TimeSentBeforePublished) {
+            true => self.replica_reads.unpublished.push((to, message)),
+            false => environment.send(to, message),
+        }
     }
 
     /// Keeps the followers from applying entries that this node has not applied.
@@ -169,16 +189,17 @@ impl Driver {
         }
     }
 
-    /// Lets the reads run whose index is applied. The status with the master's time must be published first.
-    pub(super) fn finish_rounds(&mut self) {
+    /// Sends the master's time, and lets the reads run whose index is applied. The status with that time must
+    /// be published first.
+    pub(super) fn finish_rounds(&mut self, environment: &mut dyn Environment) {
+        for (to, message) in self.replica_reads.unpublished.drain(..) {
+            environment.send(to, message);
+        }
         let (reads, applied, now_us) = (&mut self.replica_reads, self.applied.index, self.now_us);
         let is_due = |(round, it): &mut (Round, ReadIndex)| {
             it.index <= applied || now_us >= round.deadline_us
         };
         while let Some((round, read_index)) = reads.granted.pop_front_if(is_due) {
-            if let Some((_, until_us)) = &mut reads.masters_time {
-                *until_us = now_us + MASTERS_TIME_VALID_US;
-            }
             round.finish(&match read_index.index <= applied {
                 true => Ok(read_index),
                 false => Err(Refusal::TryAgain("this replica is too far behind the master")),
@@ -201,8 +222,8 @@ impl Driver {
         for (from, id) in requests {
             let read_index = ReadIndex {
                 index: self.replica.chosen(),
-                stamp_ms: match environment.peer_version(from) {
-                    Some(V6..) => IN_MICROSECONDS | self.stamp_us(),
+                stamp_ms: match environment.peer_version(from).unwrap_or(self.cluster_version()) {
+                    V6.. => IN_MICROSECONDS | self.stamp_us(),
                     _ => self.stamp_ms(),
                 },
                 expires_keys: self.status.write_refusal.is_none(),
@@ -228,7 +249,7 @@ impl Driver {
         };
         while let Some((to, id, read_index)) = self.replica_reads.unsent.pop_front_if(is_due) {
             let granted = Some((ballot, read_index));
-            environment.send(to, NodeMessage::ReadIndexReply { id, granted });
+            self.send_time(to, NodeMessage::ReadIndexReply { id, granted }, environment);
         }
     }
 }

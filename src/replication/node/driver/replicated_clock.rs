@@ -224,7 +224,7 @@ impl Driver {
             // The doubt goes first, so that no follower takes the time for certain.
             self.review_doubt(environment);
             for node in self.others() {
-                environment.send(node, stamp.clone());
+                self.send_time(node, stamp.clone(), environment);
             }
             self.announce_users_to_learners(environment);
         }
