@@ -243,7 +243,8 @@ impl Replica {
     pub(super) fn tick_leader(&mut self) {
         let (now_us, lease_us) = (self.now_us, self.settings.lease_us);
         self.watch_followers();
-        if self.makes_way() {
+        let is_replaceable = !self.leads_alone();
+        if is_replaceable && self.makes_way() {
             return;
         }
         let chosen = self.chosen;
@@ -253,7 +254,7 @@ impl Replica {
             leading.chosen_samples = [leading.chosen_samples[1], chosen.max(leading.adopted)];
         }
         let alive_at_us = leading.leases.ends.lease_us.max(leading.elected_at_us);
-        if now_us > alive_at_us + 2 * lease_us {
+        if is_replaceable && now_us > alive_at_us + 2 * lease_us {
             return self.step_down("it has lost its quorum");
         }
         if now_us >= leading.leases.heartbeat_at_us {

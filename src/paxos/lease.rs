@@ -157,6 +157,13 @@ impl Replica {
         self.lease_ends().read_lease_us
     }
 
+    /// Returns whether this node leads as the only voter. No other node can then be elected or take over, however
+    /// long this one is silent.
+    #[doc(hidden)]
+    pub fn leads_alone(&self) -> bool {
+        self.is_leader() && self.members.quorums.lease(NodeSet::from_iter([self.settings.node]))
+    }
+
     fn lease_ends(&self) -> LeaseEnds {
         match &self.role {
             Role::Leader(leading) => leading.leases.ends,

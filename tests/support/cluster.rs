@@ -53,13 +53,8 @@ impl Cluster {
         Cluster::start_in(TempDir::new().expect("create a directory"), 3, settings)
     }
 
-    /// Starts a cluster of one node, whose lease outlasts the stalls of a busy machine.
+    /// Starts a cluster of one node.
     pub fn single_node() -> Cluster {
-        Cluster::start_in(TempDir::new().expect("create a directory"), 1, "lease = \"5s\"")
-    }
-
-    /// Like [`Cluster::single_node`], for a test that adds members or depends on the lease.
-    pub fn single_node_with_default_lease() -> Cluster {
         Cluster::start_in(TempDir::new().expect("create a directory"), 1, "")
     }
 

@@ -156,9 +156,43 @@ fn a_learner_joins_from_a_snapshot_with_users_and_tls_and_is_promoted() {
     assert!(error.starts_with("NOAUTH"), "{error}");
 }
 
+/// Pauses the first node for four leases while it is writing, and returns the replies to requests from that time.
+fn replies_after_pause(cluster: &Cluster) -> Vec<Option<Reply>> {
+    let requests: [&[&str]; 3] = [&["SET", "a", "1"], &["SET", "b", "1"], &["GET", "missing"]];
+    let mut clients = requests.map(|_| cluster.connect(0).expect("connect"));
+    clients.iter_mut().for_each(|client| client.set_timeout(test_support::WAIT_TIMEOUT));
+    clients[0].call(&["PING"]).expect("a reply");
+    clients[0].send(requests[0]).expect("send");
+    cluster.stall(0);
+    (1..3).for_each(|at| clients[at].send(requests[at]).expect("send"));
+    std::thread::sleep(Duration::from_secs(2));
+    cluster.resume(0);
+    clients.iter_mut().map(|client| client.receive().ok()).collect()
+}
+
+#[test]
+fn only_a_single_voter_serves_without_the_others_after_a_pause() {
+    let mut cluster = Cluster::single_node();
+    let served = [Reply::OK, Reply::OK, Reply::Null].map(Some);
+    cluster.wait_until_healthy();
+    assert_eq!(replies_after_pause(&cluster), served);
+
+    let new = cluster.reserve_node();
+    join(&mut cluster, new, &["add"], &[], &[]);
+    wait_for_members(&cluster, &["n1 voter active", "n2 voter active"]);
+    cluster.stall(new);
+    let replies = replies_after_pause(&cluster);
+    assert!(replies.iter().flatten().all(|it| matches!(it, Reply::Error(_))), "{replies:?}");
+
+    cluster.resume(new);
+    cluster.wait_until_healthy();
+    remove(&mut cluster, new, "n2");
+    assert_eq!(replies_after_pause(&cluster), served);
+}
+
 #[test]
 fn invalid_changes_are_refused_with_their_reason() {
-    let cluster = Cluster::single_node_with_default_lease();
+    let cluster = Cluster::single_node();
     let add = |name: &'static str, client: &'static str| {
         ["add", name, "--client", client, "--peer", "127.0.0.1:2"]
     };

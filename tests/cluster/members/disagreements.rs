@@ -40,7 +40,7 @@ fn wipe(cluster: &Cluster, node: usize) {
 
 /// Returns a cluster that has grown from n1, and whose config file lists only that node.
 fn grown(joined: usize) -> Cluster {
-    let mut cluster = Cluster::single_node_with_default_lease();
+    let mut cluster = Cluster::single_node();
     for _ in 0..joined {
         let node = cluster.reserve_node();
         join(&mut cluster, node, &["add"], &[], &[]);

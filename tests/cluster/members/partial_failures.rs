@@ -41,7 +41,7 @@ fn a_removal_that_cannot_complete_can_be_withdrawn_and_blocks_no_replacement() {
 
 #[test]
 fn a_script_that_runs_for_long_is_no_stall() {
-    let cluster = Cluster::single_node_with_default_lease();
+    let cluster = Cluster::single_node();
     write(&cluster);
     let mut client = std::net::TcpStream::connect(cluster.address(0)).expect("connect");
     client.write_all(b"EVAL \"while true do redis.call('incr', 'a') end\" 0\r\n").expect("send");
@@ -73,7 +73,7 @@ mod hung_disk {
             cluster.plant("ARAKOON_PLANTED_HUNG_DISK", file);
             cluster.start_node(node);
         }
-        (0..2).for_each(|node| cluster.wait_until_caught_up(node));
+        (0..each.len().min(2)).for_each(|node| cluster.wait_until_caught_up(node));
         write(&cluster);
         (cluster, files)
     }
@@ -85,6 +85,18 @@ mod hung_disk {
                 run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
             String::from_utf8_lossy(&output.stdout).contains(text).then(|| output.status.success())
         })
+    }
+
+    #[test]
+    fn a_single_node_fails_writes_and_keeps_serving_reads() {
+        let (cluster, files) = start("", &[""]);
+        std::fs::write(&files[0], "").expect("create the file");
+        let reply = cluster.redis_cli(0, &["SET", "key", "new"]);
+        assert!(reply.starts_with("UNCERTAIN") || reply.starts_with("TRYAGAIN"), "{reply}");
+        assert!(!status_with(&cluster, "STALLED"));
+        assert_eq!(cluster.redis_cli(0, &["GET", "key"]), "value");
+        std::fs::remove_file(&files[0]).expect("remove the file");
+        write(&cluster);
     }
 
     #[test]

@@ -75,7 +75,7 @@ fn a_member_that_joined_while_the_node_was_down_is_compared_and_can_be_recovered
 
 #[test]
 fn a_stopped_learner_that_the_config_lacks_must_be_excluded_and_the_command_can_be_repeated() {
-    let mut cluster = Cluster::single_node_with_default_lease();
+    let mut cluster = Cluster::single_node();
     let learner = cluster.reserve_node();
     join(&mut cluster, learner, &["add"], &["--role", "learner"], &[]);
     let mut chosen = None;

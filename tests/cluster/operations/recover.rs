@@ -161,7 +161,7 @@ fn a_damaged_first_snapshot_is_replaced_before_bootstrap() {
 
 #[test]
 fn a_command_that_panics_in_the_replay_is_skipped_only_on_request() {
-    let mut cluster = Cluster::single_node_with_default_lease();
+    let mut cluster = Cluster::single_node();
     ["poison", "paid"].iter().for_each(|key| set(&cluster, key));
     cluster.kill(0);
     std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the path");

@@ -96,7 +96,7 @@ fn without_a_master_requests_fail_and_the_connection_works_again_later() {
 
 #[test]
 fn the_proxy_follows_a_cluster_whose_members_are_all_replaced() {
-    let mut cluster = Cluster::single_node_with_default_lease();
+    let mut cluster = Cluster::single_node();
     let new = cluster.reserve_node();
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
     let mut client = connect(&proxy.address);

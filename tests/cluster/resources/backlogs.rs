@@ -35,7 +35,7 @@ fn backlog(cluster: &Cluster, name: &str) -> Option<u64> {
 #[test]
 fn keys_expire_as_fast_as_clients_write_them() {
     run_alone();
-    let cluster = Cluster::single_node_with_default_lease();
+    let cluster = Cluster::single_node();
     let (began, cluster) = (Instant::now(), &cluster);
     let write = |client: usize| {
         for round in (0..).take_while(|_| began.elapsed() < Duration::from_secs(6)) {
@@ -57,7 +57,7 @@ fn keys_expire_as_fast_as_clients_write_them() {
 #[test]
 fn a_write_that_owes_much_does_not_stop_the_others() {
     run_alone();
-    let cluster = Cluster::single_node_with_default_lease();
+    let cluster = Cluster::single_node();
     let pairs = |part| (0..1000).map(|it| format!(" {part}:{it} 1")).collect::<String>();
     send(&cluster, (0..60).map(|part| format!("HSET wide{}", pairs(part))));
     send(&cluster, ["HEXPIRE wide 9999 FIELDS 1 0:0".to_owned()].into_iter());

@@ -18,7 +18,7 @@ fn slow_reads() -> [String; 3] {
 }
 
 fn start() -> (Cluster, Wire) {
-    let cluster = Cluster::single_node_with_default_lease();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     let fill =
         "for i = 1, 6000 do redis.call('HSET', i .. string.rep('a', i % 4 * 1300), 'n', i) end";

@@ -89,7 +89,7 @@ fn a_disk_read_that_takes_four_leases_does_not_cost_the_lease() {
 #[test]
 fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
     run_alone();
-    let mut cluster = Cluster::single_node_with_default_lease();
+    let mut cluster = Cluster::single_node();
     let keys: Vec<String> = (0..17).map(|number| format!("{number}-cold")).collect();
     let mset = |keys: &[String]| {
         let pairs: Vec<String> = keys.iter().map(|key| format!("{key} {key}")).collect();
@@ -128,7 +128,7 @@ fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
 #[test]
 fn many_long_reads_are_queued_instead_of_refused() {
     run_alone();
-    let cluster = Cluster::single_node_with_default_lease();
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
     for (key, first) in [("a", 0), ("b", 9_999)] {
         wire.send_words(&numbered(&["SADD", key], first..first + 10_000));

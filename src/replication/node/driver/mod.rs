@@ -336,6 +336,11 @@ impl Driver {
         inputs: impl IntoIterator<Item = Input>,
         environment: &mut dyn Environment,
     ) {
+        // A pause of the only voter leaves no outcome in doubt, so its writes get their time again.
+        let paused_us = now_us.saturating_sub(self.now_us);
+        if paused_us > write_timeout_us(self.lease_us()) / 2 && self.replica.leads_alone() {
+            self.proposals.restart_timeouts(now_us, self.replica.last().index);
+        }
         self.now_us = self.now_us.max(now_us);
         self.limit_announcements();
         self.track_peers(environment);
@@ -364,7 +369,7 @@ impl Driver {
             || !environment.admits_writes()
             || self.eviction.holds_writes();
         if waits_for_store && environment.store_makes_progress() {
-            self.proposals.wait_for_store(self.now_us, self.replica.chosen());
+            self.proposals.restart_timeouts(self.now_us, self.replica.chosen());
         }
         self.proposals.expire(self.now_us);
         self.note_contact();

@@ -171,11 +171,10 @@ impl Proposals {
     }
 
     /// Restarts the timeouts of the queued client writes and of the proposed entries up to index
-    /// `chosen`. The consensus loop calls this while the store lags behind the log but is making
-    /// progress.
-    pub fn wait_for_store(&mut self, now_us: u64, chosen: Index) {
+    /// `last`, after a delay that is no sign of a failure.
+    pub fn restart_timeouts(&mut self, now_us: u64, last: Index) {
         self.progress_us = self.progress_us.max(now_us);
-        for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= chosen) {
+        for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= last) {
             proposed.deadline_us = proposed.deadline_us.max(now_us + self.write_timeout_us);
         }
     }
@@ -291,7 +290,7 @@ mod tests {
         }
         proposals.expire(6_999_999);
         assert_eq!(*refused.lock(), [], "16 MiB may take four seconds longer");
-        proposals.wait_for_store(9_000_000, Index(5));
+        proposals.restart_timeouts(9_000_000, Index(5));
         proposals.expire(9_999_999);
         assert_eq!(*refused.lock(), []);
         proposals.expire(10_000_000);

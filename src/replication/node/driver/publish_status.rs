@@ -23,7 +23,13 @@ impl Driver {
     }
 
     pub(super) fn serves(&self) -> bool {
-        self.established() && self.now_us < self.replica.lease_until_us()
+        self.established() && self.now_us < self.serving_until_us()
+    }
+
+    /// Returns until when a leader accepts requests. The only voter needs nobody to renew its lease, so after
+    /// a pause its requests wait for the driver instead of failing. Its reads still need the read lease.
+    fn serving_until_us(&self) -> u64 {
+        if self.replica.leads_alone() { u64::MAX } else { self.replica.lease_until_us() }
     }
 
     /// Returns whether this node serves under its read lease, so that no other node can have
@@ -137,7 +143,7 @@ impl Driver {
         self.track_members();
         let established = self.established();
         let (serving_until_us, reading_until_us) = match established {
-            true => (self.replica.lease_until_us(), self.replica.read_lease_until_us()),
+            true => (self.serving_until_us(), self.replica.read_lease_until_us()),
             false => (0, 0),
         };
         let serving_from = match self.lead {
