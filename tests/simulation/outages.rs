@@ -1,4 +1,4 @@
-//! All nodes stop, and a minority returns with wall clocks that are hours wrong.
+//! All nodes stop, and a minority returns with wall clocks that are wrong.
 //!
 //! The replicated clock must never pass real time. Once all nodes have returned, it must reach real time
 //! and stay there, so that every deadline holds.
@@ -36,7 +36,9 @@ impl World {
             if is_staged {
                 nodes = vec![0, 2, 1];
             }
-            let offset_ms = if !is_staged && self.rng.bool() { 2 * HOUR_MS } else { -2 * HOUR_MS };
+            // A slow clock resumes at the time of the outage. In the last round it is behind the log.
+            let slow_ms = if round < 2 { OUTAGE_US as i64 / 1000 } else { 2 * HOUR_MS };
+            let offset_ms = if !is_staged && self.rng.bool() { 2 * HOUR_MS } else { -slow_ms };
             // The election waits for the deciding voter only in the second case.
             let last_us =
                 [0, 3_000_000, 14_000_000][if is_staged { 2 } else { self.rng.usize(..3) }];
@@ -52,8 +54,14 @@ impl World {
                 let late_us = if position > count / 2 { last_us } else { 0 };
                 self.after(OUTAGE_US + late_us, Event::Start { node, generation });
             }
-            if is_repaired {
+            if last_us > REPAIR_US {
                 self.run_until(self.now_us + OUTAGE_US + REPAIR_US);
+                // The running majority must find the time without the deciding voter.
+                if offset_ms.abs() > HOUR_MS {
+                    self.check_time_of_majority();
+                }
+            }
+            if is_repaired {
                 self.crash(wrong, false);
                 self.machines[wrong].wall_offset_ms = 0;
             }
@@ -72,6 +80,15 @@ impl World {
         let floor = machine.process.as_ref()?.status.stamp_floor;
         let stamp_ms = floor.stamp_ms(machine.clock.now_us(self.now_us));
         Some((stamp_ms as i64 - (WALL_START_MS + self.now_us / 1000) as i64).abs())
+    }
+
+    fn check_time_of_majority(&mut self) {
+        if let Some(error_ms) = self.clock_error_ms().filter(|ms| *ms > TOLERANCE_MS) {
+            self.violate(
+                "replicated clock",
+                format!("it is {error_ms} ms off while a voter is down"),
+            );
+        }
     }
 
     fn check_time_after_outage(&mut self) {

@@ -27,6 +27,7 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::TimeSentBeforePublished, crate::replica_reads::plan),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),
+    (Fault::ClockBehindLogCounts, crate::outages::plan),
     (Fault::DoubtNotPassedOn, crate::outages::plan),
 ];
 

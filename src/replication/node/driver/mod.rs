@@ -507,7 +507,7 @@ impl Driver {
             Input::Read(ReadPurpose::Apply { from, .. }, entries) => {
                 self.on_entries_read(from, entries, environment);
             }
-            Input::Applied(applied) => self.on_applied(applied),
+            Input::Applied(applied) => self.on_applied(applied, environment),
             Input::SnapshotWritten { name, size } => {
                 self.on_snapshot_written(name, size, environment);
             }
@@ -662,7 +662,7 @@ impl Driver {
         }
     }
 
-    fn on_applied(&mut self, applied: Applied) {
+    fn on_applied(&mut self, applied: Applied, environment: &dyn Environment) {
         assert!(
             applied.index >= self.applied.index,
             "applied {applied:?} after {:?}",
@@ -672,7 +672,7 @@ impl Driver {
         if let Some(lead) =
             self.lead.filter(|it| before < it.establish && it.establish <= applied.index)
         {
-            self.take_over_clock(lead);
+            self.take_over_clock(lead, environment);
         }
         self.clock.at_least(applied.stamp_ms, self.now_us);
         self.apply_queue.applied(applied.index);
