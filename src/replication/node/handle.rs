@@ -65,9 +65,10 @@ impl Published {
         // leases' ends. A thread that sees a lease then also sees the index. The index never
         // decreases, so a stale read view cannot become valid again when leadership ends.
         self.serving_from.fetch_max(status.serving_from.0, Ordering::SeqCst);
+        // It also sees the time that a new master has set.
+        self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
         self.serving_until_us.store(status.serving_until_us, Ordering::SeqCst);
         self.reading_until_us.store(status.reading_until_us, Ordering::SeqCst);
-        self.stamp_floor.store(status.stamp_floor.0, Ordering::SeqCst);
         *self.status.write() = Some(status.clone());
     }
 }
@@ -228,6 +229,12 @@ impl Handle {
     /// since the epoch.
     pub fn stamp_ms(&self) -> u64 {
         self.stamp_us() / 1000
+    }
+
+    /// Returns whether this node leads and has set its clock.
+    #[doc(hidden)]
+    pub fn has_set_clock(&self) -> bool {
+        self.published.serving_until_us.load(Ordering::SeqCst) > 0
     }
 
     /// Works like [`Handle::stamp_ms`] in microseconds.

@@ -193,6 +193,16 @@ fn whatever_describes_the_data_waits_for_the_read_lease() {
 }
 
 #[test]
+fn a_read_that_began_before_the_master_set_its_clock_is_repeated() {
+    let mut cluster = Cluster::new();
+    let client = cluster.connect("SET token valid EX 60");
+    assert_eq!(cluster.ask(client, "EXISTS token"), ":1");
+    cluster.store.0.lock().jump_ms = Some(3_600_000);
+    let early = cluster.ask(client, "EXISTS token");
+    assert_eq!(early + &cluster.take(client), ":0");
+}
+
+#[test]
 fn only_the_proxy_presents_a_standalone_server() {
     let (mut cluster, line) = (Cluster::new(), "CONFIG GET cluster-enabled");
     let client = cluster.connect("PING");

@@ -38,6 +38,8 @@ pub struct Node {
     pub unsynced_entries: u64,
     /// The current time.
     pub stamp_ms: u64,
+    /// If set, the node becomes the master during the next view, and its clock jumps by this much.
+    pub jump_ms: Option<u64>,
     /// If set, lease checks fail with this error.
     pub lease: Option<ClientRefusal>,
     /// Whether the read lease has expired, although the lease has not.
@@ -108,6 +110,8 @@ impl Backend for OneNode {
         IN_VIEW.set(Some((node.stamp_ms, node.write.clone())));
         read(&node.rows);
         IN_VIEW.set(None);
+        let jump_ms = node.jump_ms.take();
+        node.stamp_ms += jump_ms.unwrap_or(0);
         Ok(node.index)
     }
 
@@ -128,6 +132,10 @@ impl Backend for OneNode {
     }
 
     fn sort_memtables(&self) {}
+
+    fn has_set_clock(&self) -> bool {
+        self.0.lock().jump_ms.is_none()
+    }
 
     fn lease(&self, _view_index: u64) -> Result<(), ClientRefusal> {
         self.0.lock().lease.clone().map_or(Ok(()), Err)

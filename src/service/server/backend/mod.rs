@@ -114,6 +114,13 @@ pub trait Backend: Send + Sync {
     /// clock, submitted after this call, moves it to at least the returned time.
     fn stamp_ms(&self) -> u64;
 
+    /// Returns whether this node leads and has set its clock. Before that, [`Backend::stamp_ms`] can lack
+    /// the whole time for which the cluster was stopped.
+    #[doc(hidden)]
+    fn has_set_clock(&self) -> bool {
+        true
+    }
+
     /// Returns the current time of day according to the clock that timestamps log entries, in ms
     /// since the epoch.
     fn real_time_ms(&self) -> u64 {

@@ -297,6 +297,10 @@ impl Backend for NodeBackend {
         self.handle.stamp_ms()
     }
 
+    fn has_set_clock(&self) -> bool {
+        self.handle.has_set_clock()
+    }
+
     fn stamp_us(&self) -> u64 {
         self.handle.stamp_us()
     }

@@ -364,6 +364,7 @@ impl Reader {
         if cx.backend.offers_replica_reads() && !cx.is_read_only() {
             return self.view_on_replica(cx, read);
         }
+        let had_set_clock = cx.backend.has_set_clock();
         let (mut now_ms, mut attempts) = (cx.backend.stamp_ms(), 0);
         let retry = self.retry.take();
         if let Some(retry) = &retry {
@@ -396,6 +397,10 @@ impl Reader {
             })?,
         };
         serves.and_then(|()| cx.check_min_index(view_index)).map_err(NoResult::Refused)?;
+        // This node has become the master during the read, which may thus have seen expired keys.
+        if !had_set_clock && !may_be_stale {
+            return Err(retry_after_pushes(cx));
+        }
         if !observed.expired_key || may_be_stale || attempts == ATTEMPTS_MAX {
             return Ok(value);
         }
