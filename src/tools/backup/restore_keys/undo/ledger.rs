@@ -15,7 +15,7 @@ use super::groups::{ALONE, Groups};
 use super::record::{OldValue, Record};
 use crate::directory::open;
 use crate::keyspace::{ChangedKey, KeyRange, ReplicatedClock};
-use crate::store::{BULK_TAG, EntryRows, FlushProgress, FrozenView, Rows, RowsMut, Store};
+use crate::store::{BULK_TAG, EntryRows, FlushProgress, Rows, RowsMut, Store};
 
 const RECORDS: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 0];
 pub(super) const ORDER: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 1];
@@ -90,7 +90,7 @@ impl Ledger {
     /// The groups that have created keys go first, because old values may need their share of
     /// `maxmemory`. Within a group deletions go last, so that one which takes several transactions has
     /// put its data back before it removes the other copy.
-    pub fn sort(&mut self) -> anyhow::Result<FrozenView> {
+    pub fn sort(&mut self) -> anyhow::Result<&Store> {
         self.each_record(RECORDS.to_vec(), &ORDER, &|this, db, name, record| {
             let (id, group) = (this.groups.root(record.group), *this.groups.get(record.group));
             let rank = u8::from(group.has_old_values) + u8::from(group.created_bytes == 0);
@@ -104,7 +104,7 @@ impl Ledger {
             this.put(&row, Bytes::new())
         })?;
         self.commit()?;
-        Ok(self.store.freeze())
+        Ok(&self.store)
     }
 
     /// Reads the records between two rows in pages, so that `visit` can write.

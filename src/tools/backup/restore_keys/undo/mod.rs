@@ -159,7 +159,7 @@ impl WriteUndo {
         );
         let mut warnings = Vec::new();
         progress.set_total(0);
-        let parts = Parts(tracer.effects.ledger.sort()?);
+        let parts = Parts::new(tracer.effects.ledger.sort()?);
         if tracer.effects.keys > 0 {
             warnings.extend(tracer.begin_following(master, &progress)?);
         }

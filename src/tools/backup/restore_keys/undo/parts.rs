@@ -9,7 +9,7 @@ use super::record::OldValue;
 use crate::backup::restore_keys::{PIPELINE_BYTES, PIPELINE_COMMANDS};
 use crate::export::FoundKey;
 use crate::keyspace::{ReplicatedClock, View};
-use crate::store::{FrozenView, Rows};
+use crate::store::{FrozenView, Rows, Store};
 
 /// A larger group takes several transactions. With the assertions and the values, these limits keep
 /// each one below the 32 MiB of a MULTI.
@@ -49,9 +49,17 @@ impl Part {
 }
 
 /// The order of the keys and their old values, which no later write changes.
-pub(super) struct Parts(pub FrozenView);
+pub(super) struct Parts {
+    order: FrozenView,
+    /// The ledger's store. Lookups in a frozen view could use neither its row cache nor its filters.
+    values: Store,
+}
 
 impl Parts {
+    pub fn new(sorted: &Store) -> Parts {
+        Parts { order: sorted.freeze(), values: sorted.clone() }
+    }
+
     /// Visits all parts in order, as many at a time as fit into a pipeline. A part that is not whole
     /// never shares a batch with another of its group.
     pub fn each_batch(
@@ -87,7 +95,7 @@ impl Parts {
             anyhow::Ok(())
         };
         let mut added = Ok(());
-        self.0.scan(&ORDER, Some(&ORDER_END), false, &mut |row, _| {
+        self.order.scan(&ORDER, Some(&ORDER_END), false, &mut |row, _| {
             added = add(row);
             added.is_ok()
         })?;
@@ -95,6 +103,7 @@ impl Parts {
     }
 
     /// Calls `read` with the old value of a key, unless it had none or that has expired by `now_ms`.
+    /// The ledger is locked meanwhile, so `read` must not change it.
     pub fn with_old_value<T>(
         &self,
         name: &[u8],
@@ -105,7 +114,8 @@ impl Parts {
     ) -> anyhow::Result<Option<T>> {
         let Some(OldValue { space, clock_ms, ahead_ms }) = old else { return Ok(None) };
         let clock = ReplicatedClock { now_ms: clock_ms, ahead_ms };
-        let view = &View::of_copy(&self.0, space, clock);
+        let rows = self.values.read();
+        let view = &View::of_copy(&rows, space, clock);
         let Some((header, content)) = &view.row_of(name)? else { return Ok(None) };
         let delay_ms = if renews_ttls { now_ms.saturating_sub(clock.real_ms(clock_ms)) } else { 0 };
         let found = FoundKey { view, name, header, content, delay_ms };
