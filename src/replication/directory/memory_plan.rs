@@ -84,7 +84,7 @@ impl MemoryPlan {
         // Each flush gives fjall another table to search and to compact, so few large ones are best.
         let more_bytes = match engine {
             EngineKind::Sled => 0,
-            EngineKind::Fjall => left_bytes.saturating_sub(256 * MIB).min(512 * MIB) / 4,
+            EngineKind::Fjall => (left_bytes / 5).min(128 * MIB),
         };
         let engine_cache_bytes_max = engine_cache_bytes_max.max(configured_bytes / 32);
         MemoryPlan {
@@ -176,7 +176,8 @@ mod tests {
         assert_eq!(parts(256, None, EngineKind::Sled), [21, 20, 4]);
         assert_eq!(parts(1024, None, EngineKind::Sled), [170, 136, 16]);
         assert_eq!(parts(8192, None, EngineKind::Sled), [2560, 512, 160]);
-        assert_eq!(parts(1024, None, EngineKind::Fjall), [106, 164, 84]);
+        assert_eq!(parts(512, None, EngineKind::Fjall), [42, 81, 33]);
+        assert_eq!(parts(1024, None, EngineKind::Fjall), [106, 202, 84]);
         assert_eq!(parts(8192, None, EngineKind::Fjall), [2474, 1070, 512]);
     }
 
