@@ -1,6 +1,5 @@
 //! Enters the effects of each write into the ledger.
 
-use std::cell::Cell;
 use std::hash::Hasher;
 
 use bytes::Bytes;
@@ -8,7 +7,7 @@ use bytes::Bytes;
 use super::groups::ALONE;
 use super::intent::{Intent, deliveries, entry_counts};
 use super::ledger::Ledger;
-use super::losses::Losses;
+use super::losses::{Losses, adds_data};
 use super::record::{Later, NewValue, Record, WriteId};
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
@@ -68,13 +67,9 @@ impl Effects {
             }
             note_key(key.db, key.name);
             stores |= key.after.is_some();
-            let before = key.before.row_of(key.name)?.map(|(header, _)| header);
-            creates |= before.is_none();
-            if let Some(header) = before.filter(|it| it.gone_ms() != 0) {
-                self.losses.note_expiry(key.before.clock().real_ms(header.gone_ms()));
-            }
+            creates |= key.after.is_some() && key.before.row_of(key.name)?.is_none();
             if !is_selected {
-                self.losses.note();
+                self.losses.note_change(intent, &key)?;
                 omitted.get_or_insert_with(owned);
                 return Ok(());
             }
@@ -149,6 +144,10 @@ impl Effects {
             // What another write has stored in between is lost now, so that write settles nothing.
             Some(known) => Record { later: known.later.min(Later::Edited), ..known },
         };
+        if let Some(after) = key.after {
+            let before = key.before.row_of(key.name)?.map(|(header, _)| header);
+            record.has_additions |= adds_data(before, after);
+        }
         record.new = key.after.map(|header| NewValue::of(header, key.before.clock()));
         record.group = self.ledger.groups.join(record.group, group);
         let group = self.ledger.groups.get(record.group);
@@ -167,17 +166,17 @@ impl Effects {
         intent: &Intent,
         difference: &Difference,
     ) -> anyhow::Result<()> {
-        // An old value may not return once another write has reached its key, or one of its group.
-        let (holds_back, is_undo) = (Cell::new(false), !intent.markers.is_empty());
+        let is_undo = !intent.markers.is_empty();
         for (&(db, name), _) in intent.named.iter().filter(|(_, it)| **it == Later::Deleted) {
             self.ledger.edit(db, name, |it| {
-                holds_back.set(true);
+                if !is_undo {
+                    self.losses.note_use(it);
+                }
                 it.note_deletion(write);
             })?;
         }
         for (db, range) in &intent.ranges {
             self.ledger.edit_range(*db, range, &|record| {
-                holds_back.set(true);
                 if record.later < Later::Deleted {
                     record.note_change(write, Later::Deleted);
                 }
@@ -188,8 +187,8 @@ impl Effects {
                 self.losses.note_change(intent, &key)?;
             }
             let Some(mut record) = self.ledger.get(key.db, key.name)? else { return Ok(()) };
-            if !record.is_source && self.ledger.groups.get(record.group).has_old_values {
-                holds_back.set(true);
+            if !is_undo {
+                self.losses.note_use(&record);
             }
             match (intent.named.get(&(key.db, key.name)), key.after) {
                 (_, None) if record.is_source => record.note_change(write, Later::Deleted),
@@ -211,9 +210,6 @@ impl Effects {
             }
             self.ledger.set(key.db, key.name, &record)
         })?;
-        if holds_back.get() && !is_undo {
-            self.losses.note();
-        }
         for (db, marker) in &intent.markers {
             let Some(mut record) = self.ledger.get(*db, marker.name)? else { continue };
             if marker.is_copy {

@@ -1,55 +1,47 @@
 //! Notices when data disappears that a client may have read, and then stored with a selected write.
 //!
 //! The log does not show what a client has read, and a copy can have any form. So contents are not compared:
-//! once any such data is gone, every value from a client may be its only copy, and the undo keeps them all.
+//! once any older key is deleted or loses elements, every value from a client may be the only copy.
 
 use super::intent::Intent;
-use super::record::Later;
-use crate::keyspace::ChangedKey;
+use super::record::Record;
+use crate::keyspace::{ChangedKey, Header, Type};
 
 pub(super) struct Losses {
     /// The index of the last selected write, which cannot have copied from a key that was created later.
     last_index: u64,
-    /// The time of day from which some data is gone.
-    first_ms: u64,
+    pub has_any: bool,
 }
 
 impl Losses {
     pub fn new(last_index: u64) -> Losses {
-        Losses { last_index, first_ms: u64::MAX }
+        Losses { last_index, has_any: false }
     }
 
-    pub fn any_at(&self, now_ms: u64) -> bool {
-        self.first_ms <= now_ms
-    }
-
-    /// Notes that data is gone, or that an old value may not return.
-    pub fn note(&mut self) {
-        self.first_ms = 0;
-    }
-
-    /// Notes that an old value does not return after this time of day.
-    pub fn note_expiry(&mut self, gone_ms: u64) {
-        self.first_ms = self.first_ms.min(gone_ms);
-    }
-
-    /// Notes the change of a key by a write that stays.
+    /// Notes a change that is not undone.
     pub fn note_change(&mut self, intent: &Intent, key: &ChangedKey) -> anyhow::Result<()> {
-        if self.first_ms == 0 {
+        if self.has_any {
             return Ok(());
         }
         let Some((before, _)) = key.before.row_of(key.name)? else { return Ok(()) };
-        let id = (key.db, key.name);
         let removes = key.after.is_none_or(|after| {
-            after.created != before.created
-                || after.size < before.size
-                || after.gone_ms() != 0 && before.gone_ms() == 0
-                || before.kind.is_collection() && intent.reduced.contains(&id)
-                || intent.named.get(&id).is_none_or(|it| *it > Later::Edited)
+            before.kind.is_collection()
+                && (after.size < before.size || intent.reduced.contains(&(key.db, key.name)))
         });
-        if removes && before.created.index <= self.last_index {
-            self.note();
-        }
+        self.has_any = removes && before.created.index <= self.last_index;
         Ok(())
     }
+
+    /// Notes that another write has reached a key. If a selected write has deleted it, it does not return.
+    pub fn note_use(&mut self, record: &Record) {
+        self.has_any |= record.old.is_some() && record.new.is_none();
+    }
+}
+
+/// Returns whether a change has created a value, or has added elements to one.
+pub(super) fn adds_data(before: Option<Header>, after: Header) -> bool {
+    before.is_none_or(|before| {
+        let has_grown = after.size > before.size || after.created != before.created;
+        after.kind != before.kind || after.kind != Type::String && has_grown
+    })
 }

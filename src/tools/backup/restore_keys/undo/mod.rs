@@ -5,7 +5,7 @@
 //!    notes in its `record` what others have done to it since. Writes that share a key form `groups`.
 //! 2. `survey` reads the keys' versions in the cluster, and applies the rules of `decision`.
 //! 3. `writer` decides again, and sets each group back in one transaction that asserts those versions.
-//!    A `marker` in that transaction tells later runs what is done. After `losses` of data, it renames the
+//!    A `marker` in that transaction tells later runs what is done. After `losses` of data, it can rename the
 //!    values that it would otherwise discard.
 //!
 //! Beyond the two temporary stores, memory grows by one byte for each key and sixteen for each write.
@@ -111,6 +111,7 @@ pub struct WriteUndo {
     options: Options,
     /// What the second name of a key begins with, if both of its values are kept.
     prefix: Option<Bytes>,
+    keeps_last_copies: bool,
     /// Whether the user has the right to the keys that markers name.
     may_mark: bool,
     /// The streams of the cluster's feeds.
@@ -196,6 +197,7 @@ impl WriteUndo {
             tracer,
             options,
             prefix,
+            keeps_last_copies: false,
             may_mark,
             feeds,
             warnings,
@@ -208,6 +210,12 @@ impl WriteUndo {
     #[doc(hidden)]
     pub fn keep_both(&mut self, prefix: Option<Bytes>) {
         self.prefix = prefix;
+    }
+
+    /// Renames the values that may be the last copy of some data, instead of discarding them.
+    #[doc(hidden)]
+    pub fn keep_last_copies(&mut self, keeps: bool) {
+        self.keeps_last_copies = keeps;
     }
 
     /// Returns the number of selected writes, and of the keys that they have changed.

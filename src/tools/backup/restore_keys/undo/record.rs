@@ -27,6 +27,8 @@ pub(super) struct Record {
     pub is_undone: bool,
     /// Whether an undo has restored the old value under another name.
     pub is_copied: bool,
+    /// Whether a selected write has created the key, or has added elements to it.
+    pub has_additions: bool,
 }
 
 /// What other writes have done to a key. Of several, the greatest counts.
@@ -85,6 +87,7 @@ impl Record {
             read: None,
             is_undone: false,
             is_copied: false,
+            has_additions: false,
         }
     }
 

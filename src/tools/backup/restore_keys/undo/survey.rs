@@ -32,6 +32,12 @@ pub(super) struct Decided<'k> {
 }
 
 impl Decided<'_> {
+    /// Returns whether `step` takes away a key or elements that may be the only copy of some data.
+    fn removes_copy(&self, key: &Observed, step: Step) -> bool {
+        let drops = step == Step::SetBack { saves: false };
+        drops && key.exists() && key.record.has_additions && self.may_be_last_copy
+    }
+
     pub fn sets_back(&self) -> bool {
         self.steps.iter().any(|(_, step)| matches!(step, Step::SetBack { .. }))
     }
@@ -101,9 +107,7 @@ impl<'a> Observer<'a> {
         let mut tracer = undo.tracer.lock();
         tracer.follow(master, progress)?;
         let now_ms = self.clock.now_ms();
-        // Unread writes may have removed data too, but keeping a value needs the right to its new name.
-        let has_loss =
-            tracer.effects.losses.any_at(now_ms) || undo.may_mark && !tracer.is_following();
+        let has_loss = tracer.effects.losses.has_any;
         let ledger = &mut tracer.effects.ledger;
         let mut all = Vec::new();
         for part in parts {
@@ -161,7 +165,7 @@ impl WriteUndo {
                     progress.add(u64::from(!key.record.is_source));
                     kept += u64::from(self.keeps_last_copy(decided, key, *step));
                     self.announce(decided, key, *step, &mut plan, &mut findings);
-                    for risk in risks_of(decided, key, *step, self.policy().discards()) {
+                    for risk in risks_of(decided, key, *step, self) {
                         *risks.entry(risk).or_insert(0) += 1;
                     }
                 }
@@ -212,10 +216,9 @@ impl WriteUndo {
         }
     }
 
-    /// Returns whether `step` keeps the present value although the operator has not asked for that.
+    /// Returns whether `step` keeps the present value because it may be a last copy.
     pub(super) fn keeps_last_copy(&self, decided: &Decided, key: &Observed, step: Step) -> bool {
-        let drops = step == Step::SetBack { saves: false };
-        drops && key.exists() && decided.may_be_last_copy && !self.policy().discards()
+        self.keeps_last_copies && !self.policy().discards() && decided.removes_copy(key, step)
     }
 
     /// Returns the name under which `step` keeps a second value of the key.
@@ -276,13 +279,13 @@ fn risks_of(
     decided: &Decided,
     key: &Observed,
     step: Step,
-    discards: bool,
+    undo: &WriteUndo,
 ) -> impl Iterator<Item = &'static str> {
     const _: () = assert!(PART_KEYS_MAX == 20_000, "a warning names the limit");
     let (sets_back, drops) =
         (matches!(step, Step::SetBack { .. }), step == Step::SetBack { saves: false });
-    let is_loss =
-        loss(decided.group, &decided.facts).is_some() || discards && decided.may_be_last_copy;
+    let (discards, removes_copy) = (undo.policy().discards(), decided.removes_copy(key, step));
+    let is_loss = loss(decided.group, &decided.facts).is_some() || discards && removes_copy;
     let risks = [
         (
             drops && key.is_written(),
@@ -291,6 +294,10 @@ fn risks_of(
         (
             drops && key.exists() && is_loss,
             "--replace may remove the only copy of data whose source is gone; add --keep-both",
+        ),
+        (
+            removes_copy && !discards && !undo.keeps_last_copies,
+            "this may remove the only copy of data that was deleted since, unless you add --strict",
         ),
         (
             drops && key.has_expired(),

@@ -18,11 +18,10 @@ fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
     let cluster = Cluster::single_node();
     let script = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
     for (data, mistake, removal) in [
-        ("MSET a ann@example.com b 1", "SET b ann@example.com", "DEL a"),
+        ("SET a ann@example.com", "SET b ann@example.com", "DEL a"),
         ("SET a ann,30", "HSET b name ann; HSET b age 30", "UNLINK a"),
         ("RPUSH a 1 2 3", "SET b [1,2]", "LTRIM a 2 -1"),
-        ("SET a 1", "SADD c 1; RENAME c b", "SET a moved"),
-        ("SET a 1", "SADD b 1", "EXPIRE a 3600"),
+        ("SET a 1", "SADD c 1; RENAME c b", "GETDEL a"),
         ("SELECT 1; SET a 1", "RPUSH b 1", "SELECT 1; FLUSHDB"),
         ("SET a 1; HSET b g 2", script, "DEL a"),
         // The source does not return, although its deletion is selected too.
@@ -30,7 +29,7 @@ fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
     ] {
         run(&cluster, &format!("FLUSHALL; {data}"));
         let before = run(&cluster, "DUMP b");
-        let undo = undo_after(&cluster, mistake).replace(" --strict", "");
+        let undo = undo_after(&cluster, mistake);
         let copy = run(&cluster, "DUMP b");
         run(&cluster, removal);
         arakoon(&cluster, &undo).succeeds_with(&["will keep 1 value", "has kept 1 value"]);
@@ -45,7 +44,8 @@ fn nothing_is_kept_that_cannot_be_a_last_copy() {
     let cluster = Cluster::single_node();
     for (mistake, later) in [
         ("SADD b 1; DEL a", "PING"),
-        ("SADD b 1", "RPUSH list 3; SET newer 1; DEL newer"),
+        ("SADD b 1", "RPUSH list 3; SET a 2 EX 3600; SET newer 1; DEL newer"),
+        ("SET a wrong", "LPOP list"),
         ("RENAME a b", "LPOP list"),
     ] {
         run(&cluster, "FLUSHALL; SET a 1; RPUSH list 1 2");
@@ -54,6 +54,16 @@ fn nothing_is_kept_that_cannot_be_a_last_copy() {
         arakoon(&cluster, &undo).succeeds_with(&["Restored"]);
         assert_eq!(shown(&cluster, "EXISTS a list; DBSIZE"), ":2 :2", "{mistake}");
     }
+}
+
+#[test]
+fn without_strict_the_plan_warns_and_no_key_is_added() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SET a 1");
+    let undo = undo_after(&cluster, "RPUSH b 1").replace(" --strict", "");
+    run(&cluster, "DEL a");
+    arakoon(&cluster, &undo).succeeds_with(&["the only copy", "unless you add --strict"]);
+    assert_eq!(shown(&cluster, "DBSIZE"), ":0");
 }
 
 #[test]
