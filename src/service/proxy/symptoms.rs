@@ -35,7 +35,7 @@ const STALLS_US: u64 = 400_000;
 const UNOPENED_MIN: u64 = 4;
 /// Waits for memory are reported once there have been some for this long.
 const MEMORY_US: u64 = 500_000;
-const TROUBLES: usize = 16;
+const TROUBLES: usize = 17;
 /// Rare events are remembered for this many seconds.
 pub const HISTORY_SECONDS: usize = 60;
 
@@ -65,6 +65,7 @@ pub enum Trouble {
     Stall,
     AwaitsMemory,
     Unanswered,
+    UnexpectedTls,
 }
 
 impl Trouble {
@@ -85,12 +86,13 @@ impl Trouble {
         Trouble::Stall,
         Trouble::AwaitsMemory,
         Trouble::Unanswered,
+        Trouble::UnexpectedTls,
     ];
 
     /// Returns how many in the window are reported, even if they do not recur.
     fn reported_from(self) -> u64 {
         match self {
-            Trouble::Unaccepted | Trouble::Tls => UNOPENED_MIN,
+            Trouble::Unaccepted | Trouble::Tls | Trouble::UnexpectedTls => UNOPENED_MIN,
             // A program that stops leaves any number at once.
             Trouble::Unanswered => u64::MAX,
             _ => 1,

@@ -470,7 +470,12 @@ impl Relay {
             }
         }
         if let Some(error) = self.requests.take_error() {
-            self.context.troubles.count(Trouble::Malformed);
+            let is_tls = error == resp::Reply::error(requests::NOT_TLS);
+            self.context.troubles.count(if is_tls {
+                Trouble::UnexpectedTls
+            } else {
+                Trouble::Malformed
+            });
             error.encode(Protocol::Resp2, &mut self.to_client);
             self.is_closing = true;
         }

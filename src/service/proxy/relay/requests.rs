@@ -72,6 +72,8 @@ impl Queued {
     }
 }
 
+pub const NOT_TLS: &str = "ERR Protocol error: this port speaks the Redis protocol, not TLS";
+
 #[derive(Default)]
 pub struct Requests {
     input: BytesMut,
@@ -91,9 +93,7 @@ impl Requests {
     pub fn receive(&mut self, bytes: &[u8]) {
         if !std::mem::replace(&mut self.has_begun, true) && bytes.starts_with(&[HANDSHAKE_BYTE, 3])
         {
-            self.error = Some(Reply::error(
-                "ERR Protocol error: this port speaks the Redis protocol, not TLS",
-            ));
+            self.error = Some(Reply::error(NOT_TLS));
         }
         // A buffer that requests still share would otherwise be copied for each read.
         if self.input.capacity() - self.input.len() < bytes.len() {

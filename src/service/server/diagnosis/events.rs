@@ -188,10 +188,10 @@ fn step_after_failure(event: Event) -> &'static str {
         }
         RETRIED
         | ("MISCONF" | "CLUSTERDOWN" | "NOREPLICAS" | "TRYAGAIN" | "UNCERTAIN" | "LOADING", _) => {
-            "Read the error and the nodes' notes, which `arakoon status` shows."
+            "Read the error, and the notes in the table of nodes."
         }
         _ => {
-            "The node knows no cause beyond the text of the error, which `arakoon status` shows. Correct the \
+            "The node knows no cause beyond the text of the error. Correct the \
             request, or the data or limit that it names."
         }
     }
@@ -234,7 +234,7 @@ pub fn describe(figures: &Figures) -> Vec<Finding> {
     {
         let times = if count == 1 { "Once".to_owned() } else { format!("{count} times") };
         let evidence = format!(
-            "{times} in {period_s} s{}, a client lost its connection because {name}.",
+            "{times} in {period_s} s{}, a connection of a client or proxy was lost because {name}.",
             ago(age_s)
         );
         let finding = LOST_CONNECTIONS.with_step(step_after_loss(event)).on(node, evidence);

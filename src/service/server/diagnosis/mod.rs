@@ -42,8 +42,8 @@ use crate::status::diagnosis::Finding;
 
 /// A finding that lasts or returns is logged again after this time.
 const LOG_EVERY_US: u64 = 600_000_000;
-const NO_CAUSE: &str = "The cause is unknown to this node. Look at the other nodes and at a write's time in \
-    `arakoon status`, and at `arakoon top`.";
+const NO_CAUSE: &str = "The cause is unknown to this node. Check first whether other nodes are unreachable or have \
+    findings. Then look at a write's time, and at `arakoon top`.";
 
 /// A kind of finding: its name, and the next step.
 #[derive(Clone, Copy)]

@@ -48,6 +48,11 @@ fn meaning(trouble: Trouble) -> (Cause, &'static str, &'static str) {
         Trouble::Tls => {
             (lost, "has failed # times to establish TLS with a client", "Read that proxy's log.")
         }
+        Trouble::UnexpectedTls => (
+            lost,
+            "has closed # connections that began with TLS, which is off on its port",
+            "Use redis:// instead of rediss:// in those clients, or turn on TLS in that proxy.",
+        ),
         Trouble::Malformed => (
             lost,
             "has closed # connections whose request was malformed or too large",
