@@ -62,7 +62,8 @@ pub struct UndoArgs {
     #[arg(long, value_name = "PREFIX", requires = "undo", conflicts_with = "until", value_parser = NonEmptyStringValueParser::new())]
     keep_both: Option<String>,
     /// Exit with 1 after any incomplete undo, even if it has left only keys that others have written since.
-    /// Also keep values under other names if they may be the last copy of deleted data.
+    /// Also keep values under other names if they may be the last copy of deleted data, and leave moved
+    /// data alone if its undo needs several transactions.
     #[arg(long, requires = "undo", conflicts_with = "until")]
     strict: bool,
 }
@@ -85,7 +86,7 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
         WriteUndo::trace(&mut backup, &mut master, &writes, args.replay(), &spool, args.options());
     let (mut undo, mut listing) = (undo.map_err(unchanged)?, Listing::new(args));
     undo.keep_both(keep_both.clone().map(Into::into));
-    undo.keep_last_copies(*strict || keep_both.is_some());
+    undo.set_strict(*strict || keep_both.is_some());
     let plan = undo.survey(&mut master, &mut |findings| {
         findings
             .iter()

@@ -75,7 +75,7 @@ pub enum Reason {
     PartnerExpired,
     /// Its group holds a copy of data that its source may have lost.
     SourceLost,
-    /// Its group may have moved data and needs several transactions, so a write could stop it halfway.
+    /// Its group may have moved data and needs several transactions, so clients would see it partly set back.
     TooLarge,
 }
 
@@ -104,6 +104,8 @@ pub(super) type Facts = BTreeSet<Fact>;
 pub(super) struct Policy {
     pub replaces: bool,
     pub keeps_both: bool,
+    /// Whether clients must never see moved data partly set back.
+    pub is_strict: bool,
 }
 
 impl Policy {
@@ -137,7 +139,7 @@ impl Policy {
             return Step::Ignore;
         }
         let loss = loss(group, facts);
-        let is_too_large = group.moves && facts.contains(&Fact::Divided);
+        let is_too_large = self.is_strict && group.moves && facts.contains(&Fact::Divided);
         let obstacle = match () {
             () if group.is_cut => Some(Reason::PartnerNotSelected),
             () if self.replaces => None,

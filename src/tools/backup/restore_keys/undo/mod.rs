@@ -111,7 +111,7 @@ pub struct WriteUndo {
     options: Options,
     /// What the second name of a key begins with, if both of its values are kept.
     prefix: Option<Bytes>,
-    keeps_last_copies: bool,
+    is_strict: bool,
     /// Whether the user has the right to the keys that markers name.
     may_mark: bool,
     /// The streams of the cluster's feeds.
@@ -197,7 +197,7 @@ impl WriteUndo {
             tracer,
             options,
             prefix,
-            keeps_last_copies: false,
+            is_strict: false,
             may_mark,
             feeds,
             warnings,
@@ -212,10 +212,11 @@ impl WriteUndo {
         self.prefix = prefix;
     }
 
-    /// Renames the values that may be the last copy of some data, instead of discarding them.
+    /// Renames the values that may be the last copy of some data, and begins no move that needs several
+    /// transactions.
     #[doc(hidden)]
-    pub fn keep_last_copies(&mut self, keeps: bool) {
-        self.keeps_last_copies = keeps;
+    pub fn set_strict(&mut self, is_strict: bool) {
+        self.is_strict = is_strict;
     }
 
     /// Returns the number of selected writes, and of the keys that they have changed.
@@ -225,7 +226,11 @@ impl WriteUndo {
     }
 
     fn policy(&self) -> Policy {
-        Policy { replaces: self.options.replaces, keeps_both: self.prefix.is_some() }
+        Policy {
+            replaces: self.options.replaces,
+            keeps_both: self.prefix.is_some(),
+            is_strict: self.is_strict,
+        }
     }
 
     fn sees_markers(&self) -> bool {

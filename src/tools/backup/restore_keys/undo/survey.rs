@@ -49,7 +49,7 @@ pub(super) struct Observer<'a> {
     clock: ClusterClock,
     /// The facts of the groups that have several parts.
     large: BTreeMap<u32, Facts>,
-    /// Those of them that have moved no data, and of which a part is set back.
+    /// Those of them of which a part is set back.
     begun: BTreeSet<u32>,
 }
 
@@ -82,7 +82,7 @@ impl<'a> Observer<'a> {
 
     /// Notes that the transaction of a part has committed.
     pub fn note_written(&mut self, decided: &Decided) {
-        if !decided.part.is_whole && !decided.group.moves && decided.sets_back() {
+        if !decided.part.is_whole && decided.sets_back() {
             self.begun.insert(decided.part.group);
         }
     }
@@ -100,7 +100,7 @@ impl<'a> Observer<'a> {
         parts: &'k [Part],
         progress: &Progress,
     ) -> anyhow::Result<Vec<Decided<'k>>> {
-        let (undo, policy) = (self.undo, self.undo.policy());
+        let undo = self.undo;
         let names = parts.iter().flat_map(|part| &part.keys).map(|key| (key.db, key.name.clone()));
         let mut versions = versions_of(master, names)?.into_iter();
         // The log is read second, so that it explains each of those versions.
@@ -125,9 +125,14 @@ impl<'a> Observer<'a> {
                 let later = record.later_at(version, now_ms);
                 keys.push(Observed { key, record, version, later, old_value, is_feed });
             }
+            let mut policy = undo.policy();
+            // A move that is begun must be completed, and what clients write meanwhile must not be lost.
+            if group.moves && !policy.replaces && self.begun.contains(&part.group) {
+                (policy.replaces, policy.keeps_both) = (true, true);
+            }
             let mut facts = policy.facts(group, &keys);
             if let Some(known) = self.large.get_mut(&part.group) {
-                // Only a write stops a group that is begun, and an expiry does not.
+                // An expiry since the first reading does not stop the group.
                 known.extend(facts.into_iter().filter(|fact| *fact != Fact::Expired));
                 facts = known.clone();
                 facts.insert(Fact::Divided);
@@ -218,7 +223,7 @@ impl WriteUndo {
 
     /// Returns whether `step` keeps the present value because it may be a last copy.
     pub(super) fn keeps_last_copy(&self, decided: &Decided, key: &Observed, step: Step) -> bool {
-        self.keeps_last_copies && !self.policy().discards() && decided.removes_copy(key, step)
+        self.is_strict && !self.policy().discards() && decided.removes_copy(key, step)
     }
 
     /// Returns the name under which `step` keeps a second value of the key.
@@ -228,12 +233,12 @@ impl WriteUndo {
         key: &Observed,
         step: Step,
     ) -> Option<Bytes> {
-        if self.keeps_last_copy(decided, key, step) {
+        let keeps_both = matches!(step, Step::Copy | Step::SetBack { saves: true });
+        if self.keeps_last_copy(decided, key, step) || keeps_both && self.prefix.is_none() {
             let (index, item) = key.record.first;
             let prefix = format!("{PREFIX}kept:{index}.{item}:");
             return Some([prefix.as_bytes(), &key.key.name[..]].concat().into());
         }
-        let keeps_both = matches!(step, Step::Copy | Step::SetBack { saves: true });
         let prefix = self.prefix.as_ref().filter(|_| keeps_both)?;
         Some([&prefix[..], &key.key.name[..]].concat().into())
     }
@@ -296,7 +301,7 @@ fn risks_of(
             "--replace may remove the only copy of data whose source is gone; add --keep-both",
         ),
         (
-            removes_copy && !discards && !undo.keeps_last_copies,
+            removes_copy && !discards && !undo.is_strict,
             "this may remove the only copy of data that was deleted since, unless you add --strict",
         ),
         (

@@ -247,6 +247,17 @@ impl Writer<'_> {
             };
             self.kept +=
                 u64::from(refusal.is_none() && self.undo.keeps_last_copy(decided, key, *step));
+            if refusal.is_none()
+                && key.is_written()
+                && self.undo.prefix.is_none()
+                && let Some(other) = self.undo.other_name(decided, key, *step)
+            {
+                let [key, other] = [name, &other].map(|it| describe_key(db.into(), it));
+                let value = if *step == Step::Copy { "Its old" } else { "That" };
+                self.tally.progress.note(&format!(
+                    "WARNING: the {key} was written meanwhile. {value} value is now in the {other}."
+                ));
+            }
             let refusal = refusal.filter(|_| step.writes());
             self.tally.add(db, name, refusal.map_or(Ok(fate), |text| Err(text.to_owned())))?;
         }

@@ -7,7 +7,7 @@ use super::{arakoon, finish, held_undo, run, shown};
 
 /// Returns the only name under which an undo has kept a value.
 #[track_caller]
-fn kept_name(cluster: &Cluster) -> String {
+pub(super) fn kept_name(cluster: &Cluster) -> String {
     let names = shown(cluster, "KEYS arakoon:restoring:kept:*");
     let [_, name, _] = names.split('"').collect::<Vec<_>>()[..] else { panic!("kept {names}") };
     name.to_owned()

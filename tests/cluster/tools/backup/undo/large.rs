@@ -2,6 +2,7 @@
 
 use test_support::Cluster;
 
+use super::copies::kept_name;
 use super::incidents::undo_after;
 use super::{DELETE_MATCHING, arakoon, fill, finish, held_undo, next_command, run, shown};
 
@@ -28,7 +29,7 @@ fn a_deletion_that_has_begun_to_return_leaves_only_the_written_key() {
 fn a_swap_returns_completely_or_not_at_all() {
     let cluster = node_with_long_names();
     run(&cluster, "SET 0 20");
-    let refused = arakoon(&cluster, &undo_after(&cluster, "SWAPDB 0 1").replace(" --strict", ""));
+    let refused = arakoon(&cluster, &undo_after(&cluster, "SWAPDB 0 1"));
     refused.fails_with(&["will be INCOMPLETE", "Nothing was changed"]);
     assert_eq!(shown(&cluster, "DBSIZE"), ":0");
     let next = next_command(&refused, "--replace");
@@ -40,5 +41,19 @@ fn a_swap_returns_completely_or_not_at_all() {
     let prefix = next.split(' ').find(|it| it.starts_with("new:")).expect("a prefix");
     let read = format!("DBSIZE; MGET 0 last {prefix}0 {prefix}last");
     assert_eq!(shown(&cluster, &read), r#":284 ["20", "10", "1", "1"]"#);
+    assert!(shown(&cluster, "SELECT 1; DBSIZE").ends_with(":0"));
+}
+
+#[test]
+fn without_strict_a_swap_that_has_begun_to_return_is_completed() {
+    let cluster = node_with_long_names();
+    let undo = undo_after(&cluster, "SWAPDB 0 1").replace(" --strict", "");
+    let (running, resume) = held_undo(&cluster, &undo);
+    run(&cluster, "INCR last");
+    resume.send(false).expect("the relay waits");
+    let outcome = finish(running);
+    let kept = kept_name(&cluster);
+    outcome.succeeds_with(&["Restored 562 keys", "was written meanwhile", &kept]);
+    assert_eq!(shown(&cluster, &format!("DBSIZE; MGET last {kept}")), r#":282 ["10", "1"]"#);
     assert!(shown(&cluster, "SELECT 1; DBSIZE").ends_with(":0"));
 }

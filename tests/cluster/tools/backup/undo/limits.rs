@@ -76,8 +76,7 @@ fn keys_that_exceed_the_limits_of_one_write_take_several() {
 fn a_move_that_exceeds_them_is_not_begun() {
     let cluster = Cluster::single_node();
     run(&cluster, "MSET a 1 b 2 c 3; SWAPDB 0 1");
-    let refused =
-        arakoon(&cluster, &limited_undo(&cluster, "--command swapdb").replace(" --strict", ""));
+    let refused = arakoon(&cluster, &limited_undo(&cluster, "--command swapdb"));
     refused.fails_with(&["Restored 0 keys", "is INCOMPLETE for 6 keys"]);
     assert!(!refused.has(&["meanwhile"]) && shown(&cluster, "DBSIZE") == ":0");
     arakoon(&cluster, &next_command(&refused, "--replace")).succeeds_with(&["Restored 6 keys"]);
