@@ -67,7 +67,8 @@ impl Effects {
             }
             note_key(key.db, key.name);
             stores |= key.after.is_some();
-            creates |= key.after.is_some() && key.before.row_of(key.name)?.is_none();
+            let is_new = key.after.is_some() && key.before.row_of(key.name)?.is_none();
+            creates |= is_new;
             if !is_selected {
                 self.losses.note_change(intent, &key)?;
                 omitted.get_or_insert_with(owned);
@@ -75,6 +76,9 @@ impl Effects {
             }
             if self.keys % 1000 == 999 {
                 report(self.keys + 1);
+            }
+            if key.after.is_some() && !is_new && intent.has_input {
+                self.losses.note_overwrite(&difference.views(key.db).1, key.name)?;
             }
             self.add_changed(write, group, &key)
         })?;

@@ -27,6 +27,8 @@ pub(super) struct Decided<'k> {
     pub steps: Vec<(Observed<'k>, Step)>,
     /// Whether its present values may be the only copy of data that a client has read elsewhere.
     pub may_be_last_copy: bool,
+    /// Whether that includes the values which have only overwritten others.
+    pub includes_overwrites: bool,
     /// The time of day for which the steps hold.
     pub now_ms: u64,
 }
@@ -35,7 +37,8 @@ impl Decided<'_> {
     /// Returns whether `step` takes away a key or elements that may be the only copy of some data.
     fn removes_copy(&self, key: &Observed, step: Step) -> bool {
         let drops = step == Step::SetBack { saves: false };
-        drops && key.exists() && key.record.has_additions && self.may_be_last_copy
+        let may_be_copy = key.record.has_additions || self.includes_overwrites;
+        drops && key.exists() && may_be_copy && self.may_be_last_copy
     }
 
     pub fn sets_back(&self) -> bool {
@@ -108,6 +111,7 @@ impl<'a> Observer<'a> {
         tracer.follow(master, progress)?;
         let now_ms = self.clock.now_ms();
         let has_loss = tracer.effects.losses.has_any;
+        let includes_overwrites = tracer.effects.losses.has_string;
         let ledger = &mut tracer.effects.ledger;
         let mut all = Vec::new();
         for part in parts {
@@ -143,7 +147,15 @@ impl<'a> Observer<'a> {
             let steps: Vec<_> = keys.iter().map(|key| policy.step(group, &facts, key)).collect();
             let steps = keys.into_iter().zip(steps).collect();
             let may_be_last_copy = has_loss && group.has_input;
-            all.push(Decided { part, group, facts, steps, may_be_last_copy, now_ms });
+            all.push(Decided {
+                part,
+                group,
+                facts,
+                steps,
+                may_be_last_copy,
+                includes_overwrites,
+                now_ms,
+            });
         }
         Ok(all)
     }

@@ -19,6 +19,7 @@ fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
     let script = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
     for (data, mistake, removal) in [
         ("SET a ann@example.com", "SET b ann@example.com", "DEL a"),
+        ("MSET a ann@example.com b 1", "SET b ann@example.com", "DEL a"),
         ("SET a ann,30", "HSET b name ann; HSET b age 30", "UNLINK a"),
         ("RPUSH a 1 2 3", "SET b [1,2]", "LTRIM a 2 -1"),
         ("SET a 1", "SADD c 1; RENAME c b", "GETDEL a"),
@@ -45,7 +46,7 @@ fn nothing_is_kept_that_cannot_be_a_last_copy() {
     for (mistake, later) in [
         ("SADD b 1; DEL a", "PING"),
         ("SADD b 1", "RPUSH list 3; SET a 2 EX 3600; SET newer 1; DEL newer"),
-        ("SET a wrong", "LPOP list"),
+        ("SET a a-wrong-value", "LPOP list"),
         ("RENAME a b", "LPOP list"),
     ] {
         run(&cluster, "FLUSHALL; SET a 1; RPUSH list 1 2");
