@@ -10,7 +10,7 @@ use crate::command::outcome::Outcome;
 use crate::command::parse::{Time, TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::keyspace::{Keyspace, View};
+use crate::keyspace::{Keyspace, V1, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -152,7 +152,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "",
         summary: "Returns the replicated clock as of the last write, in milliseconds; it never goes back.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More { min_version: |_| V1, ..More::NONE },
     },
 ];
 

@@ -9,7 +9,7 @@ use crate::command::spec::Flag::{
 };
 use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Category, Flag, Group, KeySpec, More, Spec, Tip, read_kind};
-use crate::keyspace::V5;
+use crate::keyspace::{V1, V5};
 
 const MODULE_FLAGS: &[Flag] = &[Admin, NoScript, NoAsyncLoading, Protected];
 const SLOWLOG_FLAGS: &[Flag] = &[Admin, Loading, Stale];
@@ -253,6 +253,8 @@ static MEMORY_SUBCOMMANDS: &[Spec] = &[
     Spec {
         kind: read_kind!(memory_usage),
         keys: &[KeySpec::at(2, INSPECT)],
+        // A node of cluster version 0 answers this in the session, and stops if the log has it.
+        more: More { min_version: |_| V1, ..More::NONE },
         ..MEMORY
             .subcommand(
                 "memory|usage",
