@@ -245,8 +245,12 @@ impl Writer<'_> {
                 _ if key.has_expired() && action != Action::Delete => Fate::Expired,
                 _ => Fate::Restored,
             };
-            self.kept +=
-                u64::from(refusal.is_none() && self.undo.keeps_last_copy(decided, key, *step));
+            // A source that is lost during the undo makes a begun group keep its remaining values.
+            let has_lost_source = self.undo.prefix.is_none()
+                && !key.is_written()
+                && *step == Step::SetBack { saves: true };
+            let is_kept = has_lost_source || self.undo.keeps_last_copy(decided, key, *step);
+            self.kept += u64::from(refusal.is_none() && is_kept);
             if refusal.is_none()
                 && key.is_written()
                 && self.undo.prefix.is_none()

@@ -57,3 +57,15 @@ fn without_strict_a_swap_that_has_begun_to_return_is_completed() {
     assert_eq!(shown(&cluster, &format!("DBSIZE; MGET last {kept}")), r#":282 ["10", "1"]"#);
     assert!(shown(&cluster, "SELECT 1; DBSIZE").ends_with(":0"));
 }
+
+#[test]
+fn the_values_that_are_kept_for_a_source_lost_meanwhile_are_reported() {
+    let cluster = node_with_long_names();
+    run(&cluster, "SELECT 2; SET source 1");
+    let undo = undo_after(&cluster, "MULTI; SWAPDB 0 1; SELECT 2; COPY source target; EXEC");
+    let (running, resume) = held_undo(&cluster, &undo.replace(" --strict", ""));
+    run(&cluster, "SELECT 2; DEL source");
+    resume.send(false).expect("the relay waits");
+    finish(running).succeeds_with(&["has kept"]);
+    assert!(shown(&cluster, "SELECT 2; KEYS arakoon:restoring:kept:*").contains("target"));
+}
