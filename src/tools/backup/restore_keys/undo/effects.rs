@@ -78,8 +78,9 @@ impl Effects {
                 report(self.keys + 1);
             }
             if key.after.is_some() && !is_new && intent.has_input {
-                self.losses.note_overwrite(&difference.views(key.db).1, key.name)?;
+                self.losses.note_overwrite(&difference.views(key.db).1, &key)?;
             }
+            self.losses.compare_deleted(&key)?;
             self.add_changed(write, group, &key)
         })?;
         self.ledger.groups.get(group).has_input |= stores && intent.has_input;

@@ -6,7 +6,7 @@
 //! Overwritten strings are the exception, because they are the most common mistake. They count only if one of them
 //! equals a deleted string.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use super::intent::Intent;
@@ -15,38 +15,45 @@ use crate::keyspace::{ChangedKey, Header, Type, View};
 
 /// Shorter strings, such as flags and counters, are often equal by chance.
 const STRING_BYTES_MIN: u64 = 8;
+/// The keyspace may store a longer string in pages.
+const UNPAGED_BYTES_MAX: u64 = 16 << 10;
 
 pub(super) struct Losses {
     /// The index of the last selected write, which cannot have copied from a key that was created later.
     last_index: u64,
     pub has_any: bool,
-    /// The hash of each string that has overwritten another, with the first log index that has stored it.
-    strings: HashMap<u64, u64>,
-    /// Whether a key that had one of those strings earlier was deleted.
+    /// Both [`hashes`] of each string that has overwritten another.
+    strings: HashSet<u64>,
+    /// Whether a key was deleted that had one of those strings, but not from such an overwrite.
     pub has_string: bool,
 }
 
 impl Losses {
     pub fn new(last_index: u64) -> Losses {
-        Losses { last_index, has_any: false, strings: HashMap::new(), has_string: false }
+        Losses { last_index, has_any: false, strings: HashSet::new(), has_string: false }
     }
 
     /// Notes the value with which a selected write has overwritten a key.
-    pub fn note_overwrite(&mut self, after: &View, name: &[u8]) -> anyhow::Result<()> {
-        if let Some((hash, index)) = hash_and_index(after, name)? {
-            self.strings.entry(hash).or_insert(index);
+    pub fn note_overwrite(&mut self, after: &View, key: &ChangedKey) -> anyhow::Result<()> {
+        self.strings.extend(hashes(after, key)?.into_iter().flatten());
+        Ok(())
+    }
+
+    /// Compares a deleted string with those values. A selected deletion counts too, because a later write
+    /// can prevent its undo.
+    pub fn compare_deleted(&mut self, key: &ChangedKey) -> anyhow::Result<()> {
+        if key.after.is_none()
+            && !self.strings.is_empty()
+            && let Some([value, named]) = hashes(key.before, key)?
+        {
+            self.has_string |= self.strings.contains(&value) && !self.strings.contains(&named);
         }
         Ok(())
     }
 
     /// Notes a change that is not undone.
     pub fn note_change(&mut self, intent: &Intent, key: &ChangedKey) -> anyhow::Result<()> {
-        if key.after.is_none()
-            && !self.strings.is_empty()
-            && let Some((hash, index)) = hash_and_index(key.before, key.name)?
-        {
-            self.has_string |= self.strings.get(&hash).is_some_and(|stored| index < *stored);
-        }
+        self.compare_deleted(key)?;
         if self.has_any {
             return Ok(());
         }
@@ -65,14 +72,18 @@ impl Losses {
     }
 }
 
-/// Returns the hash of a string, and the index of its last write. A string in pages has the hash of its length.
-fn hash_and_index(view: &View, name: &[u8]) -> anyhow::Result<Option<(u64, u64)>> {
-    let row = view.row_of(name)?;
+/// Returns the hash of a string, and that of the string with its key. Only the length counts for a string that
+/// is long enough to have pages, so that equal strings have equal hashes in either layout.
+fn hashes(view: &View, key: &ChangedKey) -> anyhow::Result<Option<[u64; 2]>> {
+    let row = view.row_of(key.name)?;
     let string = row.filter(|(it, _)| it.kind == Type::String && it.size >= STRING_BYTES_MIN);
     Ok(string.map(|(header, content)| {
         let mut hasher = DefaultHasher::new();
-        (header.size, Some(content).filter(|it| it.len() as u64 == header.size)).hash(&mut hasher);
-        (hasher.finish(), header.version.index)
+        let is_short = header.size <= UNPAGED_BYTES_MAX;
+        (header.size, is_short.then_some(content)).hash(&mut hasher);
+        let value = hasher.finish();
+        (key.db, key.name).hash(&mut hasher);
+        [value, hasher.finish()]
     }))
 }
 

@@ -8,7 +8,8 @@
 //!    A `marker` in that transaction tells later runs what is done. After `losses` of data, it can rename the
 //!    values that it would otherwise discard.
 //!
-//! Beyond the two temporary stores, memory grows by one byte for each key and sixteen for each write.
+//! Beyond the two temporary stores, memory grows by one byte for each key, sixteen for each write, and
+//! up to about forty for each overwritten string.
 
 mod commands;
 mod decision;

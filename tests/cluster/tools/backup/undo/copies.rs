@@ -17,8 +17,13 @@ pub(super) fn kept_name(cluster: &Cluster) -> String {
 fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
     let cluster = Cluster::single_node();
     let script = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
+    let half = "x".repeat(10_000);
+    let (paged, whole) =
+        (format!("MSET a {half} b 1; APPEND a {half}"), format!("SET b {half}{half}"));
     for (data, mistake, removal) in [
         ("SET a ann@example.com", "SET b ann@example.com", "DEL a"),
+        (paged.as_str(), whole.as_str(), "DEL a"),
+        ("MSET a ann@example.com b 1", "SET b ann@example.com", "EXPIRE a 3600; DEL a"),
         ("MSET a ann@example.com b 1", "SET b ann@example.com", "DEL a"),
         ("SET a ann,30", "HSET b name ann; HSET b age 30", "UNLINK a"),
         ("RPUSH a 1 2 3", "SET b [1,2]", "LTRIM a 2 -1"),
@@ -27,6 +32,7 @@ fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
         ("SET a 1; HSET b g 2", script, "DEL a"),
         // The source does not return, although its deletion is selected too.
         ("SET a 1", "SADD b 1; DEL a", "SET a 2"),
+        ("MSET a ann@example.com b 1", "SET b ann@example.com; DEL a", "SET a 2"),
     ] {
         run(&cluster, &format!("FLUSHALL; {data}"));
         let before = run(&cluster, "DUMP b");
@@ -47,6 +53,7 @@ fn nothing_is_kept_that_cannot_be_a_last_copy() {
         ("SADD b 1; DEL a", "PING"),
         ("SADD b 1", "RPUSH list 3; SET a 2 EX 3600; SET newer 1; DEL newer"),
         ("SET a a-wrong-value", "LPOP list"),
+        ("SET b 1; SET b a-wrong-value; SET a a-wrong-value", "DEL b"),
         ("RENAME a b", "LPOP list"),
     ] {
         run(&cluster, "FLUSHALL; SET a 1; RPUSH list 1 2");
