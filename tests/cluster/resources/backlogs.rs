@@ -155,9 +155,17 @@ fn a_disk_that_an_earlier_release_has_filled_with_an_index_takes_deletions() {
         cluster.kill(0);
         cluster.set_program(0, &test_support::program());
         cluster.start_node(0);
-        for command in [&["FT.DROPINDEX", "texts"][..], &["SET", "a", "1"]] {
-            eventually(command[0], || (cluster.call(0, command).ok()? == Reply::OK).then_some(()));
-        }
-        assert_eq!(cluster.redis_cli(0, &["DBSIZE"]), "7001");
+        let accepted = |command: &[&str]| {
+            eventually(command[0], || {
+                cluster.call(0, command).ok().filter(|it| !matches!(it, Reply::Error(_)))
+            })
+        };
+        accepted(&["FT.DROPINDEX", "texts"]);
+        assert_eq!(accepted(&["DBSIZE"]), Reply::Integer(7000));
+        // That release leaves about 5 to 12 MiB free. A snapshot may take half of that, and one of all
+        // documents has over 5 MiB.
+        accepted(&["AK.DELRANGE", "[doc:H", "(doc:~"]);
+        accepted(&["SET", "a", "1"]);
+        assert!(matches!(accepted(&["DBSIZE"]), Reply::Integer(1800..2100)));
     }
 }
