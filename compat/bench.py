@@ -3,6 +3,7 @@
 
     compat/bench                            all loads beside Redis
     compat/bench --fixed-rate [--help]      waits with data of real size on limited disks, as root; not part of --all
+    compat/bench --store [--help]           starts, space and growth of one node, as root; not part of --all
     compat/bench --overview [PART...]       the manual's main tables and the chart in ten minutes; not part of --all
     compat/bench --load redis-benchmark     the same with another load generator
     compat/bench --etcd                     puts and linearizable gets beside three nodes of etcd
@@ -25,7 +26,6 @@
     compat/bench --features                 writes with AK.ONCE or a feed beside plain ones; not part of --all
     compat/bench --documents [SCALE]        JSON, indexed writes, queries and vector search; not part of --all
     compat/bench --confined                 5 GB in control groups of 1 GiB, as root; not part of --all
-    compat/bench --large                    50 million keys in a control group of 1 GiB, as root; not part of --all
     compat/bench --flushall                 disk space after FLUSHALL; not part of --all
     compat/bench --instructions [--check]   instructions for each command, by callgrind; not part of --all
     compat/bench --programs                 processor time and log bytes of real programs; not part of --all
@@ -52,11 +52,12 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
 from speed import (by_size, by_type, cliffs, cold_writes, compared_calls, compared_loads, comparison, documents,
-                   experiments, failover, features, held_up, instructions, large, memory, pipelines, plot,
+                   experiments, failover, features, held_up, instructions, memory, pipelines, plot,
                    real_programs, report, resources, security, sustained, through_proxy, transfer)
 from speed.fixed_rate import main as fixed_rate
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
 from speed.overview import parts as overview
+from speed.store import main as store
 
 MANY_KEYS = 10_000_000
 KILLS = 20
@@ -67,7 +68,7 @@ OVERVIEW_OPTIONS = {"overview", "engine", "node_memory", "repetitions", "seconds
 def parse():
     parser = argparse.ArgumentParser(
         description=__doc__.splitlines()[0], epilog="Without any of those up to --all: --redis. "
-        "See also: compat/bench --fixed-rate --help.")
+        "See also: compat/bench --fixed-rate --help, and --store --help.")
     add = parser.add_argument
     add("--overview", nargs="*", choices=overview.PARTS, metavar="PART",
         help=f"only this: the manual's main tables, in under ten minutes; the parts are {', '.join(overview.PARTS)}")
@@ -97,10 +98,8 @@ def parse():
         help="JSON, indexed writes, queries and vector search, with this fraction of the data [1]")
     add("--confined", type=int, nargs="?", const=resources.DATA_MB, metavar="MB",
         help=f"this much data within limited memory [{resources.DATA_MB}]")
-    add("--large", type=int, nargs="?", const=large.KEYS, metavar="KEYS",
-        help=f"one node with fjall and this many keys within limited memory [{large.KEYS}]")
     add("--group", type=int, default=resources.GROUP_MIB, metavar="MIB",
-        help=f"for --confined and --large: each node's control group [{resources.GROUP_MIB}]")
+        help=f"for --confined: each node's control group [{resources.GROUP_MIB}]")
     add("--flushall", type=int, nargs="?", const=resources.FLUSHED_MB, metavar="MB",
         help=f"disk space after FLUSHALL of this much data [{resources.FLUSHED_MB}]")
     add("--instructions", action="store_true", help="instructions for each command on the apply thread, by callgrind")
@@ -183,7 +182,7 @@ def parse():
     others = (arguments.gap or arguments.follower or arguments.keys or arguments.background or arguments.transfer
               or arguments.delay or arguments.types or arguments.sizes or arguments.memory or arguments.waiting
               or arguments.proxy or arguments.features or arguments.sustained or arguments.pipelines or arguments.confined or arguments.flushall
-              or arguments.large or arguments.documents or arguments.instructions or arguments.programs
+              or arguments.documents or arguments.instructions or arguments.programs
               or arguments.cliffs or arguments.cold_writes or arguments.failover or arguments.compare)
     if arguments.security and (arguments.redis or arguments.etcd or others):
         parser.error("--security cannot be combined with other measurements")
@@ -279,8 +278,6 @@ def measure(arguments):
             results["tables"] += documents.measure(setting, arguments.documents, arguments.only)
         if arguments.confined:
             results["tables"] += [resources.within_memory(setting, arguments.group, arguments.confined)]
-        if arguments.large:
-            results["tables"] += [large.measure(setting, arguments.large, arguments.group)]
         if arguments.flushall:
             results["tables"] += [resources.after_flushall(setting, arguments.flushall)]
         if arguments.instructions:
@@ -317,6 +314,8 @@ def measure(arguments):
 def main():
     if sys.argv[1:2] == ["--fixed-rate"]:
         return fixed_rate.main(sys.argv[2:])
+    if sys.argv[1:2] == ["--store"]:
+        return store.main(sys.argv[2:])
     arguments = parse()
     # So that servers are stopped and data is removed then, too.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))

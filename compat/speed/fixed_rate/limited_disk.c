@@ -1,4 +1,4 @@
-/* limited_disk IMAGE FILE MB_PER_SECOND OPERATIONS_PER_SECOND
+/* limited_disk IMAGE FILE MB_PER_SECOND OPERATIONS_PER_SECOND LATENCY_MS
  *
  * Shows IMAGE at FILE with the limits of a cloud volume. Reads and writes wait in one queue, and a flush is free.
  * The kernel's own throttle cannot do that: it has one queue for each direction and control group. */
@@ -16,7 +16,7 @@ static const double BURST_SECONDS = 0.1;
 static const double OPERATION_BYTES_MAX = 256 * 1024;
 
 static int image;
-static double bytes_per_second, operations_per_second, idle_at;
+static double bytes_per_second, operations_per_second, latency_seconds, idle_at;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
 static void wait_in_queue(size_t bytes) {
@@ -27,6 +27,7 @@ static void wait_in_queue(size_t bytes) {
     pthread_mutex_lock(&lock);
     double done_at = idle_at = fmax(idle_at, now - BURST_SECONDS) + cost;
     pthread_mutex_unlock(&lock);
+    done_at = fmax(done_at, now) + latency_seconds;
     if (done_at > now) usleep((done_at - now) * 1e6);
 }
 
@@ -52,9 +53,10 @@ static int on_write(const char *path, const char *buffer, size_t bytes, off_t of
 }
 
 int main(int argc, char **argv) {
-    if (argc != 5 || (image = open(argv[1], O_RDWR)) < 0) return 2;
+    if (argc != 6 || (image = open(argv[1], O_RDWR)) < 0) return 2;
     bytes_per_second = atof(argv[3]) * 1e6;
     operations_per_second = atof(argv[4]);
+    latency_seconds = atof(argv[5]) / 1e3;
     struct fuse_operations operations = {.getattr = on_stat, .open = on_open, .read = on_read, .write = on_write};
     char *arguments[] = {argv[0], "-f", argv[2]};
     return fuse_main(3, arguments, &operations, NULL);

@@ -19,9 +19,10 @@ SECTOR_BYTES = 512
 @dataclass(frozen=True)
 class Limits:
     memory_mib: int
-    disk_gib: int
+    disk_gib: float
     disk_mb_per_second: int
     disk_operations_per_second: int
+    disk_latency_ms: float = 0
 
 
 def execute(*words: object) -> str:
@@ -48,35 +49,46 @@ def kill(process: subprocess.Popen[bytes]) -> None:
 class Machine:
     """`cleanup` removes the machine. The caller sets `command` before it starts the server."""
 
-    def __init__(self, cleanup: contextlib.ExitStack, mount: Path, limits: Limits, logs: Path) -> None:
+    def __init__(
+        self, cleanup: contextlib.ExitStack, mount: Path, limits: Limits, logs: Path, is_limited: bool = True
+    ) -> None:
         self.name, self.mount, self.data = mount.name, mount, mount / "data"
         self.log = logs / f"{self.name}.log"
         self.command: list[object] = []
         self.process: subprocess.Popen[bytes] | None = None
-        self.device = self.mount_disk(cleanup, limits)
+        self.limits, self.image = limits, mount.with_suffix(".img")
+        execute("truncate", f"--size={int(limits.disk_gib * 1024)}M", self.image)
+        # A lazy initialization would write to the disk during the measurement.
+        execute("mkfs.ext4", "-q", "-b", 4096, "-m", 0, "-E", "lazy_itable_init=0,lazy_journal_init=0", self.image)
+        mount.mkdir()
+        self.attached = cleanup.enter_context(contextlib.ExitStack())
+        self.attach_disk(is_limited)
         group = ControlGroup(f"arakoon-bench-{os.getpid()}-{self.name}", limits.memory_mib << 20)
         self.group = cleanup.enter_context(group)
         cleanup.callback(self.stop)
 
-    def mount_disk(self, cleanup: contextlib.ExitStack, limits: Limits) -> Path:
-        image, limited = self.mount.with_suffix(".img"), self.mount.with_suffix(".limited")
-        program = self.mount.with_name("limited_disk")
+    def attach_disk(self, is_limited: bool) -> None:
+        """Mounts the disk anew, which empties its page cache."""
+        self.attached.close()
+        file = self.limit_image() if is_limited else self.image
+        self.device = Path(execute("losetup", "--find", "--show", "--direct-io=on", file))
+        self.attached.callback(execute, "losetup", "--detach", self.device)
+        # This is Linux's usual read-ahead of 128 KiB. A loop device may have much more.
+        execute("blockdev", "--setra", 256, self.device)
+        execute("mount", self.device, self.mount)
+        self.attached.callback(execute, "umount", self.mount)
+
+    def limit_image(self) -> Path:
+        limited, program, limits = self.mount.with_suffix(".limited"), self.mount.with_name("limited_disk"), self.limits
         if not program.exists():
             execute("cc", "-O2", Path(__file__).with_name("limited_disk.c"), "-o", program, "-lfuse3", "-lm")
-        execute("truncate", f"--size={limits.disk_gib}G", image)
-        # A lazy initialization would write to the disk during the measurement.
-        execute("mkfs.ext4", "-q", "-m", "0", "-E", "lazy_itable_init=0,lazy_journal_init=0", image)
         limited.touch()
-        disk = spawn([program, image, limited, limits.disk_mb_per_second, limits.disk_operations_per_second], self.log)
-        cleanup.callback(disk.wait)
-        cleanup.callback(disk.terminate)
+        speed = limits.disk_mb_per_second, limits.disk_operations_per_second, limits.disk_latency_ms
+        disk = spawn([program, self.image, limited, *speed], self.log)
+        self.attached.callback(disk.wait)
+        self.attached.callback(disk.terminate)
         wait_for(f"the disk of {self.name}", lambda: limited.stat().st_size, disk)
-        device = execute("losetup", "--find", "--show", "--direct-io=on", limited)
-        cleanup.callback(execute, "losetup", "--detach", device)
-        self.mount.mkdir()
-        execute("mount", device, self.mount)
-        cleanup.callback(execute, "umount", self.mount)
-        return Path(device)
+        return limited
 
     def start(self) -> None:
         self.data.mkdir(exist_ok=True)
@@ -99,18 +111,23 @@ class Machine:
 
     def counters(self) -> dict[str, float]:
         """The disk's bytes include the journal of the file system, and those of the process do not."""
+        process = {"cpu_seconds": cpu_seconds([self.pid()]), "process_written": written_bytes([self.pid()])}
+        return {**process, **self.disk_counters()}
+
+    def disk_counters(self) -> dict[str, int]:
         disk = [int(field) for field in Path("/sys/block", self.device.name, "stat").read_text().split()]
         return {
-            "cpu_seconds": cpu_seconds([self.pid()]),
-            "process_written": written_bytes([self.pid()]),
             "disk_written": disk[6] * SECTOR_BYTES,
             "disk_read": disk[2] * SECTOR_BYTES,
             "disk_operations": disk[0] + disk[4],
         }
 
-    def gauges(self) -> dict[str, float]:
+    def used_bytes(self) -> int:
         space = os.statvfs(self.mount)
-        return {"resident": resident_bytes(self.pid()), "space": (space.f_blocks - space.f_bfree) * space.f_frsize}
+        return (space.f_blocks - space.f_bfree) * space.f_frsize
+
+    def gauges(self) -> dict[str, float]:
+        return {"resident": resident_bytes(self.pid()), "space": self.used_bytes()}
 
     def thread_milliseconds(self) -> Counter[str]:
         """Returns the processor time of the running threads, by name."""
