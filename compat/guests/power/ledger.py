@@ -19,7 +19,7 @@ from machines import Failure, expect
 from speed.pipelined import Client, Command
 
 WRITERS = 3
-# Writers pause between transactions, because a node under full load puts off the compaction of sled's value files.
+# Writers pause between transactions, so that a guest has processor time for its background work.
 PAUSE_SECONDS = 0.02
 # A transaction overwrites the strings and the document of one slot. All slots together hold about 7 MiB.
 SLOTS = 48

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from guests.power.disk import Cut, mounted
 from guests.power.ledger import Lost
-from guests.power.scenario import Scenario, Stage
+from guests.power.scenario import Scenario, Stage, expect_no_rebuild
 from machines import Failure, expect
 
 # A short stage is cut several times before each flush, with other surviving sectors.
@@ -34,6 +34,8 @@ def after(scenario: Scenario, cut: Cut) -> Iterator[None]:
 def check(scenario: Scenario, cut: Cut) -> None:
     with after(scenario, cut):
         scenario.check(cut.flush, scenario.disk.flushes[cut.flush].counts)
+        if not scenario.may_rebuild(cut.flush):
+            expect_no_rebuild(scenario.cluster.log("n1"))
 
 
 def cut_stage(scenario: Scenario, stage: Stage) -> int:

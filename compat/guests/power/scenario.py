@@ -1,7 +1,6 @@
 """What all scenarios share: the data before the cuts, the guest, and the stages in which cuts must fall."""
 
 import contextlib
-import re
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -12,10 +11,17 @@ from guests.power.disk import Disk, create_image
 from guests.power.guest import Guest
 from guests.power.ledger import Counts, Ledger
 from guests.power.nodes import Cluster, status
-from machines import Failure
+from machines import Failure, expect
 
 # An emulated node on a busy host would lose a shorter lease.
 GUEST_LEASE = "3s"
+# The second merge can read what the first has written.
+MERGES_MIN = 2
+
+
+def expect_no_rebuild(log: str) -> None:
+    lines = [line for line in log.splitlines() if "rebuilding the store" in line]
+    expect(not lines, f"the store has not survived the cut: {lines}")
 
 
 @dataclass(frozen=True)
@@ -73,16 +79,12 @@ class Scenario(ABC):
         self.cluster.kill("n1")
         return fields
 
-    def has_compacted(self, guest: Guest | None) -> bool:
-        if self.settings.engine == "fjall":
-            return "Compaction done" in (guest.log() if guest else self.cluster.log("n1"))
-        # sled's value files are numbered from 0, and garbage collection removes a file.
-        listing = guest.run("echo data/n1/store/values/*") if guest else str(self.files("store/values/*"))
-        numbers = re.findall(r"store/values/(\d+)", listing)
-        return bool(numbers) and "0" not in numbers
+    def may_rebuild(self, flush: int) -> bool:
+        """Returns whether n1 has no complete store in the current format before this flush."""
+        return False
 
-    def wait_for_background_work(self, guest: Guest | None = None) -> None:
-        """Waits until n1 has flushed its store, written a snapshot, truncated its log and compacted its engine."""
+    def wait_for_background_work(self, log: Callable[[], str], merges: int = MERGES_MIN) -> None:
+        """Waits until n1 has flushed its store, written a snapshot, truncated its log and merged its runs."""
         fields = {"store flush": "drained_index", "snapshot": "head_index", "log truncation": "log_base_index"}
         # Work that covers only the first few entries does not count.
         self.ledger.wait_for(50)
@@ -91,18 +93,19 @@ class Scenario(ABC):
             self.ledger.wait_for(50)
             found = status("n1")
             missing = [work for work, field in fields.items() if int(found[field] or 0) <= first]
-            if not missing and self.has_compacted(guest):
+            if not missing and (merged := log().count("runs merged")) >= merges:
                 done = ", ".join(f"a {work} at index {found[field]}" for work, field in fields.items())
-                print(f"  {sum(self.ledger.acknowledged)} transactions have caused {done}, and a compaction.")
+                print(f"  {sum(self.ledger.acknowledged)} transactions have caused {done}, and {merged} merges.")
                 return
-        raise Failure(f"the writes have caused no {', no '.join(missing or ['compaction'])}")
+        raise Failure(f"the writes have caused no {', no '.join(missing or ['merge'])}")
 
     def fill(self, program: Path | None = None) -> None:
         """Starts the cluster on the host, which is faster, and writes until all background work has happened."""
         self.cluster.start(*self.names, program=program)
         self.ledger.create_index()
         with self.ledger.writing(*self.names):
-            self.wait_for_background_work()
+            # A released program may log no merges.
+            self.wait_for_background_work(lambda: self.cluster.log("n1"), 0 if program else MERGES_MIN)
 
     def write(self, transactions: int, *names: str) -> None:
         with self.ledger.writing(*names):

@@ -8,8 +8,11 @@ from guests.power.disk import Cut
 from guests.power.guest import Guest
 from guests.power.ledger import Counts, Lost
 from guests.power.nodes import NODES, ask, options_of, status
-from guests.power.scenario import Scenario, Stage
+from guests.power.scenario import Scenario, Stage, expect_no_rebuild
 from machines import expect, run
+
+# A raise from a later cluster version converts no index.
+OLD_INDEX_VERSION_MAX = 4
 
 
 class Writes(Scenario):
@@ -22,24 +25,19 @@ class Writes(Scenario):
             self.ledger.create_index()
             started = guest.now()
             with self.ledger.writing("n1"):
-                self.wait_for_background_work(guest)
-                compacted = guest.now()
+                self.wait_for_background_work(guest.log)
+                merged = guest.now()
                 self.ledger.wait_for(100)
                 guest.kill()
-        load = range(started, compacted)
-        if self.settings.engine == "fjall":
-            began, ended = guest.logged_at("Compacting tables")[0], guest.logged_at("Compaction done")[0]
-            compaction = Stage("a compaction", range(began, ended + 1))
-        else:
-            compaction = Stage("a compaction", between(guest, "merging runs", "runs merged"))
+        load = range(started, merged)
         snapshots = [flush for end in guest.logged_at("snapshot written") for flush in range(end - 10, end)]
         return [
             Stage("the first start", range(booted, started)),
             Stage("writes", load),
             Stage("a store flush", between(guest, "flushing memtables", "memtables flushed")),
             Stage("a snapshot", snapshots, lambda: has_partial_snapshot(self)),
-            compaction,
-            Stage("writes after all background work", range(compacted, guest.now())),
+            Stage("a merge", between(guest, "merging runs", "runs merged")),
+            Stage("writes after all background work", range(merged, guest.now())),
         ]
 
 
@@ -69,6 +67,7 @@ class Reboots(Scenario):
                 guest.start_node()
                 if kills:
                     self.ledger.check(self.ledger.counts(), "n1")
+                    expect_no_rebuild(guest.log())
                     print(f"  After kill {kills}, the guest has all {sum(self.ledger.acknowledged)} transactions.")
                 restarted = guest.now()
                 with self.ledger.writing("n1"):
@@ -136,11 +135,15 @@ class LogCatchUp(CatchUp):
 
 
 class SnapshotCatchUp(CatchUp):
+    # The flushes during which the snapshot replaces the store.
+    replacing: range
+
     def record(self) -> list[Stage]:
         guest, caught_up = self.catch_up(log_keep="1MiB", missed_transactions=100)
         steps = [guest.logged_at(it) for it in ["fetching a snapshot", "snapshot received", "caught up from a snap"]]
         expect(all(steps), "n1 has not caught up from a snapshot")
         began, received, installed = (flushes[0] for flushes in steps)
+        self.replacing = range(began, installed + 1)
         return [
             Stage("the transfer", range(began, installed), lambda: self.files("heads/*.part")),
             Stage("the installation", range(received, installed), self.has_new_snapshot),
@@ -149,6 +152,9 @@ class SnapshotCatchUp(CatchUp):
 
     def is_far_enough_behind(self) -> bool:
         return all(int(status(name)["log_base_index"]) > self.behind for name in ["n2", "n3"])
+
+    def may_rebuild(self, flush: int) -> bool:
+        return flush in self.replacing
 
     def has_new_snapshot(self) -> bool:
         return any(int(file.stem, 16) > self.behind for file in self.files("heads/*.head"))
@@ -159,6 +165,8 @@ class Upgrade(Scenario):
 
     # The flush by which the node had reported the new version.
     raised: int
+    # The flush by which the new program had rebuilt the released store.
+    rebuilt: int
 
     def record(self) -> list[Stage]:
         self.fill(self.settings.released)
@@ -172,7 +180,8 @@ class Upgrade(Scenario):
             guest.start_node()
             self.ledger.wait_for(10)
             expect(not is_raised(), "ARAKOON_RELEASED must name a release with a lower cluster version")
-            raising = guest.now()
+            converts_index = int(status("n1")["cluster_version"]) <= OLD_INDEX_VERSION_MAX
+            self.rebuilt = raising = guest.now()
             self.raise_version()
             self.raised = converting = guest.now()
 
@@ -186,14 +195,17 @@ class Upgrade(Scenario):
             self.cluster.wait("the index is converted", has_converted)
             self.ledger.wait_for(30)
             guest.kill()
-        expect(converting > self.raised, "n1 has reported no conversion of the index, so no cut can fall inside one")
+        conversion = Stage("the conversion of the index", range(self.raised, converting))
         return [
             Stage("the stop of the old program", range(stopping, stopped)),
             Stage("the start of the new program", range(stopped, raising)),
             Stage("the raise", range(raising, self.raised)),
-            Stage("the conversion of the index", range(self.raised, converting)),
+            *([conversion] if converts_index else []),
             Stage("writes after the raise", range(converting, guest.now())),
         ]
+
+    def may_rebuild(self, flush: int) -> bool:
+        return flush < self.rebuilt
 
     def raise_version(self) -> None:
         self.cluster.wait("AK.UPGRADE succeeds", lambda: is_raised() or ask("n1", ["AK.UPGRADE"]))
@@ -235,6 +247,10 @@ class Tool(Scenario):
             Stage("the writing of the new files", flushes, self.is_staging),
             Stage("the switch to the new files", flushes, self.is_switching),
         ]
+
+    def may_rebuild(self, flush: int) -> bool:
+        """The new cluster begins with a snapshot."""
+        return True
 
     def is_staging(self) -> bool:
         return bool(self.files("recovering/heads/*")) and not self.is_switching()
