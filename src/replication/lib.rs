@@ -3,11 +3,11 @@
 //! own.
 
 pub use arakoon_paxos as paxos;
+pub use arakoon_state::disk;
 use arakoon_state::{command, keyspace, planted, store};
 
 pub mod config;
 pub mod directory;
-pub mod disk;
 pub mod net;
 pub mod node;
 pub mod peers;

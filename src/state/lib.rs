@@ -4,6 +4,7 @@
 pub use arakoon_planted as planted;
 
 pub mod command;
+pub mod disk;
 pub mod export;
 pub mod json;
 pub mod keyspace;
