@@ -25,7 +25,7 @@ const CRATE_DEPENDENCIES: [(&str, &[&str]); 7] = [
 /// The modules that each module may import.
 const IMPORTS: &[(&str, &[&str])] = &[
     ("snapshot", &[]),
-    ("store", &[]),
+    ("store", &["disk"]),
     ("disk", &[]),
     ("net", &[]),
     ("json", &[]),

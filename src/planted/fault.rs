@@ -5,6 +5,18 @@
 /// fault is enabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
+    /// The store's manifest lists a table whose end is not synced.
+    TableNotSynced,
+    /// A part of a table is used although it fails its checksum.
+    TableNotVerified,
+    /// A new manifest replaces the old one before it is synced.
+    ManifestNotSynced,
+    /// A batch counts as durable before the name of its manifest is.
+    ManifestNameNotSynced,
+    /// A start relies on a manifest whose name a killed process had not synced.
+    FoundManifestNotSynced,
+    /// A merge drops a tombstone that hides a row in an older run.
+    MergeDropsTombstone,
     /// A script gets the idle time that a key had before a write that precedes the script.
     IdleTimeIgnoresLaterWrite,
     /// A change of a subscription is confirmed before the log has it.

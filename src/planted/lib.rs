@@ -181,8 +181,7 @@ pub enum Bug {
     WaitIgnoresOutcome,
     /// All invalidations of a pipeline are sent before its replies.
     InvalidationsOvertakeReads,
-    /// A memtable flush writes the applied index together with the first rows instead of the last
-    /// rows.
+    /// A memtable flush writes the applied index in a batch before the rows.
     IndexBeforeRows,
     /// The store records an applied index that is one entry behind its data, so that an entry is
     /// applied twice.

@@ -53,9 +53,6 @@ impl World {
             Fault::EmptyStore => {
                 self.crash(node, false);
                 self.machines[node].engine = MemoryEngine::new();
-                if self.rng.bool() {
-                    self.machines[node].journal.set(None);
-                }
             }
             Fault::FlipStoreBit => {
                 if self.rng.bool() {
@@ -343,12 +340,9 @@ impl World {
             machine.clock = machine.clock.booted(self.now_us, start_us);
             match lost {
                 0 => machine.engine = MemoryEngine::new(),
-                // Such an engine is reused, although the flush journal is not synced.
+                // Such an engine is reused.
                 _ if machine.engine.is_like_fjall() => {
                     machine.engine.lose_unsynced(row % (machine.engine.unsynced() + 1));
-                    if lost == 1 {
-                        machine.journal = MemoryFile::new();
-                    }
                 }
                 1 => {
                     machine.engine.damage(row, bit);

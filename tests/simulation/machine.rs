@@ -96,7 +96,6 @@ pub struct Machine {
     pub node: usize,
     pub disk: SimulatedDisk,
     pub engine: MemoryEngine,
-    pub journal: MemoryFile,
     pub trust: MemoryFile,
     pub clock: BootClock,
     pub boots: u64,
@@ -116,8 +115,6 @@ pub struct Machine {
     /// The store applies no entry until this time.
     pub store_hangs_until_us: u64,
     pub slow_until_us: u64,
-    /// The directory to which the store spills memtables.
-    spill_directory: Option<PathBuf>,
     pub last_pause_end_us: u64,
     /// The chosen and applied log indexes, and when the node last made progress, by its own clock.
     /// Progress means that either index advanced, or that all entries in the log were chosen.
@@ -204,7 +201,6 @@ impl Machine {
             node,
             disk: SimulatedDisk::new(rng.u64(..)),
             engine: MemoryEngine::new(),
-            journal: MemoryFile::new(),
             trust: MemoryFile::new(),
             clock: BootClock::new(0, rng.u64(1_000_000..1_000_000_000_000), ppm, slew_ppm),
             boots: 1,
@@ -218,7 +214,6 @@ impl Machine {
             stalled_until_us: 0,
             store_hangs_until_us: 0,
             slow_until_us: 0,
-            spill_directory: None,
             last_pause_end_us: 0,
             progress: Default::default(),
             queue_advances: Vec::new(),
@@ -232,12 +227,6 @@ impl Machine {
             stored_list: None,
             is_retired: false,
         }
-    }
-
-    /// Makes the store spill memtables to real files in `directory`. The files do not outlive the
-    /// process.
-    pub fn spill_to(&mut self, directory: &Path) {
-        self.spill_directory = Some(directory.join(format!("n{}", self.node + 1)));
     }
 
     /// Returns whether a witness is running on the machine.
@@ -263,7 +252,6 @@ impl Machine {
     pub fn wipe(&mut self) {
         self.disk.delete_directory(Path::new("/"));
         self.engine = MemoryEngine::new();
-        self.journal.set(None);
         self.trust.set(None);
         self.users_marker = Arc::default();
         self.stored_list = None;
@@ -285,7 +273,7 @@ impl Machine {
         self.engine.set_ingests(ingests.then_some(60_000));
         let location = StoreLocation {
             engine: EngineChoice::Memory(self.engine.clone()),
-            journal: Box::new(self.journal.clone()),
+            journal: Box::new(MemoryFile::new()),
             control_file: Box::new(self.trust.clone()),
             boot_id: format!("boot-{}", self.boots),
             boot_clock_ms: || 0,
@@ -293,7 +281,6 @@ impl Machine {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let mut settings = settings_with_list(plan, self.node, self.stored_list.as_ref());
         settings.versions.highest = self.version;
-        settings.store.spill_directory.clone_from(&self.spill_directory);
         let now_us = self.clock.now_us(now_us);
         startup::open(
             &disk,

@@ -176,8 +176,6 @@ pub struct Plan {
     pub saves_wait: bool,
     /// Whether every second machine has an engine like fjall, with ingestion and snapshots.
     pub ingests: bool,
-    /// Whether large memtables are spilled to files when an open read view prevents flushing them.
-    pub spills: bool,
     /// How long all nodes must have supported a higher cluster version before the cluster upgrades
     /// to it.
     pub raise_after_us: u64,
@@ -256,7 +254,6 @@ impl Plan {
             turn_us_max: 2_000,
             saves_wait: seed % 2 == 1,
             ingests: true,
-            spills: rng.u8(..4) == 0,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
             oldest_version: arakoon::keyspace::V1,
             // Inject no panics into runs that test an upgrade or disaster recovery. The old release
@@ -270,9 +267,8 @@ impl Plan {
         plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));
         plan.features.extend((seed % 7 == 3).then_some(Feature::Disaster));
         plan.clock_ppm_max *= 2;
-        if seed.is_multiple_of(3) || plan.spills {
-            // A low limit makes the memtables fill up, so that writes stall and memtables are
-            // spilled.
+        if rng.u8(..4) == 0 || seed.is_multiple_of(3) {
+            // A low limit makes the memtables fill up, so that writes stall.
             plan.memtables_bytes_max = plan.memtable_bytes * 8;
         }
         plan.choose_faults(&mut rng);

@@ -27,7 +27,7 @@ pub fn plan(seed: u64) -> Plan {
         3 => (3, &["west", "west", "east"]),
         _ => (3, &["west", "east", "third"]),
     };
-    (plan.member_count, plan.spills) = (member_count, false);
+    plan.member_count = member_count;
     plan.zones = zones.iter().map(|zone| zone.to_string()).collect();
     plan.has_witness = zones.contains(&"third");
     (plan.panics, plan.faults_us, plan.raise_after_us) = (Panics::Nowhere, 0, 0);

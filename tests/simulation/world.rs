@@ -236,8 +236,6 @@ pub struct World {
     pub proposed_for_idle: usize,
     /// The size of the largest entry that any node has logged.
     pub entry_bytes_max: usize,
-    /// The directory for spilled memtables, which is deleted on drop.
-    _spilled: Option<tempfile::TempDir>,
 }
 
 impl World {
@@ -245,10 +243,6 @@ impl World {
         let mut rng = Rng::with_seed(plan.seed);
         let mut machines: Vec<Machine> =
             (0..plan.member_count).map(|node| Machine::new(node, &plan, &mut rng)).collect();
-        let spilled = plan.spills.then(|| tempfile::tempdir().expect("a temporary directory"));
-        if let Some(directory) = &spilled {
-            machines.iter_mut().for_each(|machine| machine.spill_to(directory.path()));
-        }
         let usual_clients = plan.clients + plan.stale_clients + plan.caching_clients;
         let role = |client| match client {
             _ if client < plan.stale_clients => Role::Stale,
@@ -302,7 +296,6 @@ impl World {
             clients_time_out_by_us: 0,
             proposed_for_idle: 0,
             entry_bytes_max: 0,
-            _spilled: spilled,
             plan,
         };
         for node in 0..world.plan.member_count {

@@ -44,8 +44,7 @@ pub fn temporary_store(directory: &Path, memory_bytes: u64) -> anyhow::Result<St
         boot_id: String::new(),
         boot_clock_ms: || 0,
     };
-    let options = StoreOptions { spill_directory: Some(directory.join("spill")), ..memory.store };
-    Ok(Store::open(options, location)?.0)
+    Ok(Store::open(memory.store, location)?.0)
 }
 
 /// Opens the data of a stopped node. It uses the member list stored in that data, even if the
@@ -168,7 +167,7 @@ fn engine(kind: EngineKind, directory: &Path, memory: &MemoryPlan) -> EngineChoi
 }
 
 fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop) -> NodeSettings {
-    let (config, node) = (&options.config, options.node());
+    let config = &options.config;
     let lease_us = config.cluster.lease.as_micros() as u64;
     let membership = options.membership.clone();
     NodeSettings {
@@ -181,7 +180,7 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
             preferred_zone: config.cluster.preferred_zone.clone(),
         },
         membership,
-        store: StoreOptions { spill_directory: Some(node.dir.join("spill")), ..store },
+        store,
         log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
         snapshot_every_bytes: config.cluster.snapshot_every_bytes,
         versions: VersionSettings {

@@ -67,7 +67,7 @@ pub enum RebuildReason {
     /// was interrupted during a rebuild.
     #[error("{0}")]
     Marked(String),
-    /// A flush was interrupted, and its journal is missing or does not match the engine.
+    /// The engine holds a part of a flush.
     #[error("an interrupted flush cannot be completed: {0}")]
     FlushInterrupted(String),
 }
@@ -212,7 +212,7 @@ impl ControlState {
         if !self.mark.is_empty() {
             return Some(RebuildReason::Marked(self.mark.clone()));
         }
-        if !engine.opens(&self.engine) {
+        if engine.name() != self.engine {
             return Some(RebuildReason::OtherEngine { before: self.engine.clone() });
         }
         let has_rebooted = self.boot_id != boot_id || self.boot_clock_ms > boot_clock_ms;

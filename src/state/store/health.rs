@@ -45,11 +45,11 @@ pub(super) fn watch_threads(shared: &Arc<Shared>) {
     opened.push(Arc::downgrade(shared));
 }
 
-/// If the current thread is a storage engine's background thread, flags all engines of this process
+/// If the current thread is one of fjall's background threads, flags all such engines of this process
 /// for a rebuild, because the panic would otherwise recur at the next start. The panic hook calls
 /// this function, so it takes no lock that an engine thread may hold.
 pub fn record_engine_thread_panic() {
-    if !thread::current().name().is_some_and(belongs_to_engine) {
+    if thread::current().name() != Some("fjall:worker") {
         return;
     }
     for shared in OPEN_STORES.lock().iter().filter_map(Weak::upgrade) {
@@ -63,11 +63,6 @@ pub fn record_engine_thread_panic() {
     }
 }
 
-/// Recognizes fjall's workers and sled's flusher and pool threads by name.
-fn belongs_to_engine(thread: &str) -> bool {
-    thread == "fjall:worker" || thread == "log flusher" || thread.starts_with("sled-io-")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -78,7 +73,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let open = |control_file: &MemoryFile, boot_id: &str| {
             let place = StoreLocation {
-                engine: EngineChoice::sled(directory.path().join("sled")),
+                engine: EngineChoice::fjall(directory.path().join("fjall"), 1 << 20),
                 journal: Box::new(MemoryFile::new()),
                 control_file: Box::new(control_file.clone()),
                 boot_id: boot_id.into(),
@@ -96,8 +91,9 @@ mod tests {
         };
         let before = control_file.bytes();
         panics_on("flush");
-        assert_eq!(control_file.bytes(), before, "only engine threads force a rebuild");
         panics_on("sled-io-3");
+        assert_eq!(control_file.bytes(), before, "only fjall's threads force a rebuild");
+        panics_on("fjall:worker");
         let (_, opened) = open(&control_file, "boot");
         let text = opened.rebuild_reason.expect("a rebuild is required").to_string();
         assert!(text.contains("a thread of the engine panicked"), "{text}");

@@ -120,8 +120,7 @@ impl Load {
         let result = is_wanted.then(|| shared.read_engine(&row));
         if let (Some(Ok(value)), Purpose::Read) = (&result, self.purpose) {
             let memtables = shared.memtables.read();
-            let is_in_no_memtable =
-                matches!(memtables.peek(HashedKey::new(&row), |_| ()), Ok(None));
+            let is_in_no_memtable = memtables.peek(HashedKey::new(&row), |_| ()).is_none();
             if is_in_no_memtable && Epoch::of(&memtables) == self.epoch {
                 shared.cache_row(&row, value.as_ref());
             }

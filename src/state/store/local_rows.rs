@@ -13,9 +13,10 @@ pub(super) const LOCAL_FIRST: [u8; 4] = LOCAL_SPACE.to_be_bytes();
 /// changes are all in the engine, as a little-endian u64.
 pub(super) const MARKER: &[u8] = b"\xff\xff\xff\xffapplied";
 
-/// The key of a row that exists only while a flush is partly applied. Its value is the log index
-/// that the engine will have after the flush, as a little-endian u64.
-pub(super) const FLUSHING: &[u8] = b"\xff\xff\xff\xffdraining";
+/// The common prefix of the rows of [`super::size_sample`], and their upper bound. They sort after
+/// all other rows.
+pub(super) const SAMPLE_FIRST: &[u8] = b"\xff\xff\xff\xffsample";
+pub(super) const SAMPLE_END: &[u8] = b"\xff\xff\xff\xffsamplf";
 
 const RETIRED: &[u8] = b"\xff\xff\xff\xffretired";
 
@@ -48,7 +49,7 @@ pub(super) fn space_range(space: u32) -> ([u8; 4], Option<[u8; 4]>) {
     (space.to_be_bytes(), space.checked_add(1).map(u32::to_be_bytes))
 }
 
-/// Decodes the log index that is stored in the metadata row [`MARKER`] or [`FLUSHING`].
+/// Decodes the log index that is stored in the metadata row [`MARKER`].
 pub(super) fn index_of(value: &[u8]) -> Option<u64> {
     Some(u64::from_le_bytes(value.try_into().ok()?))
 }

@@ -11,55 +11,54 @@ use super::memtable::{ChangeIterator, MemtableRef};
 use super::rows::StoreError;
 
 /// Merges several scans of changes.
-pub(super) struct Merged<I> {
+struct Merged<'a> {
     /// Newest first.
-    sources: Vec<I>,
+    sources: Vec<ChangeIterator<'a>>,
     /// The next change of each source that has one, with the source's position. The last comes first.
     next: Vec<(Change, usize)>,
     reverse: bool,
 }
 
-impl<I: Iterator<Item = Result<Change, StoreError>>> Merged<I> {
-    pub fn new(sources: Vec<I>, reverse: bool) -> Result<Self, StoreError> {
+impl<'a> Merged<'a> {
+    fn new(sources: Vec<ChangeIterator<'a>>, reverse: bool) -> Self {
         let mut merged = Merged { sources, next: Vec::new(), reverse };
-        (0..merged.sources.len()).try_for_each(|source| merged.advance(source))?;
-        Ok(merged)
+        (0..merged.sources.len()).for_each(|source| merged.advance(source));
+        merged
     }
 
     fn order(&self, one: &[u8], other: &[u8]) -> Ordering {
         if self.reverse { other.cmp(one) } else { one.cmp(other) }
     }
 
-    fn advance(&mut self, source: usize) -> Result<(), StoreError> {
-        let Some(change) = self.sources[source].next().transpose()? else { return Ok(()) };
+    fn advance(&mut self, source: usize) {
+        let Some(change) = self.sources[source].next() else { return };
         let is_later = |((row, _), other): &(Change, usize)| {
             self.order(row, &change.0).then(other.cmp(&source)).is_gt()
         };
         let at = self.next.partition_point(is_later);
         self.next.insert(at, (change, source));
-        Ok(())
     }
 
     /// Returns the next change, unless it comes after `row` in scan order.
-    pub fn next_through(&mut self, row: &[u8]) -> Result<Option<Change>, StoreError> {
+    fn next_through(&mut self, row: &[u8]) -> Option<Change> {
         match self.next.last() {
-            Some(((next, _), _)) if self.order(next, row).is_le() => self.next().transpose(),
-            _ => Ok(None),
+            Some(((next, _), _)) if self.order(next, row).is_le() => self.next(),
+            _ => None,
         }
     }
 }
 
-impl<I: Iterator<Item = Result<Change, StoreError>>> Iterator for Merged<I> {
-    type Item = Result<Change, StoreError>;
+impl Iterator for Merged<'_> {
+    type Item = Change;
 
     /// Returns the newest change of the next row, and skips the older ones.
     fn next(&mut self) -> Option<Self::Item> {
         let (change, newest) = self.next.pop()?;
-        let mut advanced = self.advance(newest);
+        self.advance(newest);
         while let Some((_, older)) = self.next.pop_if(|((row, _), _)| *row == change.0) {
-            advanced = advanced.and_then(|()| self.advance(older));
+            self.advance(older);
         }
-        Some(advanced.map(|()| change))
+        Some(change)
     }
 }
 
@@ -89,7 +88,7 @@ pub(super) fn scan_merged<'a>(
         return Ok(());
     }
     let mut merged =
-        Merged::new(memtables.map(|it| it.scan(first, end, reverse)).collect(), reverse)?;
+        Merged::new(memtables.map(|it| it.scan(first, end, reverse)).collect(), reverse);
     let mut visitor = Visitor { visit, stopped: false };
     let mut result = Ok(());
     engine.scan(first, end, reverse, &mut |row, checksummed| {
@@ -98,7 +97,7 @@ pub(super) fn scan_merged<'a>(
     })?;
     result?;
     while !visitor.stopped
-        && let Some((next, value)) = merged.next().transpose()?
+        && let Some((next, value)) = merged.next()
     {
         visitor.call(&next, value.as_ref());
     }
@@ -108,12 +107,12 @@ pub(super) fn scan_merged<'a>(
 /// Visits the memtable rows that precede `row` in scan order, and then the newest version of `row`.
 /// `row` is the next row from the storage engine.
 fn visit_through(
-    merged: &mut Merged<ChangeIterator<'_>>,
+    merged: &mut Merged<'_>,
     row: &[u8],
     checksummed: &Bytes,
     visitor: &mut Visitor<'_>,
 ) -> Result<(), StoreError> {
-    while let Some((next, value)) = merged.next_through(row)? {
+    while let Some((next, value)) = merged.next_through(row) {
         visitor.call(&next, value.as_ref());
         if next == row || visitor.stopped {
             return Ok(());

@@ -1,27 +1,25 @@
 //! The row store: memtables and a row cache on top of a storage engine.
 //!
-//! The transaction log and the snapshot are the source of truth, and the store can be rebuilt from
-//! them at any time. Log entries modify the store one at a time through [`EntryRows`]. An entry's
+//! The store survives a power failure, and is rebuilt from the snapshot and the transaction log if it
+//! is damaged. Log entries modify the store one at a time through [`EntryRows`]. An entry's
 //! changes become visible atomically in the *active memtable*. A full memtable is *frozen* (made
 //! immutable), and frozen memtables are *flushed* to the engine, oldest first, by the caller of
 //! [`Store::flush_step`]; the store starts no threads. A long-lived read view uses a snapshot
 //! of the engine. A [`FlushBarrier`] blocks flushing, and so does a view of an engine without
-//! snapshots. Memtables are then spilled to files when memory runs low.
+//! snapshots.
 //!
 //! Reads check the memtables from newest to oldest, then the row cache, then the engine. While the
 //! engine waits for a disk, other threads load its rows (see [`Loads`]).
 //!
 //! Invariants:
-//! - A metadata row in the engine holds the engine's applied log index. A flush is atomic, or a redo
-//!   journal holds all its changes until the engine has written them.
+//! - A metadata row in the engine holds the engine's applied log index. A flush is atomic.
 //! - The engine's applied index never exceeds the durable index of the local transaction log, as
 //!   reported by the caller, or the index of a live [`FrozenView`] without a snapshot.
 //! - The row cache agrees with the engine for every row that no memtable holds. Memtables are read
 //!   first, and a flush copies their rows into the cache before dropping them.
 //!
-//! The store has no compression (sled's is slow, and snapshots are compressed), and knows nothing
-//! of expiry or key counts, which the keyspace stores as rows. After a power failure sled is
-//! rebuilt, and fjall is reused if it is valid (see [`RebuildReason`]).
+//! The store has no compression, and knows nothing of expiry or key counts, which the keyspace stores
+//! as rows.
 
 mod absent_range;
 mod cache_watch;
@@ -47,7 +45,9 @@ mod recovery;
 mod row_cache;
 pub mod rows;
 mod shared;
+mod size_sample;
 mod small_file;
+mod space;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -81,4 +81,5 @@ pub use recovery::{Opened, StoreLocation};
 pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};
+pub use space::StoreSpace;
 pub use view::{FlushBarrier, FrozenView, ReadView};

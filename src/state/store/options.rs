@@ -19,19 +19,16 @@ pub struct StoreOptions {
     /// Memtables are flushed together up to this total size, or up to the size of two full
     /// memtables if that is larger. A flush may hold a copy of them.
     pub combined_bytes_max: usize,
-    /// The directory to which memtables are spilled when memory runs low and a long-lived view
-    /// prevents their flush. The files are unlinked at once, so no cleanup is needed. With `None`,
-    /// such memtables stay in memory, and writes stall at the memory limit.
+    /// This has no effect, because no view keeps an engine on disk from being flushed to.
     pub spill_directory: Option<PathBuf>,
     /// The size of the row cache, or 0 to disable it.
     pub cache_bytes: u64,
     /// The limit on the rows that all clients together hold after loading them from a slow disk. A
     /// read that finds no room waits for its turn on a view that may block.
     pub loaded_bytes_max: usize,
-    /// The maximum number of rows in one atomic write to the engine.
+    /// The number of rows in one batch of the deletion of a flushed database.
     pub flush_batch_rows: usize,
-    /// A flush of at least this many rows writes them directly to new engine files (bulk
-    /// ingestion), if the engine supports that. So does one of large rows, and any flush to sled.
+    /// This has no effect, because every flush is a bulk ingestion.
     pub ingest_rows_min: usize,
 }
 

@@ -1,7 +1,7 @@
 //! The interface of the store: a sorted map of byte strings, called rows.
 //!
-//! The keyspace encodes keys, expiry times, counters and databases as rows. The memtables, the
-//! journal and the engine handle only rows. The first four bytes of a row key are its *space*; the
+//! The keyspace encodes keys, expiry times, counters and databases as rows. The memtables
+//! and the engine handle only rows. The first four bytes of a row key are its *space*; the
 //! `keyspace` module assigns them.
 
 use std::rc::Rc;

@@ -29,11 +29,8 @@ use super::small_file::{SmallFile, is_full_disk};
 pub(super) struct Shared {
     pub options: StoreOptions,
     pub engine: Box<dyn Engine>,
-    /// See [`super::EngineChoice::ingests_into_runs`].
-    pub ingests_into_runs: bool,
     pub budget: DiskBudget,
     pub engine_calls: Arc<Calls>,
-    pub journal: Box<dyn SmallFile>,
     pub control_file: Box<dyn SmallFile>,
     pub control: Mutex<ControlState>,
     pub boot_clock_ms: fn() -> u64,
@@ -45,6 +42,8 @@ pub(super) struct Shared {
     /// locked.
     pub cache: Option<RowCache>,
     pub cache_watch: Mutex<CacheWatch>,
+    /// See [`super::StoreSpace::rows_bytes`].
+    pub rows_bytes: AtomicU64,
     /// See [`Store::note_keys`].
     pub keys: AtomicU64,
     /// The number of retired spaces whose rows the engine still holds.
@@ -94,7 +93,7 @@ impl Shared {
         if !memtables.ready {
             return Err(StoreError::Replaced);
         }
-        match memtables.get(key)? {
+        match memtables.get(key) {
             Some(value) => Ok(value),
             None => self.cached(key).ok_or(StoreError::NotInMemory),
         }
@@ -107,7 +106,7 @@ impl Shared {
             let mut memtables = self.memtables.write();
             if memtables.ready { memtables.freeze_unsorted() } else { Vec::new() }
         };
-        frozen.iter().for_each(|memtable| memtable.sort());
+        frozen.iter().for_each(|memtable| memtable.changes.sort());
     }
 
     /// Prefetches rows into the CPU cache. See [`Memtables::touch`].
@@ -142,7 +141,7 @@ impl Shared {
             return Err(StoreError::Replaced);
         }
         memtables
-            .peek(key, |value| value.into_iter().for_each(|value| look(value, value.len())))?
+            .peek(key, |value| value.into_iter().for_each(|value| look(value, value.len())))
             .or_else(|| self.cache.as_ref()?.peek_prefix(key, look))
             .ok_or(StoreError::NotInMemory)
     }
@@ -151,7 +150,7 @@ impl Shared {
     pub fn is_missing(&self, memtables: &Memtables, row: &[u8]) -> bool {
         let key = HashedKey::new(row);
         memtables.ready
-            && matches!(memtables.peek(key, |_| ()), Ok(None))
+            && memtables.peek(key, |_| ()).is_none()
             && !self.cache.as_ref().is_some_and(|cache| cache.has_whole(key))
     }
 
@@ -242,7 +241,7 @@ impl Shared {
 }
 
 /// A store that is closing takes at most this many steps to free disk space.
-const CLOSING_MAINTENANCE_STEPS_MAX: u32 = 256;
+const CLOSING_MAINTENANCE_STEPS_MAX: u32 = 32;
 
 /// A handle to a node's row store. Clones share the same store.
 #[derive(Clone)]
@@ -274,14 +273,9 @@ impl Store {
         MemtableUsage {
             memory_bytes: bytes.memory.load(Ordering::Relaxed),
             memory_bytes_max: self.shared.options.memtables_bytes_max,
-            changes_bytes: bytes.changes.load(Ordering::Relaxed),
+            changes_bytes: bytes.memory.load(Ordering::Relaxed),
             releasing_bytes: bytes.releasing.load(Ordering::Relaxed),
         }
-    }
-
-    /// Returns the disk space that the engine's files take. This lists its directories.
-    pub fn disk_bytes(&self) -> u64 {
-        self.shared.engine.rewrite().map_or(0, |files| files.disk_bytes())
     }
 
     /// Returns the number of frozen memtables that are waiting to be flushed.
@@ -303,7 +297,7 @@ impl Store {
     /// Sorts the frozen memtables.
     pub fn sort_frozen_memtables(&self) {
         let frozen = self.shared.memtables.read().frozen.clone();
-        frozen.iter().for_each(|memtable| memtable.sort());
+        frozen.iter().for_each(|memtable| memtable.changes.sort());
     }
 
     /// Freezes the active memtable regardless of its size, so that all applied entries can be
@@ -337,7 +331,7 @@ impl Store {
     /// [`Store::flush_step`]). The store must not be used afterwards.
     pub fn close(&self, log_durable: u64) -> Result<(), StoreError> {
         self.freeze_for_flush();
-        // A stop must be quick, so a large purge or rewrite is left to the next start.
+        // A stop must be quick, so a large purge or merge is left to the next start.
         let mut maintenance_steps_left = CLOSING_MAINTENANCE_STEPS_MAX;
         loop {
             self.shared.flusher.lock().owed_rows = 0;

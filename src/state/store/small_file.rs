@@ -1,7 +1,5 @@
-//! Files that are read and written whole: the flush journal, and `store.trust`, which records
-//! whether the storage engine can be reused after a restart.
-//!
-//! The store has its own trait for them because it does not depend on the `disk` module.
+//! Files that are read and written whole, such as `store.trust`, which records whether the storage
+//! engine can be reused after a restart.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -9,10 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-
-/// A file is synced whenever it has grown by this much, even if it need not be durable. The kernel would
-/// otherwise write all of it at once, and delay the syncs of the transaction log.
-pub(super) const UNSYNCED_BYTES_MAX: usize = 4 << 20;
 
 /// A file that is read and written whole.
 pub trait SmallFile: Send + Sync {
@@ -59,7 +53,7 @@ impl SmallFile for RealFile {
     }
 
     fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        self.write_in_pieces(bytes).map_err(at(&self.path))
+        fs::write(&self.path, bytes).map_err(at(&self.path))
     }
 
     fn replace(&self, bytes: &[u8]) -> io::Result<()> {
@@ -75,16 +69,6 @@ impl SmallFile for RealFile {
 }
 
 impl RealFile {
-    fn write_in_pieces(&self, bytes: &[u8]) -> io::Result<()> {
-        let mut file = File::create(&self.path)?;
-        let (pieces, rest) = bytes.split_at(bytes.len() - bytes.len() % UNSYNCED_BYTES_MAX);
-        for piece in pieces.chunks(UNSYNCED_BYTES_MAX) {
-            file.write_all(piece)?;
-            file.sync_data()?;
-        }
-        file.write_all(rest)
-    }
-
     fn replace_durably(&self, bytes: &[u8]) -> io::Result<()> {
         let mut temporary = self.path.clone().into_os_string();
         temporary.push(".new");
@@ -139,16 +123,5 @@ impl SmallFile for MemoryFile {
     fn remove(&self) -> io::Result<()> {
         self.set(None);
         Ok(())
-    }
-}
-
-#[test]
-fn a_file_is_written_whole_at_any_size() {
-    let directory = tempfile::tempdir().expect("create a directory");
-    let file = RealFile::new(directory.path().join("journal"));
-    for length in [2 * UNSYNCED_BYTES_MAX + 1, UNSYNCED_BYTES_MAX, 1, 0] {
-        let bytes: Vec<u8> = (0..length).map(|at| (at % 251) as u8).collect();
-        file.write(&bytes).expect("write the file");
-        assert!(file.read().expect("read the file") == Some(bytes), "{length}");
     }
 }

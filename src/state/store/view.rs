@@ -13,7 +13,7 @@ use super::loader::{Loads, Missed, Purpose};
 use super::local_rows::{
     LOCAL_FIRST, LOCAL_SPACE, RETIRED_END, RETIRED_FIRST, retired_space, space_range,
 };
-use super::memtable::changes::{Changes, HashedKey};
+use super::memtable::changes::HashedKey;
 use super::memtable::{FrozenMemtable, MemtableRef, Memtables};
 use super::merge::scan_merged;
 use super::rows::{RowList, Rows, StoreError};
@@ -225,6 +225,12 @@ impl FlushBarrier {
         FlushBarrier::within(&store.shared, &mut store.shared.memtables.write())
     }
 
+    /// Lets the later entries reach the engine, and makes the next start rebuild it without them.
+    pub fn discard_store(self) -> Result<(), StoreError> {
+        let reason = "the store has entries that may not be chosen";
+        self.shared.update_control_file(|control| control.mark = reason.into())
+    }
+
     fn within(shared: &Arc<Shared>, memtables: &mut Memtables) -> FlushBarrier {
         memtables.freeze();
         *memtables.pins.entry(memtables.applied).or_default() += 1;
@@ -271,13 +277,9 @@ impl FrozenView {
     ) -> Result<(), StoreError> {
         // Sort each memtable into a temporary slice. Building the memtable's permanent sorted key
         // set would cost more, and would also make later memtables sort on insertion.
-        let sorted =
-            self.memtables.iter().map(|memtable| memtable.changes.in_memory().map(Changes::sorted));
-        let sorted: Vec<_> = sorted.collect();
-        let memtables = self.memtables.iter().zip(&sorted).map(|(memtable, sorted)| match sorted {
-            Some(changes) => MemtableRef::Sorted(changes),
-            None => memtable.memtable(),
-        });
+        let sorted: Vec<_> =
+            self.memtables.iter().map(|memtable| memtable.changes.sorted()).collect();
+        let memtables = sorted.iter().map(|changes| MemtableRef::Sorted(changes));
         let mut retired = BTreeSet::new();
         let collect_retired = &mut |row: &[u8], _: &Bytes| {
             retired.extend(retired_space(row));
@@ -299,6 +301,13 @@ impl FrozenView {
         Ok(())
     }
 
+    /// Promises that nothing below `row` will be read from this view, so that files which only it
+    /// still needs can be removed.
+    #[doc(hidden)]
+    pub fn release_below(&self, row: &[u8]) {
+        self.snapshot.iter().for_each(|snapshot| snapshot.release_below(row));
+    }
+
     fn engine(&self) -> &dyn EngineRows {
         self.snapshot.as_deref().unwrap_or(&*self.shared.engine)
     }
@@ -316,7 +325,8 @@ impl FrozenView {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let memtables = self.memtables.iter().map(|memtable| memtable.memtable());
+        let memtables =
+            self.memtables.iter().map(|memtable| MemtableRef::Memory(&memtable.changes));
         self.scan_memtables(memtables, first, end, reverse, visit)
     }
 
@@ -345,8 +355,8 @@ impl Rows for FrozenView {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let key = HashedKey::new(row);
         for memtable in &self.memtables {
-            if let Some(value) = memtable.memtable().get(key)? {
-                return Ok(value);
+            if let Some(value) = memtable.changes.get(key) {
+                return Ok(value.clone());
             }
         }
         let value = self.shared.read_from(self.engine(), row);

@@ -32,10 +32,11 @@ fn partial_store_files_left_by_a_kill_are_harmless() {
     let written = load.stop();
     for member_id in 0..3 {
         let dir = cluster.dir(member_id);
-        // Leave a partial flush journal, a spill file and a partial sled snapshot.
-        std::fs::create_dir_all(dir.join("spill")).expect("create the path");
-        for file in ["store.journal", "spill/0", "store/snap.0000000000000000.generating"] {
-            std::fs::write(dir.join(file), b"ARKDRAIN\x01 left behind").expect("write the file");
+        // Leave a partial table, a partial manifest and a partial sled snapshot.
+        std::fs::create_dir_all(dir.join("store/index")).expect("create the path");
+        let snapshot = "store/index/snap.0000000000000000.generating";
+        for file in ["store/999.table", "store/manifest.new", snapshot] {
+            std::fs::write(dir.join(file), b"ARKRUNS1 left behind").expect("write the file");
         }
     }
     cluster.start_all();

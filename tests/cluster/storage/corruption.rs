@@ -87,7 +87,7 @@ fn a_second_process_cannot_use_the_same_directory() {
 fn a_path_that_cannot_be_opened_is_reported_once_with_its_cause() {
     let mut cluster = Cluster::single_node();
     cluster.stop(0);
-    for name in ["lock", "log", "heads", "store", "store.journal", "log/store.trust"] {
+    for name in ["lock", "log", "heads", "store", "log/store.trust"] {
         let path = cluster.dir(0).join(name);
         let aside = path.with_extension("aside");
         // Replace the path with a file of the wrong type. Unlike missing permissions, that causes

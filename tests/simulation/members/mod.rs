@@ -44,8 +44,7 @@ pub struct Changes {
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
     let mut rng = Rng::with_seed(seed ^ 0x3e3b_0000);
-    let mut plan = Plan { spills: false, ..Plan::new(seed) }
-        .with_features(&[Feature::Clients, Feature::Members]);
+    let mut plan = Plan::new(seed).with_features(&[Feature::Clients, Feature::Members]);
     let (member_count, zones): (usize, &[&str]) = match seed % 8 {
         0 => (1, &[]),
         1 => (3, &["west", "west", "east"]),

@@ -14,6 +14,7 @@ mod salvage;
 #[cfg(test)]
 mod tests;
 
+use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -252,7 +253,8 @@ pub fn recover(
         applied: opened.applier.applied(),
         reached: Reached { index: last.index, round, time_ms: 0 },
         incarnation: state.members.iter().copied().fold(log.incarnation, Ord::max),
-        unconfirmed: at_chosen.is_some().then(|| opened.start.recovered.chosen.next()),
+        unconfirmed: Some(opened.start.recovered.chosen.next())
+            .filter(|first| *first <= last.index),
     };
     let origin = stage(disk, &staging, &old, log.cluster_id, cluster, progress)?;
     let is_importing = Meta::read(&opened.store.read())?.is_importing;
@@ -313,22 +315,32 @@ pub fn stage(
 /// Applies the whole log, and flushes along the way so that memory stays within the store's limit.
 ///
 /// The lost nodes may have acknowledged entries that this node does not know to be chosen, so those
-/// entries are applied too. They must not reach the storage engine, because after an interruption
-/// the node would treat them as chosen. While the returned barrier is held, they are spilled to files
-/// instead of being flushed to the engine.
+/// entries are applied too. After an interruption, the node would treat them as chosen if its store
+/// had them. So the returned barrier keeps them in memory. If they do not fit there, and the store can
+/// be rebuilt, it takes them and is marked for a rebuild.
 fn replay(
     opened: &mut OpenedNode,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<Option<FlushBarrier>, RecoverError> {
-    let OpenedNode { log, applier, store, start, .. } = opened;
+    let OpenedNode { log, applier, store, start, snapshots, .. } = opened;
     let (reader, last, mut at_chosen) = (log.reader(), log.last().index, None);
+    let can_rebuild = LazyCell::new(|| {
+        let base = reader.base().index;
+        let newest = snapshots.newest().filter(|snapshot| snapshot.position.index >= base);
+        base == Index(0) || newest.is_some_and(|snapshot| snapshots.verify(snapshot.name).is_ok())
+    });
     while applier.applied().index < last {
         for mut entry in reader.read(applier.applied().index.next(), last, READ_BYTES)? {
-            if entry.index > start.recovered.chosen {
-                at_chosen.get_or_insert_with(|| FlushBarrier::new(store));
-                if plants(Bug::RecoveryDropsTail) {
-                    entry.value = Value::Establish { members: Vec::new() };
-                }
+            if entry.index == start.recovered.chosen.next() {
+                at_chosen = Some(FlushBarrier::new(store));
+            }
+            let memtables = store.unflushed();
+            let is_short = memtables.memory_bytes > memtables.memory_bytes_max / 4 * 3;
+            if let Some(barrier) = at_chosen.take_if(|_| is_short && *can_rebuild) {
+                barrier.discard_store()?;
+            }
+            if entry.index > start.recovered.chosen && plants(Bug::RecoveryDropsTail) {
+                entry.value = Value::Establish { members: Vec::new() };
             }
             apply_offline(applier, store, entry, last)?;
             progress(Progress::Replayed(applier.applied().index));

@@ -22,7 +22,6 @@ struct Machine {
     engine: MemoryEngine,
     journal: MemoryFile,
     trust: MemoryFile,
-    spill_directory: Option<PathBuf>,
 }
 
 fn directory() -> &'static Path {
@@ -43,7 +42,7 @@ impl Machine {
     fn with_log(seed: u64, last: u64, chosen: u64) -> Machine {
         let (journal, trust) = (MemoryFile::new(), MemoryFile::new());
         let (disk, engine) = (SimulatedDisk::new(seed), MemoryEngine::new());
-        let machine = Machine { disk, engine, journal, trust, spill_directory: None };
+        let machine = Machine { disk, engine, journal, trust };
         let mut log = machine.open().unwrap().log;
         for index in 1..=last {
             let mut items = BytesMut::new();
@@ -97,7 +96,6 @@ impl Machine {
             store: StoreOptions {
                 memtable_bytes: MEMTABLES_BYTES_MAX / 8,
                 memtables_bytes_max: MEMTABLES_BYTES_MAX,
-                spill_directory: self.spill_directory.clone(),
                 ..StoreOptions::with_cache(0)
             },
             log: transaction_log::Options::with_segment_bytes(16 << 10),
@@ -183,15 +181,13 @@ fn an_interruption_at_any_step_leaves_the_old_node_or_the_recovered_one() {
 }
 
 #[test]
-fn memory_stays_bounded_and_only_chosen_entries_reach_any_engine() {
+fn memory_stays_bounded_and_a_restart_finds_only_chosen_entries() {
     [None, Some(1000)].into_iter().for_each(recover_a_long_log);
 }
 
 /// An engine that ingests also has snapshots, so a view of it does not block flushes.
 fn recover_a_long_log(ingests: Option<usize>) {
-    let spilled = tempfile::tempdir().unwrap();
-    let spill_directory = Some(spilled.path().join("spill"));
-    let machine = Machine { spill_directory, ..Machine::with_log(1, 400, 300) };
+    let machine = Machine::with_log(1, 400, 300);
     machine.engine.set_ingests(ingests);
     let opened = machine.open().unwrap();
     let (store, mut most_bytes, mut replayed) = (opened.store.clone(), 0, Index(0));
@@ -203,11 +199,20 @@ fn recover_a_long_log(ingests: Option<usize>) {
             Progress::Written(_) => bytes = bytes.saturating_sub(100 * 2300),
         }
         most_bytes = most_bytes.max(bytes);
+        let control_file = MemoryFile::new();
+        control_file.set(machine.trust.bytes());
+        let killed = StoreLocation {
+            engine: EngineChoice::Memory(machine.engine.fork()),
+            control_file: Box::new(control_file),
+            ..StoreLocation::in_memory()
+        };
+        let (_, restarted) = Store::open(StoreOptions::with_cache(0), killed).unwrap();
+        assert!(restarted.applied <= 300, "{restarted:?}");
+        assert!(restarted.rebuild_reason.is_none() || replayed > Index(305), "{restarted:?}");
     };
     machine.recover(opened, &mut progress).unwrap();
     assert_eq!(replayed, Index(400));
     assert!(most_bytes <= MEMTABLES_BYTES_MAX, "{most_bytes} bytes");
-    assert_eq!(store.flushed(), 300, "only chosen entries reach the engine");
     drop(store);
     machine.assert_recovered(400);
 }

@@ -5,8 +5,8 @@
 //! unflushed batches. [`Engine::wipe`] simulates an emptied directory, and [`MemoryEngine::damage`]
 //! a flipped bit.
 //!
-//! With ingestion enabled, the engine behaves like fjall: it has snapshots, and a power failure
-//! ([`MemoryEngine::lose_unsynced`]) leaves a prefix of its batches. Otherwise it behaves like sled.
+//! With ingestion enabled, the engine has snapshots like those on disk, and a power failure
+//! ([`MemoryEngine::lose_unsynced`]) leaves a prefix of its batches. Otherwise it is then rebuilt.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -71,7 +71,7 @@ impl MemoryEngine {
         self.inner.lock().undo.len()
     }
 
-    /// Returns whether the engine behaves like fjall rather than like sled.
+    /// Returns whether the engine has snapshots and survives a power failure.
     pub fn is_like_fjall(&self) -> bool {
         self.row_bytes_max() > 0
     }

@@ -1,23 +1,19 @@
 //! The storage engine below the memtables: an ordered map of byte strings on disk.
 //!
-//! The engine is not the source of truth. Anything it loses is rebuilt from the snapshot and the
-//! transaction log. An engine must provide these guarantees:
-//! - A batch that changes one of the store's internal rows is applied atomically. Any other batch
-//!   may be split into several, because those rows mark the state as incomplete meanwhile.
-//! - After the process is killed, the engine holds a prefix of the batches that includes everything
-//!   up to the last [`Engine::flush`].
+//! An engine on disk must provide these guarantees:
+//! - An ingestion is atomic, and survives a power failure once it has returned.
 //! - Damaged files never lose a row or bring an old one back unnoticed. Opening the engine fails, or
 //!   the read does.
 //!
-//! An engine that does not keep a prefix after a power failure as well is then rebuilt. Engines
-//! treat values as opaque. [`checksum`] adds and verifies the checksum inside each value.
+//! A damaged engine is rebuilt from the snapshot and the transaction log. Engines treat values as
+//! opaque. [`checksum`] adds and verifies the checksum inside each value.
 
 pub(super) mod checksum;
 pub(super) mod choice;
 pub(super) mod fjall;
-mod generations;
 pub(super) mod guard;
 pub(super) mod memory;
+mod runs;
 pub(super) mod sled;
 pub(super) mod watchdog;
 
@@ -44,11 +40,42 @@ pub trait EngineRows: Send + Sync {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError>;
+
+    /// Promises that nothing below `row` will be read from this snapshot, so that files which only
+    /// it still needs can be removed.
+    #[doc(hidden)]
+    fn release_below(&self, _row: &[u8]) {}
+}
+
+/// The disk space of an engine.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EngineSpace {
+    /// The size of its files.
+    pub files_bytes: u64,
+    /// The free space that a merge needs.
+    pub working_bytes: u64,
+}
+
+/// Tells an engine when to merge its files in order to free space.
+#[derive(Clone, Copy, Debug)]
+pub struct GarbageLimit {
+    /// The estimated size of the live rows and values. Whatever else the engine holds is garbage.
+    pub rows_bytes: u64,
+    /// The garbage above which a merge is due.
+    pub garbage_bytes_max: u64,
+    /// The space that merges may use.
+    pub free_bytes: u64,
+}
+
+impl GarbageLimit {
+    /// The limit of an engine whose live rows are unknown.
+    pub const NONE: GarbageLimit =
+        GarbageLimit { rows_bytes: u64::MAX, garbage_bytes_max: u64::MAX, free_bytes: u64::MAX };
 }
 
 /// An ordered map of byte strings.
 pub trait Engine: EngineRows {
-    /// Applies a batch, atomically if it changes an internal row. A row occurs at most once in it.
+    /// Applies a batch atomically. A row occurs at most once in it.
     fn apply(&self, changes: &[Change]) -> Result<(), StoreError>;
 
     /// Returns the rows as they are now, if the engine can keep them readable while it is changed.
@@ -107,9 +134,28 @@ pub trait Engine: EngineRows {
         Ok(())
     }
 
-    /// Returns the interface for replacing the engine's files with a copy, if the engine has one.
+    /// Returns the interface for replacing the engine's files with a copy. No engine has one.
     fn rewrite(&self) -> Option<&dyn Rewrite> {
         None
+    }
+
+    /// Returns the engine's disk space. This never waits for a write.
+    #[doc(hidden)]
+    fn space(&self) -> EngineSpace {
+        EngineSpace::default()
+    }
+
+    /// Sets the limit that further merges follow. This call is cheap.
+    #[doc(hidden)]
+    fn limit_garbage(&self, _limit: GarbageLimit) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    /// Drops files that have only rows with `first <= row < end`. Older values of those rows may
+    /// reappear, so the caller must then delete whatever the range still has.
+    #[doc(hidden)]
+    fn drop_files_within(&self, _first: &[u8], _end: Option<&[u8]>) -> Result<(), StoreError> {
+        Ok(())
     }
 
     /// Returns an error if one of the engine's background threads has failed. This call is cheap.
@@ -142,8 +188,7 @@ pub trait Ingest {
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError>;
 }
 
-/// Replaces the engine's files with a copy of some of its rows. The engine stays in use meanwhile,
-/// and repeats each batch on the copy. After an error, the caller must abandon the copy.
+/// The result type of the released [`Engine::rewrite`]. Nothing implements it.
 pub trait Rewrite {
     /// Returns the disk space that the engine's files take.
     fn disk_bytes(&self) -> u64;
@@ -160,6 +205,18 @@ pub trait Rewrite {
 
     /// Deletes the unfinished copy, if there is one.
     fn abandon(&self) -> Result<(), StoreError>;
+}
+
+/// Writes sorted changes as one atomic batch that survives a kill. Only the engine in memory may be
+/// unable to ingest them.
+pub(super) fn write_batch(
+    engine: &dyn Engine,
+    changes: &mut dyn Iterator<Item = Change>,
+) -> Result<(), StoreError> {
+    match engine.ingest().filter(|ingest| ingest.row_bytes_max() == usize::MAX) {
+        Some(ingest) => ingest.ingest(changes),
+        None => engine.apply(&changes.collect::<Vec<_>>()).and_then(|()| engine.flush()),
+    }
 }
 
 /// Deletes a directory recursively. A missing directory is not an error.

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::{Engine, EngineRows, Ingest, Rewrite};
+use super::{Engine, EngineRows, EngineSpace, GarbageLimit, Ingest};
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 
@@ -75,14 +75,6 @@ impl WatchedEngine {
         running.fetch_sub(1, Relaxed);
         result
     }
-
-    fn watched_rewrite(
-        &self,
-        call: impl FnOnce(&dyn Rewrite) -> Result<(), StoreError>,
-    ) -> Result<(), StoreError> {
-        let unsupported = || StoreError::Engine("the engine cannot be rewritten".into());
-        self.watched(|engine| call(engine.rewrite().ok_or_else(unsupported)?))
-    }
 }
 
 impl Ingest for WatchedEngine {
@@ -103,28 +95,6 @@ impl Ingest for WatchedEngine {
             Some(ingest) => ingest.ingest(&mut changes),
             None => engine.apply(&changes.collect::<Vec<_>>()),
         })
-    }
-}
-
-impl Rewrite for WatchedEngine {
-    fn disk_bytes(&self) -> u64 {
-        self.engine.rewrite().map_or(0, Rewrite::disk_bytes)
-    }
-
-    fn begin(&self) -> Result<(), StoreError> {
-        self.watched_rewrite(|rewrite| rewrite.begin())
-    }
-
-    fn copy(&self, rows: &[Change]) -> Result<(), StoreError> {
-        self.watched_rewrite(|rewrite| rewrite.copy(rows))
-    }
-
-    fn commit(&self) -> Result<(), StoreError> {
-        self.watched_rewrite(|rewrite| rewrite.commit())
-    }
-
-    fn abandon(&self) -> Result<(), StoreError> {
-        self.watched_rewrite(|rewrite| rewrite.abandon())
     }
 }
 
@@ -178,8 +148,16 @@ impl Engine for WatchedEngine {
         self.watched(|engine| engine.collect_garbage())
     }
 
-    fn rewrite(&self) -> Option<&dyn Rewrite> {
-        self.engine.rewrite().map(|_| self as &dyn Rewrite)
+    fn space(&self) -> EngineSpace {
+        self.engine.space()
+    }
+
+    fn limit_garbage(&self, limit: GarbageLimit) -> Result<(), StoreError> {
+        self.watched(|engine| engine.limit_garbage(limit))
+    }
+
+    fn drop_files_within(&self, first: &[u8], end: Option<&[u8]>) -> Result<(), StoreError> {
+        self.watched(|engine| engine.drop_files_within(first, end))
     }
 
     fn flush(&self) -> Result<(), StoreError> {

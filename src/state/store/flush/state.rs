@@ -1,70 +1,74 @@
-//! The state that is kept between calls to `Store::flush_step`.
+//! The state that is kept between calls to `Store::flush_step`, and its one way to write a batch.
 
-use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::iter;
+use std::sync::atomic::Ordering::Relaxed;
 
-use super::reclaim::Reclaimer;
 use crate::store::change::Change;
-use crate::store::engine::Engine;
+use crate::store::engine::{Engine, GarbageLimit, write_batch};
 use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
-use crate::store::memtable::usage::UsageCounters;
 use crate::store::rows::StoreError;
+use crate::store::shared::Shared;
+use crate::store::size_sample::{SampleUpdate, SizeSample};
 
-/// The store's unfinished background work: the current memtable flush, and the deletion of
-/// discarded rows.
+/// Unless the caller sets a limit, the obsolete rows may take the live ones divided by this.
+const GARBAGE_DIVISOR: u64 = 5;
+
 #[derive(Default)]
 pub(in crate::store) struct Flusher {
-    pub(super) current: Option<ActiveFlush>,
-    /// The key prefixes whose data has been discarded, as recorded in the storage engine. Their
-    /// rows may still have to be deleted.
-    pub(super) retired: BTreeSet<u32>,
-    pub(super) reclaimer: Reclaimer,
+    /// The spaces that the engine records as retired, and the row at which their purge continues.
+    pub(super) retired: BTreeMap<u32, Option<Vec<u8>>>,
     /// How many retired rows must be deleted before the next flush begins.
-    pub(in crate::store) owed_rows: usize,
-}
-
-/// A memtable flush whose changes are already in the journal and are being written to the storage
-/// engine in batches.
-pub(super) struct ActiveFlush {
-    /// The merged changes of the memtables being flushed, in ascending order.
-    pub(super) changes: Vec<Change>,
-    /// The number of memtables being flushed.
-    pub(super) memtables: usize,
-    pub(super) progress: Progress,
-    /// The engine's applied index after this flush.
-    pub(super) end: u64,
-    /// The number of changes already applied to the engine.
-    pub(super) done: usize,
-}
-
-/// The size from which a flush computes its progress.
-#[derive(Clone, Copy)]
-pub(super) struct Progress {
-    /// The size of the memtables being flushed, without the spilled ones.
-    pub(super) memory_bytes: usize,
-}
-
-impl Progress {
-    /// Publishes that `rows` out of `all` rows have been written to the engine.
-    pub fn report(&self, usage: &UsageCounters, rows: usize, all: usize) {
-        let part = rows as f64 / all.max(1) as f64;
-        let bytes = (self.memory_bytes as f64 * part) as usize;
-        usage.releasing.store(bytes, Ordering::Relaxed);
-    }
+    pub owed_rows: usize,
+    pub(super) sample: SizeSample,
+    /// The last arguments of [`crate::store::Store::limit_garbage`].
+    pub garbage_and_free_bytes: Option<(u64, u64)>,
 }
 
 impl Flusher {
     pub fn new(engine: &dyn Engine) -> Result<Self, StoreError> {
-        let mut flusher = Flusher::default();
+        let mut flusher = Flusher { sample: SizeSample::read(engine)?, ..Flusher::default() };
         engine.scan(RETIRED_FIRST, Some(RETIRED_END), false, &mut |row, _| {
-            flusher.retired.extend(retired_space(row));
+            flusher.retired.extend(retired_space(row).map(|space| (space, None)));
             true
         })?;
         Ok(flusher)
     }
 
-    /// Discards all state. Called when the engine is wiped.
-    pub fn reset(&mut self) {
-        *self = Flusher::default();
+    /// Writes sorted changes atomically, with their effect on the sample and with further `updates`.
+    pub(super) fn write(
+        &mut self,
+        shared: &Shared,
+        changes: impl Iterator<Item = Change>,
+        updates: Vec<SampleUpdate>,
+    ) -> Result<(), StoreError> {
+        let updates = RefCell::new(updates);
+        let changes =
+            changes.inspect(|change| updates.borrow_mut().extend(self.sample.update_for(change)));
+        // The rows of the sample sort after all others.
+        let sampled = iter::once_with(|| {
+            SampleUpdate::sort(&mut updates.borrow_mut());
+            updates.borrow().clone()
+        });
+        let sampled = sampled.flatten().map(SampleUpdate::change);
+        write_batch(&*shared.engine, &mut changes.chain(sampled))?;
+        updates.into_inner().into_iter().for_each(|update| self.sample.apply(update));
+        self.publish_size(shared)
+    }
+
+    /// Tells the engine and other threads how large the live rows are.
+    pub fn publish_size(&self, shared: &Shared) -> Result<(), StoreError> {
+        let rows_bytes = self.sample.bytes();
+        shared.rows_bytes.store(rows_bytes, Relaxed);
+        // The sample lacks the rows of an unfinished rebuild.
+        if !shared.memtables.read().ready {
+            return shared.engine.limit_garbage(GarbageLimit::NONE);
+        }
+        let default = (rows_bytes / GARBAGE_DIVISOR, u64::MAX);
+        let (garbage_bytes_max, free_bytes) = self.garbage_and_free_bytes.unwrap_or(default);
+        // Any less garbage may exist only in the estimate, and then no merge could remove it.
+        let garbage_bytes_max = garbage_bytes_max.max(2 * self.sample.error_bytes());
+        shared.engine.limit_garbage(GarbageLimit { rows_bytes, garbage_bytes_max, free_bytes })
     }
 }

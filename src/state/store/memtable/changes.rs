@@ -119,6 +119,7 @@ pub(in crate::store) struct ChangeRef<'a> {
 
 impl<'a> ChangeRef<'a> {
     /// Creates a borrowed change, and computes the hash of its key.
+    #[cfg(test)]
     pub fn new(row: &'a [u8], value: Option<&'a Bytes>) -> ChangeRef<'a> {
         ChangeRef { hash: hash_of(row), row, value }
     }

@@ -1,15 +1,13 @@
 //! Memtables: the in-memory maps of changes that overlay the engine.
 //!
 //! Log entries commit into the active memtable. When it is large enough, it is frozen and queued
-//! for flushing. A frozen memtable whose flush is blocked by a long-lived read view may be spilled
-//! to a file.
+//! for flushing.
 
 pub(super) mod bulk;
 pub(super) mod changes;
 pub(super) mod empty_ranges;
 pub(super) mod entry_changes;
 pub(super) mod inline_key;
-pub(super) mod spill;
 pub(super) mod usage;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -22,10 +20,8 @@ use self::bulk::{is_bulk, may_be_bulk};
 use self::changes::{COPIED_BYTES_MAX, ChangeRef, Changes, HashedKey, OwnedChange, PREFETCH_ROWS};
 use self::empty_ranges::EmptyRanges;
 use self::entry_changes::EntryChanges;
-use self::spill::SpilledMemtable;
 use self::usage::UsageCounters;
 use crate::store::change::Change;
-use crate::store::rows::StoreError;
 
 /// The number of rows that can be sorted in about a millisecond.
 const QUICK_SORT_ROWS_MAX: usize = 4096;
@@ -52,60 +48,13 @@ fn value_bytes(value: &Option<Bytes>) -> usize {
     value.as_ref().map_or(0, Bytes::len)
 }
 
-/// The storage of a frozen memtable: in memory or spilled to a file.
-pub(in crate::store) enum FrozenChanges {
-    Memory(Changes),
-    Spilled(SpilledMemtable),
-}
-
-impl FrozenChanges {
-    /// Returns the changes, unless they were spilled.
-    pub fn in_memory(&self) -> Option<&Changes> {
-        match self {
-            FrozenChanges::Memory(changes) => Some(changes),
-            FrozenChanges::Spilled(_) => None,
-        }
-    }
-}
-
 /// An immutable memtable that is waiting to be flushed.
 pub(in crate::store) struct FrozenMemtable {
-    pub changes: FrozenChanges,
+    pub changes: Changes,
     /// The index of the last entry in this memtable.
     pub end: u64,
     /// Current memory use, in bytes.
     pub bytes: usize,
-    /// The memory that the changes use when they are not spilled, in bytes.
-    pub changes_bytes: usize,
-}
-
-impl FrozenMemtable {
-    /// Returns whether the memtable can be scanned without sorting it first.
-    pub fn is_sorted(&self) -> bool {
-        self.changes.in_memory().is_none_or(Changes::is_sorted)
-    }
-
-    /// Sorts the memtable. This takes about 100 ms for 64 MiB, and blocks only other scans of it.
-    pub fn sort(&self) {
-        self.changes.in_memory().into_iter().for_each(Changes::sort);
-    }
-
-    /// Reads all changes from the spill file. Returns `None` if the memtable is in memory.
-    pub fn read_spilled(&self) -> Result<Option<Vec<Change>>, StoreError> {
-        match &self.changes {
-            FrozenChanges::Memory(_) => Ok(None),
-            FrozenChanges::Spilled(spilled) => {
-                spilled.scan(&[], None, false).collect::<Result<_, _>>().map(Some)
-            }
-        }
-    }
-
-    pub fn memtable(&self) -> MemtableRef<'_> {
-        match &self.changes {
-            FrozenChanges::Memory(changes) => MemtableRef::Memory(changes),
-            FrozenChanges::Spilled(spilled) => MemtableRef::Spilled(spilled),
-        }
-    }
 }
 
 /// A readable reference to any kind of memtable.
@@ -116,32 +65,16 @@ pub(in crate::store) enum MemtableRef<'a> {
     Sorted(&'a [ChangeRef<'a>]),
     /// The changes that one log entry has made but not yet committed to the active memtable.
     Entry(&'a EntryChanges),
-    Spilled(&'a SpilledMemtable),
 }
 
 /// An iterator over changes in scan order.
-pub(in crate::store) type ChangeIterator<'a> =
-    Box<dyn Iterator<Item = Result<Change, StoreError>> + 'a>;
+pub(in crate::store) type ChangeIterator<'a> = Box<dyn Iterator<Item = Change> + 'a>;
 
 impl<'a> MemtableRef<'a> {
-    /// Looks up a row. Returns `None` if the memtable lacks it, and `Some(None)` for a tombstone.
-    pub fn get(self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
-        match self {
-            MemtableRef::Memory(changes) => Ok(changes.get(key).cloned()),
-            MemtableRef::Sorted(changes) => {
-                let found = changes.binary_search_by(|change| change.row.cmp(key.row()));
-                Ok(found.ok().map(|at| changes[at].value.cloned()))
-            }
-            MemtableRef::Entry(changes) => Ok(changes.get(key).cloned()),
-            MemtableRef::Spilled(spilled) => spilled.get(key),
-        }
-    }
-
     /// Returns the changes with `first <= row < end`. The caller must ensure that `first < end`.
     pub fn scan(self, first: &[u8], end: Option<&[u8]>, reverse: bool) -> ChangeIterator<'a> {
-        let copy = |(row, value): (&[u8], &Option<Bytes>)| {
-            Ok((Bytes::copy_from_slice(row), value.clone()))
-        };
+        let copy =
+            |(row, value): (&[u8], &Option<Bytes>)| (Bytes::copy_from_slice(row), value.clone());
         match self {
             MemtableRef::Memory(changes) => {
                 let range = changes.range(first, end);
@@ -150,7 +83,7 @@ impl<'a> MemtableRef<'a> {
             MemtableRef::Sorted(changes) => {
                 let before = |row: &[u8]| changes.partition_point(|change| *change.row < *row);
                 let changes = &changes[before(first)..end.map_or(changes.len(), before)];
-                let copy = |change: &ChangeRef| Ok(change.copy());
+                let copy = |change: &ChangeRef| change.copy();
                 if reverse {
                     return Box::new(changes.iter().rev().map(copy));
                 }
@@ -163,7 +96,6 @@ impl<'a> MemtableRef<'a> {
                 let range = changes.range(first, end);
                 if reverse { Box::new(range.rev().map(copy)) } else { Box::new(range.map(copy)) }
             }
-            MemtableRef::Spilled(spilled) => Box::new(spilled.scan(first, end, reverse)),
         }
     }
 }
@@ -181,8 +113,6 @@ pub(in crate::store) struct Memtables {
     presorted_memtables: usize,
     pub frozen: VecDeque<Arc<FrozenMemtable>>,
     frozen_bytes: usize,
-    /// Like `frozen_bytes`, but counting spilled memtables at their in-memory size.
-    frozen_changes_bytes: usize,
     unflushed: Arc<UsageCounters>,
     /// Key ranges that are known to stay empty from index `applied` on, so that scans can skip
     /// their tombstones. Views of an older index must not use them.
@@ -207,7 +137,6 @@ impl Memtables {
             presorted_memtables: 0,
             frozen: VecDeque::new(),
             frozen_bytes: 0,
-            frozen_changes_bytes: 0,
             unflushed,
             empty: EmptyRanges::default(),
             pins: BTreeMap::new(),
@@ -218,7 +147,6 @@ impl Memtables {
 
     fn publish_usage(&self) {
         self.unflushed.memory.store(self.active_bytes + self.frozen_bytes, Relaxed);
-        self.unflushed.changes.store(self.active_bytes + self.frozen_changes_bytes, Relaxed);
     }
 
     pub fn active_bytes(&self) -> usize {
@@ -279,9 +207,7 @@ impl Memtables {
         let changes = std::mem::replace(&mut self.active, next);
         let bytes = std::mem::take(&mut self.active_bytes);
         self.frozen_bytes += bytes;
-        self.frozen_changes_bytes += bytes;
-        let changes = FrozenChanges::Memory(changes);
-        let memtable = FrozenMemtable { changes, end: self.applied, bytes, changes_bytes: bytes };
+        let memtable = FrozenMemtable { changes, end: self.applied, bytes };
         self.frozen.push_back(Arc::new(memtable));
     }
 
@@ -289,7 +215,6 @@ impl Memtables {
     pub fn pop_oldest(&mut self) -> Option<Arc<FrozenMemtable>> {
         let memtable = self.frozen.pop_front()?;
         self.frozen_bytes -= memtable.bytes;
-        self.frozen_changes_bytes -= memtable.changes_bytes;
         self.flushed = memtable.end;
         self.publish_usage();
         Some(memtable)
@@ -301,7 +226,6 @@ impl Memtables {
         self.active_bytes = 0;
         self.frozen.clear();
         self.frozen_bytes = 0;
-        self.frozen_changes_bytes = 0;
         self.empty.clear();
         self.applied = 0;
         self.flushed = 0;
@@ -309,20 +233,10 @@ impl Memtables {
         self.publish_usage();
     }
 
-    /// Replaces a frozen memtable with `memtable`, its copy that was spilled to a file. The
-    /// original is found by its `end` index. Does nothing if the original no longer exists.
-    pub fn replace(&mut self, memtable: FrozenMemtable) {
-        if let Some(old) = self.frozen.iter_mut().find(|old| old.end == memtable.end) {
-            self.frozen_bytes = self.frozen_bytes - old.bytes + memtable.bytes;
-            *old = Arc::new(memtable);
-            self.publish_usage();
-        }
-    }
-
     /// Looks up a row. Returns `None` if no memtable has it, and `Some(None)` for a tombstone. A
     /// key's short value is copied, because its reference count would cost one more CPU cache miss.
     /// Metadata rows are read so often that theirs is in the CPU cache.
-    pub fn get(&self, key: HashedKey) -> Result<Option<Option<Bytes>>, StoreError> {
+    pub fn get(&self, key: HashedKey) -> Option<Option<Bytes>> {
         let owned = |value: &Bytes| match value.len() {
             ..=COPIED_BYTES_MAX if is_bulk(key.row()) => Bytes::copy_from_slice(value),
             _ => value.clone(),
@@ -331,24 +245,9 @@ impl Memtables {
     }
 
     /// Like `get`, but passes the value by reference, which is cheaper than cloning it.
-    pub fn peek<R>(
-        &self,
-        key: HashedKey,
-        look: impl FnOnce(Option<&Bytes>) -> R,
-    ) -> Result<Option<R>, StoreError> {
-        if let Some(value) = self.active.get(key) {
-            return Ok(Some(look(value.as_ref())));
-        }
-        for memtable in self.frozen.iter().rev() {
-            if let FrozenChanges::Memory(changes) = &memtable.changes {
-                if let Some(value) = changes.get(key) {
-                    return Ok(Some(look(value.as_ref())));
-                }
-            } else if let Some(value) = memtable.memtable().get(key)? {
-                return Ok(Some(look(value.as_ref())));
-            }
-        }
-        Ok(None)
+    pub fn peek<R>(&self, key: HashedKey, look: impl FnOnce(Option<&Bytes>) -> R) -> Option<R> {
+        let in_frozen = || self.frozen.iter().rev().find_map(|memtable| memtable.changes.get(key));
+        self.active.get(key).or_else(in_frozen).map(|value| look(value.as_ref()))
     }
 
     /// Asks the memtables to sort their rows in preparation for a scan of `first <= row < end`.
@@ -357,11 +256,10 @@ impl Memtables {
         if !may_be_bulk(first, end) {
             return true;
         }
-        let frozen =
-            self.frozen.iter().map(|memtable| (memtable.changes.in_memory(), memtable.bytes));
+        let frozen = self.frozen.iter().map(|memtable| (&memtable.changes, memtable.bytes));
         let (mut rows, mut bytes) = (0, 0);
-        for (changes, memtable_bytes) in frozen.chain([(Some(&self.active), self.active_bytes)]) {
-            let unordered = changes.map_or(0, Changes::request_sort);
+        for (changes, memtable_bytes) in frozen.chain([(&self.active, self.active_bytes)]) {
+            let unordered = changes.request_sort();
             rows += unordered;
             bytes += if unordered > 0 { memtable_bytes } else { 0 };
         }
@@ -373,14 +271,14 @@ impl Memtables {
         if self.active.request_sort() > 0 {
             self.freeze();
         }
-        self.frozen.iter().filter(|memtable| !memtable.is_sorted()).cloned().collect()
+        self.frozen.iter().filter(|memtable| !memtable.changes.is_sorted()).cloned().collect()
     }
 
     /// Prefetches the rows with these hashes from the in-memory memtables, and returns the hashes
     /// that were not found. It reads all table slots first and then all rows, because the CPU
     /// overlaps cache misses only if the loads are independent.
     pub fn touch(&self, hashes: Vec<u64>) -> Vec<u64> {
-        let frozen = self.frozen.iter().rev().filter_map(|memtable| memtable.changes.in_memory());
+        let frozen = self.frozen.iter().rev().map(|memtable| &memtable.changes);
         let (mut found, mut left) = (Vec::with_capacity(hashes.len()), hashes);
         for changes in std::iter::once(&self.active).chain(frozen) {
             left.retain(|hash| {
@@ -398,7 +296,8 @@ impl Memtables {
 
     /// Returns the memtables, newest first.
     pub fn newest_first(&self) -> impl Iterator<Item = MemtableRef<'_>> {
-        let frozen = self.frozen.iter().rev().map(|memtable| memtable.memtable());
+        let frozen =
+            self.frozen.iter().rev().map(|memtable| MemtableRef::Memory(&memtable.changes));
         std::iter::once(MemtableRef::Memory(&self.active)).chain(frozen)
     }
 }

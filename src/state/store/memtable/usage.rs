@@ -10,8 +10,7 @@ pub struct MemtableUsage {
     pub memory_bytes: usize,
     /// The limit on the memory of all memtables, in bytes.
     pub memory_bytes_max: usize,
-    /// The size of all unflushed changes, including those spilled to temporary files. It
-    /// approximates their size on disk.
+    /// The size of all unflushed changes in memory, which is above their size on disk.
     pub changes_bytes: usize,
     /// The part of [`MemtableUsage::memory_bytes`] that will soon be freed: the rows that the
     /// running flush has already written.
@@ -35,6 +34,5 @@ impl MemtableUsage {
 #[derive(Default)]
 pub(in crate::store) struct UsageCounters {
     pub memory: AtomicUsize,
-    pub changes: AtomicUsize,
     pub releasing: AtomicUsize,
 }

@@ -1,7 +1,7 @@
 //! Opens a store, and decides whether its storage engine is reused or rebuilt.
 //!
 //! The control file, which records the store's state outside the engine, is checked first. Then
-//! [`validate`] opens the engine and completes an interrupted flush. If either step finds a
+//! [`validate`] opens the engine and reads its applied index. If either step finds a
 //! problem, the engine is wiped, and the caller reloads it from a snapshot through [`rebuild`].
 
 pub(super) mod rebuild;
@@ -30,7 +30,7 @@ use super::small_file::{SmallFile, is_full_disk};
 pub struct StoreLocation {
     /// The engine and its directory.
     pub engine: EngineChoice,
-    /// The flush journal. It must be outside of the engine's directory.
+    /// The flush journal of earlier formats. It is removed with their engine's files.
     pub journal: Box<dyn SmallFile>,
     /// The control file, `store.trust`, in the directory of the transaction log.
     pub control_file: Box<dyn SmallFile>,
@@ -80,7 +80,7 @@ pub struct Opened {
     pub rebuild_reason: Option<RebuildReason>,
 }
 
-/// Removes the journal of a flush that has filled the disk, so that the store can be marked and rebuilt.
+/// Removes an earlier format's journal if it has filled the disk, so that the store can be rebuilt.
 fn drop_journal_if_disk_is_full(
     control_file: &dyn SmallFile,
     journal: &dyn SmallFile,
@@ -102,7 +102,6 @@ impl Store {
         assert!(options.flush_batch_rows > 0, "the batch size must be positive");
         let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
         let (now_ms, budget) = (boot_clock_ms(), DiskBudget::default());
-        drop_journal_if_disk_is_full(&*control_file, &*journal)?;
         let (found, mut reason_to_rebuild, missing) = match ControlState::read(&*control_file)? {
             ControlRead::Missing => (ControlState::default(), None, true),
             ControlRead::Damaged => {
@@ -122,17 +121,15 @@ impl Store {
             boot_clock_ms: now_ms,
             rebuild_progress: None,
         };
-        if reason_to_rebuild.is_none() && choice.was_open_interrupted()? {
-            reason_to_rebuild = Some(RebuildReason::OpenInterrupted);
-        }
         let opening_mark = RebuildReason::OpenInterrupted.to_string();
-        let opening = ControlState { mark: opening_mark.clone(), ..running.clone() };
+        let mark = if choice.may_crash_on_damage() { opening_mark.clone() } else { String::new() };
+        let opening = ControlState { mark, ..running.clone() };
         let mut opened = None;
         if reason_to_rebuild.is_none() {
             // Update the control file, which records whether the engine can be reused, before
             // touching the engine. That way only `close` records a clean stop.
             //
-            // While the engine opens, the file says that a rebuild is needed. Otherwise a corrupt
+            // While fjall opens, the file says that a rebuild is needed. Otherwise a corrupt
             // length field that makes the engine abort on allocation would crash every start. The
             // same holds for a panic on one of its threads, until those are watched.
             //
@@ -141,13 +138,7 @@ impl Store {
             if !missing {
                 opening.write(&*control_file)?;
             }
-            match validate::open_and_validate(
-                &choice,
-                &budget,
-                &*journal,
-                running.synced_index,
-                missing,
-            ) {
+            match validate::open_and_validate(&choice, &budget, running.synced_index, missing) {
                 Ok(Ok(validated)) => opened = Some(validated),
                 Ok(Err(rebuild_reason)) => reason_to_rebuild = Some(rebuild_reason),
                 Err(error) => {
@@ -167,6 +158,7 @@ impl Store {
                 let reason =
                     rebuild_reason.as_ref().map(RebuildReason::to_string).unwrap_or_default();
                 let marked = ControlState { mark: reason, ..running.clone() };
+                drop_journal_if_disk_is_full(&*control_file, &*journal)?;
                 marked.write(&*control_file)?;
                 choice.delete_files()?;
                 journal.remove()?;
@@ -185,16 +177,15 @@ impl Store {
         let shared = Arc::new(Shared {
             options,
             engine: Box::new(engine),
-            ingests_into_runs: choice.ingests_into_runs(),
             budget,
             engine_calls,
-            journal,
             control_file,
             control: Mutex::new(control),
             boot_clock_ms,
             rebuild_progress: Mutex::new(rebuild_progress),
             cache,
             cache_watch: Mutex::default(),
+            rows_bytes: Default::default(),
             keys: Default::default(),
             retired_spaces: Default::default(),
             id_index: Default::default(),
@@ -206,7 +197,7 @@ impl Store {
             flush_waiters: AtomicUsize::new(0),
             entry_open: AtomicBool::new(false),
         });
-        if choice.has_threads() {
+        if choice.may_crash_on_damage() {
             watch_threads(&shared);
         }
         shared.update_control_file(|control| {
@@ -214,6 +205,7 @@ impl Store {
                 control.mark.clear();
             }
         })?;
+        shared.flusher.lock().publish_size(&shared)?;
         Ok((Store { shared }, Opened { applied, rebuild_reason: reason_to_rebuild }))
     }
 }

@@ -14,16 +14,16 @@ use crate::store::control_file::{ControlState, REBUILD_MARK, RebuildProgress};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::checksum::{add_checksum, verify_checksum};
 use crate::store::engine::choice::EngineChoice;
-use crate::store::engine::{Engine, Ingest};
-use crate::store::flush::index_changes;
+use crate::store::engine::{Engine, write_batch};
+use crate::store::flush::index_change;
+use crate::store::flush::state::Flusher;
 use crate::store::rows::StoreError;
 use crate::store::shared::{Shared, Store};
+use crate::store::size_sample::SampleUpdate;
 use crate::store::small_file::SmallFile;
 
 /// The size limit of one atomic write to the engine.
-const BATCH_BYTES: usize = 1 << 20;
-/// The size limit of one bulk ingestion, for engines that support ingestion.
-const INGESTED_BYTES: usize = 32 << 20;
+const BATCH_BYTES: usize = 32 << 20;
 /// The approximate memory overhead per row.
 const ROW_OVERHEAD_BYTES: usize = 100;
 
@@ -40,9 +40,6 @@ pub(super) fn reopen(
 ) -> Result<Option<((Box<dyn Engine>, ControlState), RebuildProgress)>, StoreError> {
     let stopped = found.clean_stop && found.mark == REBUILD_MARK && found.engine == running.engine;
     let Some(partial) = found.rebuild_progress.clone().filter(|_| stopped) else { return Ok(None) };
-    if choice.was_open_interrupted()? {
-        return Ok(None);
-    }
     let control =
         ControlState { mark: REBUILD_MARK.to_owned(), synced_index: 0, ..running.clone() };
     control.write(control_file)?;
@@ -61,6 +58,8 @@ pub struct Rebuild {
     store: Store,
     batch: Vec<Change>,
     batch_bytes: usize,
+    /// The new members of the size sample. They are written last, so that all batches ascend.
+    sampled: Vec<SampleUpdate>,
     rows: u64,
     last: Option<Bytes>,
     /// Identifies the snapshot that the rows come from. Empty if the rebuild cannot be resumed.
@@ -90,19 +89,10 @@ impl Store {
             shared.clear_cache();
         }
         *shared.id_index.lock() = Default::default();
-        flusher.reset();
-        shared.journal.remove()?;
+        *flusher = Flusher::default();
         shared.engine.wipe()?;
-        drop(flusher);
-        let store = self.clone();
-        Ok(Rebuild {
-            store,
-            batch: Vec::new(),
-            batch_bytes: 0,
-            rows: 0,
-            last: None,
-            source: Vec::new(),
-        })
+        flusher.publish_size(shared)?;
+        Ok(Rebuild::new(self))
     }
 
     /// Like [`Store::rebuild`], but resumable. `source` identifies the snapshot, and the same
@@ -111,11 +101,10 @@ impl Store {
     pub fn rebuild_from(&self, source: &[u8]) -> Result<Rebuild, StoreError> {
         let partial =
             self.shared.rebuild_progress.lock().take().filter(|partial| partial.source == source);
-        let (source, store) = (source.to_vec(), self.clone());
+        let source = source.to_vec();
         match partial {
             Some(RebuildProgress { last, .. }) => {
-                let last = Some(last.into());
-                Ok(Rebuild { store, batch: Vec::new(), batch_bytes: 0, rows: 0, last, source })
+                Ok(Rebuild { last: Some(last.into()), source, ..Rebuild::new(self) })
             }
             None => Ok(Rebuild { source, ..self.rebuild()? }),
         }
@@ -138,6 +127,19 @@ impl Store {
 }
 
 impl Rebuild {
+    fn new(store: &Store) -> Rebuild {
+        let (batch, sampled, source) = Default::default();
+        Rebuild {
+            store: store.clone(),
+            batch,
+            batch_bytes: 0,
+            sampled,
+            rows: 0,
+            last: None,
+            source,
+        }
+    }
+
     /// Adds the snapshot's next row. Returns a corruption error if the row is out of order, or if
     /// its key is reserved for the store's internal rows.
     pub fn push(&mut self, row: Bytes, value: &[u8]) -> Result<(), StoreError> {
@@ -150,14 +152,11 @@ impl Rebuild {
         self.last = Some(row.clone());
         self.batch_bytes += row.len() + value.len() + ROW_OVERHEAD_BYTES;
         let checksummed = add_checksum(&row, value);
-        self.batch.push((row, Some(checksummed)));
+        let change = (row, Some(checksummed));
+        self.sampled.extend(SampleUpdate::of(&change).filter(SampleUpdate::adds));
+        self.batch.push(change);
         self.rows += 1;
-        let shared = &self.store.shared;
-        let (rows_max, bytes_max) = match self.ingester() {
-            Some(_) => (usize::MAX, INGESTED_BYTES),
-            None => (shared.options.flush_batch_rows, BATCH_BYTES),
-        };
-        if self.batch.len() >= rows_max || self.batch_bytes >= bytes_max {
+        if self.batch_bytes >= BATCH_BYTES {
             self.write_buffered()?;
         }
         Ok(())
@@ -171,7 +170,7 @@ impl Rebuild {
 
     /// Stops gracefully and saves the progress. The store must not be used afterwards.
     pub fn stop(mut self) -> Result<(), StoreError> {
-        self.write_buffered()?;
+        self.write_with_sample()?;
         let shared = &*self.store.shared;
         shared.engine.close()?;
         let partial = self.last.take().filter(|_| !self.source.is_empty());
@@ -187,50 +186,27 @@ impl Rebuild {
         self.rows
     }
 
-    fn ingester(&self) -> Option<&dyn Ingest> {
-        let shared = &self.store.shared;
-        if shared.ingests_into_runs { None } else { shared.engine.ingest() }
-    }
-
     /// Writes the buffered rows to the engine.
     fn write_buffered(&mut self) -> Result<(), StoreError> {
-        let engine = &*self.store.shared.engine;
-        let mut batch = std::mem::take(&mut self.batch);
-        // Ordinary writes would also stay in the engine's journal, and so take twice the space.
-        let is_large = std::mem::take(&mut self.batch_bytes) >= BATCH_BYTES;
-        let many = is_large || batch.len() >= self.store.shared.options.ingest_rows_min;
-        if let Some(ingesting) = self.ingester().filter(|_| many) {
-            let row_bytes_max = ingesting.row_bytes_max();
-            let long = batch.extract_if(.., |(row, _)| row.len() > row_bytes_max).collect();
-            let others = std::mem::replace(&mut batch, long);
-            if !others.is_empty() {
-                ingesting.ingest(&mut others.into_iter())?;
-            }
-        }
-        let mut left = &batch[..];
-        while !left.is_empty() {
-            let mut bytes = 0;
-            let fits = |(row, value): &&Change| {
-                let is_first = bytes == 0;
-                bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
-                is_first || bytes <= BATCH_BYTES
-            };
-            let rows_max = self.store.shared.options.flush_batch_rows;
-            let (now, later) = left.split_at(left.iter().take(rows_max).take_while(fits).count());
-            engine.apply(now)?;
-            left = later;
-        }
-        Ok(())
+        self.batch_bytes = 0;
+        write_batch(&*self.store.shared.engine, &mut self.batch.drain(..))
+    }
+
+    fn write_with_sample(&mut self) -> Result<(), StoreError> {
+        SampleUpdate::sort(&mut self.sampled);
+        self.batch.extend(self.sampled.drain(..).map(SampleUpdate::change));
+        self.write_buffered()
     }
 
     /// Completes the rebuild and makes the rows durable as the state at index `applied`.
     pub fn finish(mut self, applied: u64) -> Result<(), StoreError> {
-        self.write_buffered()?;
         // The applied index is written last, so its presence implies that all rows are present.
-        self.batch.extend(index_changes(applied));
-        self.write_buffered()?;
+        self.batch.push(index_change(applied));
+        self.write_with_sample()?;
         let shared = &*self.store.shared;
         shared.engine.sync()?;
+        let mut flusher = shared.flusher.lock();
+        *flusher = Flusher::new(&*shared.engine)?;
         shared.update_control_file(|control| {
             control.mark.clear();
             control.synced_index = applied;
@@ -239,6 +215,7 @@ impl Rebuild {
         memtables.applied = applied;
         memtables.flushed = applied;
         memtables.ready = true;
-        Ok(())
+        drop(memtables);
+        flusher.publish_size(shared)
     }
 }

@@ -3,16 +3,11 @@
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use tempfile::TempDir;
 
-use crate::store::StoreError;
-use crate::store::engine::Engine;
 use crate::store::engine::sled::SledEngine;
-
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::store::engine::{Engine, EngineRows};
 
 /// A 200 MiB file system in a sparse file that can hold only 16 MiB.
 struct OvercommittedDisk {
@@ -66,40 +61,12 @@ impl Drop for OvercommittedDisk {
 }
 
 #[test]
-fn sled_reports_a_failed_write_back() {
-    let Some(disk) = OvercommittedDisk::mount() else { return };
-    let directory = disk.path().join("sled");
-    let engine = SledEngine::open(directory.clone(), 1 << 20, 10).expect("opens");
-    // This descriptor stands in for sled's background thread, which also syncs the file.
-    let other = File::open(directory.join("db")).expect("the data file exists");
-    let mut random = fastrand::Rng::with_seed(1);
-    let change = |number: u32| {
-        // Long rows are in sled's own file.
-        let row: Vec<u8> = std::iter::repeat_with(|| random.u8(..)).take(20_000).collect();
-        (Bytes::from(row), Some(Bytes::copy_from_slice(&number.to_be_bytes())))
-    };
-    let changes: Vec<_> = (0..2000).map(change).collect();
-    // Whether sled sees the error here depends on the timing of the writeback.
-    let _ = changes.chunks(10).try_for_each(|changes| engine.apply(changes));
-    let _ = engine.flush();
-    let deadline = Instant::now() + TIMEOUT;
-    while other.sync_all().is_ok() {
-        assert!(Instant::now() < deadline, "no writeback failed");
-    }
-    while other.sync_all().is_err() {
-        assert!(Instant::now() < deadline, "the error is reported repeatedly");
-    }
-    let synced = engine.sync();
-    assert!(matches!(synced, Err(StoreError::Damaged(_))), "{synced:?}");
-}
-
-#[test]
-fn a_failed_write_back_of_a_large_value_is_reported() {
+fn a_batch_whose_write_back_fails_is_refused_and_leaves_the_earlier_ones() {
     let Some(disk) = OvercommittedDisk::mount() else { return };
     let engine = SledEngine::open(disk.path().join("sled"), 1 << 20, 10).expect("opens");
-    let written = (0..40_u8).try_for_each(|number| {
-        engine.apply(&[(vec![number].into(), Some(vec![number + 1; 1 << 20].into()))])
-    });
-    let synced = written.and_then(|()| engine.sync());
-    assert!(matches!(synced, Err(StoreError::Damaged(_))), "{synced:?}");
+    let value = |number: u8| Some(vec![number + 1; 1 << 20].into());
+    let fails = |number: &u8| engine.apply(&[(vec![*number].into(), value(*number))]).is_err();
+    let failed = (0..20).find(fails).expect("the disk cannot hold all batches");
+    assert!(failed > 0 && (0..failed).all(|row| engine.get(&[row]).expect("reads") == value(row)));
+    assert_eq!(engine.get(&[failed]).expect("reads"), None);
 }

@@ -152,6 +152,9 @@ fn the_formats_of_earlier_releases_are_rebuilt() {
     for (engine, before) in [
         (sled as Choice, "sled with value files"),
         (sled, "sled with blocks"),
+        (sled, "sled with a digest"),
+        (sled, "sled with runs"),
+        (fjall, "fjall without its journal"),
         (fjall, "fjall"),
         (fjall, "fjall with partitioned tables"),
     ] {
@@ -164,16 +167,6 @@ fn the_formats_of_earlier_releases_are_rebuilt() {
         let rebuild_reason = Some(RebuildReason::OtherEngine { before: before.into() });
         assert_eq!(open(engine, directory.path()).1, Opened { applied: 0, rebuild_reason });
     }
-}
-
-#[test]
-fn an_interrupted_open_of_sled_forces_a_rebuild() {
-    let directory = synced(sled);
-    let leftover = directory.path().join("engine/snap.0000000000000000.generating");
-    fs::write(&leftover, b"torn").expect("writes");
-    let (_, opened) = open(sled, directory.path());
-    assert_eq!(opened, Opened { applied: 0, rebuild_reason: Some(RebuildReason::OpenInterrupted) });
-    assert!(!leftover.exists());
 }
 
 #[test]
@@ -190,26 +183,23 @@ fn a_missing_directory_forces_a_rebuild() {
 }
 
 #[test]
-fn a_failure_or_panic_while_opening_sled_forces_a_rebuild() {
-    // sled reads each of these files when it opens. With random contents it panics, returns an
-    // error or starts empty. Each case must lead to a rebuild, and none may abort the process.
-    for name in ["conf", "db"] {
-        let directory = synced(sled);
-        let path = directory.path().join("engine").join(name);
-        let length = fs::metadata(&path).expect("exists").len() as usize;
-        let mut random = fastrand::Rng::with_seed(7);
-        let noise: Vec<u8> = (0..length).map(|_| random.u8(..)).collect();
-        fs::write(&path, noise).expect("writes");
-        for snapshot in fs::read_dir(directory.path().join("engine")).expect("lists") {
-            let snapshot = snapshot.expect("lists");
-            if snapshot.file_name().to_string_lossy().starts_with("snap.") {
-                fs::write(snapshot.path(), b"noise").expect("writes");
-            }
-        }
-        let (store, opened) = open(sled, directory.path());
-        assert!(opened.rebuild_reason.is_some(), "{name}");
-        assert_eq!(apply(&store, &["a"]), 1);
+fn damage_to_sleds_own_files_needs_no_rebuild() {
+    let directory = synced(sled);
+    for name in ["conf", "db", "snap.0000000000000000", "snap.0000000000000001.generating"] {
+        fs::write(directory.path().join("engine/index").join(name), [0x55; 999]).expect("writes");
     }
+    let (store, opened) = open(sled, directory.path());
+    assert_eq!(opened, Opened { applied: 3, rebuild_reason: None });
+    assert_eq!(all(&store.read()).len(), 3);
+}
+
+#[test]
+fn a_locked_engine_is_not_reported_as_corrupt() {
+    let directory = synced(sled);
+    let (store, _) = open(sled, directory.path());
+    let second = Store::open(options(), place(sled, directory.path(), "boot 1"));
+    assert!(matches!(second, Err(StoreError::Io(_))));
+    assert_eq!(all(&store.read()).len(), 3);
 }
 
 /// Returns all files below a directory.
@@ -306,7 +296,6 @@ fn frozen_views_keep_their_state(engine: Choice) {
         }
         entry.commit(store.applied() + 1);
         store.freeze_for_flush();
-        // Some views begin in the middle of a flush.
         for _ in 0..random.u8(..3) {
             store.flush_step(&|| u64::MAX).expect("flushes");
         }

@@ -19,14 +19,10 @@ use super::*;
 
 type Model = BTreeMap<Bytes, Bytes>;
 
-/// The longest key that the test engine ingests, if ingestion is enabled.
-const INGESTED_ROW_BYTES_MAX: usize = 40;
-
 /// The state that survives when a simulated process is killed.
 #[derive(Clone, Default)]
 struct Persistent {
     engine: MemoryEngine,
-    journal: MemoryFile,
     control_file: MemoryFile,
 }
 
@@ -34,14 +30,14 @@ impl Persistent {
     /// Returns empty simulated storage whose engine supports bulk ingestion of sorted rows.
     fn ingesting() -> Self {
         let persistent = Persistent::default();
-        persistent.engine.set_ingests(Some(INGESTED_ROW_BYTES_MAX));
+        persistent.engine.set_ingests(Some(usize::MAX));
         persistent
     }
 
     fn place(&self, boot_id: &str) -> StoreLocation {
         StoreLocation {
             engine: EngineChoice::Memory(self.engine.clone()),
-            journal: Box::new(self.journal.clone()),
+            journal: Box::new(MemoryFile::new()),
             control_file: Box::new(self.control_file.clone()),
             boot_id: boot_id.to_owned(),
             boot_clock_ms: || 0,
@@ -56,13 +52,6 @@ impl Persistent {
         self.open_with(options(), boot_id)
     }
 
-    /// Opens a store that spills every memtable whose flush is blocked by a long-lived view.
-    fn open_spilling(&self, directory: &Path) -> (Store, Opened) {
-        let spill_directory = Some(directory.to_owned());
-        let options = StoreOptions { spill_directory, memtables_bytes_max: 0, ..options() };
-        self.open_with(options, "boot 1")
-    }
-
     fn open(&self) -> (Store, Opened) {
         self.open_on("boot 1")
     }
@@ -74,20 +63,15 @@ impl Persistent {
             copy.set(file.bytes());
             copy
         };
-        Persistent {
-            engine: self.engine.fork(),
-            journal: copy(&self.journal),
-            control_file: copy(&self.control_file),
-        }
+        Persistent { engine: self.engine.fork(), control_file: copy(&self.control_file) }
     }
 }
 
-/// Returns small limits, so that a few rows fill a memtable and need several batches.
+/// Returns small limits, so that a few rows fill a memtable.
 fn options() -> StoreOptions {
     StoreOptions {
         memtable_bytes: 2_000,
-        flush_batch_rows: 3,
-        ingest_rows_min: 4,
+        flush_batch_rows: 1,
         cache_bytes: 100_000,
         ..StoreOptions::default()
     }

@@ -4,12 +4,11 @@ use super::*;
 
 #[test]
 fn random_use_matches_a_plain_map() {
-    let spilled = tempfile::tempdir().expect("a directory");
     for seed in 0..90 {
         let mut random = fastrand::Rng::with_seed(seed);
         let persistent =
             if seed % 3 == 0 { Persistent::ingesting() } else { Persistent::default() };
-        let (mut store, _) = persistent.open_spilling(spilled.path());
+        let (mut store, _) = persistent.open();
         // The expected state at each index, and each open view with the state that it must keep
         // showing.
         let mut states = vec![Model::new()];
@@ -34,7 +33,7 @@ fn random_use_matches_a_plain_map() {
                     drop(store);
                     persistent.engine.lose_unflushed(random.usize(0..5));
                     let opened;
-                    (store, opened) = persistent.open_spilling(spilled.path());
+                    (store, opened) = persistent.open();
                     assert_eq!(opened.rebuild_reason, None, "seed {seed}");
                     states.truncate(opened.applied as usize + 1);
                 }

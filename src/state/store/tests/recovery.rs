@@ -75,7 +75,7 @@ fn rebuilt_after_an_engine_change() {
     let directory = tempfile::tempdir().expect("a directory");
     let place = StoreLocation {
         engine: EngineChoice::sled(directory.path().join("sled")),
-        journal: Box::new(persistent.journal.clone()),
+        journal: Box::new(MemoryFile::new()),
         control_file: Box::new(persistent.control_file.clone()),
         boot_id: "boot 1".into(),
         boot_clock_ms: || 0,
@@ -98,32 +98,6 @@ fn rebuilt_after_a_read_found_corruption() {
         let (_, opened) = persistent.open();
         assert!(matches!(opened.rebuild_reason, Some(RebuildReason::Marked(_))), "{opened:?}");
     }
-}
-
-#[test]
-fn rebuilt_when_an_interrupted_flush_has_no_valid_journal() {
-    let persistent = synced_state();
-    let (store, _) = persistent.open();
-    apply(&store, &["a", "b", "c", "d", "e"]);
-    store.freeze_for_flush();
-    for _ in 0..2 {
-        assert_eq!(store.flush_step(&|| 6).expect("flushes"), FlushProgress::Worked);
-    }
-    drop(store);
-    persistent.engine.flush().expect("flushes");
-    let bytes = persistent.journal.bytes().expect("exists");
-    let mut flipped = bytes.clone();
-    flipped[bytes.len() / 2] ^= 1;
-    for journal in [None, Some(bytes[..bytes.len() - 1].to_vec()), Some(flipped)] {
-        let persistent = persistent.fork();
-        persistent.journal.set(journal);
-        let rebuild_reason = persistent.open().1.rebuild_reason;
-        assert!(
-            matches!(rebuild_reason, Some(RebuildReason::FlushInterrupted(_))),
-            "{rebuild_reason:?}"
-        );
-    }
-    assert_eq!(persistent.open().1, Opened { applied: 6, rebuild_reason: None });
 }
 
 #[test]
@@ -211,22 +185,4 @@ fn rebuilt_when_the_boot_clock_went_backwards() {
     drop(store);
     assert_eq!(open_at(|| 6_000).1.rebuild_reason, None);
     assert_eq!(open_at(|| 4_000).1.rebuild_reason, Some(RebuildReason::BootChanged));
-}
-
-#[test]
-fn rebuilt_when_the_journal_starts_at_another_index() {
-    let persistent = Persistent::default();
-    let (store, _) = persistent.open();
-    apply(&store, &["a"]);
-    flush(&store);
-    apply(&store, &["b"]);
-    store.freeze_for_flush();
-    store.flush_step(&|| 2).expect("journals");
-    drop(store);
-    // Erase the engine. It was never synced, so only the flush journal shows that it has lost data.
-    persistent.engine.wipe().expect("wipes");
-    let rebuild_reason = RebuildReason::FlushInterrupted(
-        "the journal starts at index 1, but the engine is at 0".into(),
-    );
-    assert_wiped(&persistent, "boot 1", &rebuild_reason);
 }

@@ -121,18 +121,13 @@ fn a_sorted_slice_matches_its_memtable() {
     let changes: Changes = (0..500).map(|n| (name(n * 2), (n % 3 > 0).then(|| name(n)))).collect();
     let sorted = changes.sorted();
     let memtables = [MemtableRef::Memory(&changes), MemtableRef::Sorted(&sorted)];
-    for n in [0, 1, 2, 499, 998, 999, 1000] {
-        let [one, other] =
-            memtables.map(|memtable| memtable.get(HashedKey::new(&name(n))).expect("in memory"));
-        assert_eq!((&one, one.is_some()), (&other, n % 2 == 0 && n < 1000), "{n}");
-    }
     for (first, end) in [("", None), ("0100", Some("0167")), ("0101", Some("0102")), ("0998", None)]
     {
         for reverse in [false, true] {
             let [one, other] = memtables.map(|memtable| {
                 let end = end.map(str::as_bytes);
                 let rows = memtable.scan(first.as_bytes(), end, reverse);
-                rows.collect::<Result<Vec<_>, _>>().expect("in memory")
+                rows.collect::<Vec<_>>()
             });
             assert_eq!(one, other, "from {first} to {end:?}, reverse: {reverse}");
         }

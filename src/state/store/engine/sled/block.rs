@@ -1,151 +1,140 @@
-//! The encoding of one block, which holds all rows with `low <= row < high`.
+//! The encoding of a block, which is a sequence of changes in ascending order.
 //!
-//! Its key in sled is a zero byte and `high`. The last block has no upper bound, and its key is the
-//! single byte 1. The value is a CRC32C of the key and the rest of the value, then `low`, and then
-//! each row and its value in ascending order. `low`, rows and values begin with their length. The
-//! integers are little-endian u32.
-//!
-//! For a block in a file, sled has a *reference* instead: a checksum as above, four bytes 0xff, the
-//! [`Pointer`], and the block's own checksum.
+//! A change consists of three varints, the rest of its row, and its value. The varints are the
+//! length of the prefix that the row shares with the previous one, the length of the rest, and the
+//! length of the value plus one, or 0 for a tombstone.
 
-use std::iter;
+use std::ops::Range;
 
 use bytes::Bytes;
-use sled::IVec;
 
-use super::value_files::Pointer;
+use crate::store::engine::runs::span::shared_bytes;
+use crate::store::rows::StoreError;
 
-const CHECKSUM_BYTES: usize = 4;
-const LENGTH_BYTES: usize = 4;
-/// No lower bound has this length.
-const REFERENCE: [u8; LENGTH_BYTES] = [u8::MAX; LENGTH_BYTES];
+/// Returns the error for bytes that pass their checksum but cannot be decoded.
+pub(super) fn malformed() -> StoreError {
+    StoreError::Damaged("a table of the store is malformed".into())
+}
 
-/// A block whose checksum has been verified.
-#[derive(Clone)]
+pub(super) fn push_varint(bytes: &mut Vec<u8>, mut number: usize) {
+    while number >= 0x80 {
+        bytes.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    bytes.push(number as u8);
+}
+
+#[inline]
+pub(super) fn take_varint(bytes: &mut &[u8]) -> Option<usize> {
+    let (mut number, mut shift) = (0, 0);
+    loop {
+        let byte = *bytes.split_off_first()?;
+        number |= usize::from(byte & 0x7f).checked_shl(shift)?;
+        if byte < 0x80 {
+            return Some(number);
+        }
+        shift += 7;
+    }
+}
+
+/// Appends a change to a block. `previous` is the block's last row, or empty.
+pub(super) fn push_change(block: &mut Vec<u8>, previous: &[u8], row: &[u8], value: Option<&[u8]>) {
+    let shared = shared_bytes(previous, row);
+    push_varint(block, shared);
+    push_varint(block, row.len() - shared);
+    push_varint(block, value.map_or(0, |value| value.len() + 1));
+    block.extend_from_slice(&row[shared..]);
+    block.extend_from_slice(value.unwrap_or_default());
+}
+
+struct Encoded<'a> {
+    shared: usize,
+    rest: &'a [u8],
+    value: Option<&'a [u8]>,
+}
+
+#[inline]
+fn take_change<'a>(block: &mut &'a [u8]) -> Option<Encoded<'a>> {
+    let (shared, rest_bytes) = (take_varint(block)?, take_varint(block)?);
+    let value_bytes = take_varint(block)?.checked_sub(1);
+    let rest = block.split_off(..rest_bytes)?;
+    let value = block.split_off(..value_bytes.unwrap_or(0))?;
+    Some(Encoded { shared, rest, value: value_bytes.map(|_| value) })
+}
+
+/// Visits the values of all rows up to and including `row`, and returns whether `row` is there.
+pub(super) fn visit_through<'a>(
+    mut block: &'a [u8],
+    row: &[u8],
+    mut visit: impl FnMut(Option<&'a [u8]>),
+) -> Result<bool, StoreError> {
+    // The previous row is below `row`, and shares this many bytes with it. A row that shares more
+    // with the previous one is below `row` too, and one that shares less is above.
+    let mut matched = 0;
+    while !block.is_empty() {
+        let Encoded { shared, rest, value } = take_change(&mut block).ok_or_else(malformed)?;
+        if shared < matched {
+            break;
+        }
+        if shared == matched {
+            let more = shared_bytes(rest, &row[matched..]);
+            matched += more;
+            match (rest.get(more), row.get(matched)) {
+                (None, None) => {
+                    visit(value);
+                    return Ok(true);
+                }
+                (found, wanted) if found > wanted => break,
+                _ => {}
+            }
+        }
+        visit(value);
+    }
+    Ok(false)
+}
+
+/// A block that has been decoded for access by position.
+#[derive(Default)]
 pub(super) struct Block {
-    key: IVec,
-    stored: IVec,
-    value: Bytes,
-    /// The offset of the first row in `value`.
-    rows_at: usize,
-}
-
-/// Returns the key of the block with the upper bound `high`.
-pub(super) fn block_key(high: Option<&[u8]>) -> Vec<u8> {
-    high.map_or(vec![1], |high| [&[0], high].concat())
-}
-
-/// Returns the [`block_key`] of the lowest bound that is above `row`.
-pub(super) fn key_above(row: &[u8]) -> Vec<u8> {
-    [&[0], row, &[0]].concat()
-}
-
-fn checksum(key: &[u8], contents: &[u8]) -> [u8; CHECKSUM_BYTES] {
-    crc32c::crc32c_append(crc32c::crc32c(key), contents).to_le_bytes()
-}
-
-/// Returns a value for sled's `key` that consists of a checksum and `parts`.
-pub(super) fn with_checksum(key: &[u8], parts: &[&[u8]]) -> IVec {
-    let mut value = [&[&[0; CHECKSUM_BYTES][..]], parts].concat().concat();
-    let (sum, contents) = value.split_at_mut(CHECKSUM_BYTES);
-    sum.copy_from_slice(&checksum(key, contents));
-    value.into()
-}
-
-/// Returns what follows the checksum in the `value` of `key`, or `None` if either is damaged.
-pub(super) fn checked<'a>(key: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
-    let (sum, contents) = value.split_first_chunk::<CHECKSUM_BYTES>()?;
-    (*sum == checksum(key, contents)).then_some(contents)
-}
-
-fn length_of(field: &[u8]) -> [u8; LENGTH_BYTES] {
-    u32::try_from(field.len()).expect("rows are limited before they are proposed").to_le_bytes()
-}
-
-fn push_field(bytes: &mut Vec<u8>, field: &[u8]) {
-    bytes.extend_from_slice(&length_of(field));
-    bytes.extend_from_slice(field);
-}
-
-fn take_field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
-    let (length, rest) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
-    let (field, rest) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
-    *bytes = rest;
-    Some(field)
-}
-
-/// Appends a row to encoded rows.
-pub(super) fn push_row(rows: &mut Vec<u8>, row: &[u8], value: &[u8]) {
-    push_field(rows, row);
-    push_field(rows, value);
-}
-
-/// Removes the first of some encoded rows, and returns it with its value.
-pub(super) fn take_row<'a>(rows: &mut &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
-    Some((take_field(rows)?, take_field(rows)?))
-}
-
-/// Returns sled's key and value for a block of encoded `rows`.
-pub(super) fn encode(low: &[u8], high: Option<&[u8]>, rows: &[u8]) -> (IVec, IVec) {
-    let key = block_key(high);
-    let value = with_checksum(&key, &[&length_of(low), low, rows]);
-    (key.into(), value)
-}
-
-/// Returns the shortest bound with `left < bound <= right`.
-pub(super) fn separator<'a>(left: &[u8], right: &'a [u8]) -> &'a [u8] {
-    let shared = left.iter().zip(right).take_while(|(left, right)| left == right).count();
-    &right[..=shared]
-}
-
-/// Returns sled's value for the block `value`, which is at `pointer`.
-pub(super) fn reference(key: &[u8], pointer: Pointer, value: &[u8]) -> IVec {
-    with_checksum(key, &[&REFERENCE, &pointer.encode(key), &value[..CHECKSUM_BYTES]])
-}
-
-/// Returns where the block is, if sled's value is a reference.
-pub(super) fn pointer_in(key: &[u8], stored: &[u8]) -> Option<Pointer> {
-    let fields = stored.get(CHECKSUM_BYTES..)?.strip_prefix(&REFERENCE)?;
-    Pointer::decode(key, fields.split_last_chunk::<CHECKSUM_BYTES>()?.0)
+    encoded: Bytes,
+    rows: Vec<u8>,
+    /// Where each row is in `rows`, and its value in `encoded`.
+    changes: Vec<(Range<usize>, Option<Range<usize>>)>,
 }
 
 impl Block {
-    /// Returns `None` if the block `value` is damaged, or is not the one that sled has `stored`.
-    pub fn decode(key: IVec, stored: IVec, value: Bytes) -> Option<Block> {
-        let mut contents = checked(&key, &value)?;
-        if *stored != *value && !stored.ends_with(&value[..CHECKSUM_BYTES]) {
-            return None;
+    /// Replaces the contents, and reuses their memory.
+    pub fn load(&mut self, encoded: Bytes) -> Result<(), StoreError> {
+        self.rows.clear();
+        self.changes.clear();
+        let (mut left, mut row) = (&encoded[..], 0..0);
+        while !left.is_empty() {
+            let change = take_change(&mut left).filter(|change| change.shared <= row.len());
+            let Encoded { shared, rest, value } = change.ok_or_else(malformed)?;
+            self.rows.extend_from_within(row.start..row.start + shared);
+            self.rows.extend_from_slice(rest);
+            row = row.end..self.rows.len();
+            let end = encoded.len() - left.len();
+            self.changes.push((row.clone(), value.map(|value| end - value.len()..end)));
         }
-        take_field(&mut contents)?;
-        let rows_at = value.len() - contents.len();
-        Some(Block { key, stored, value, rows_at })
+        self.encoded = encoded;
+        Ok(())
     }
 
-    pub fn key(&self) -> &IVec {
-        &self.key
+    pub fn len(&self) -> usize {
+        self.changes.len()
     }
 
-    /// Returns the value in sled.
-    pub fn stored(&self) -> &[u8] {
-        &self.stored
+    pub fn row(&self, at: usize) -> &[u8] {
+        &self.rows[self.changes[at].0.clone()]
     }
 
-    /// Returns the encoded block.
-    pub fn value(&self) -> &[u8] {
-        &self.value
+    pub fn value(&self, at: usize) -> Option<&[u8]> {
+        self.changes[at].1.clone().map(|value| &self.encoded[value])
     }
 
-    pub fn low(&self) -> &[u8] {
-        &self.value[CHECKSUM_BYTES + LENGTH_BYTES..self.rows_at]
-    }
-
-    pub fn high(&self) -> Option<&[u8]> {
-        self.key.strip_prefix(&[0])
-    }
-
-    /// Returns the rows and their values in ascending order.
-    pub fn rows(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
-        let mut rows = &self.value[self.rows_at..];
-        iter::from_fn(move || take_row(&mut rows))
+    /// Returns the number of leading rows that pass `test`.
+    pub fn count_while(&self, test: impl Fn(&[u8]) -> bool) -> usize {
+        self.changes.partition_point(|(row, _)| test(&self.rows[row.clone()]))
     }
 }

@@ -17,10 +17,10 @@ const DAMAGED: &str = "ARAKOON_TEST_DAMAGED_STORE";
 /// The exit code of a child process whose store needed no rebuild.
 const REUSED: i32 = 42;
 const ENTRIES: u64 = 24;
-/// The store is reopened after this entry, which makes sled write its file `snap`.
+/// The store is reopened after this entry.
 const REOPENED_AFTER: u64 = 4;
 
-/// Returns the changes of one entry: short and long rows, with values for blocks and for files.
+/// Returns the changes of one entry: short and long rows.
 fn changes(index: u64) -> Vec<Change> {
     let mut random = Rng::with_seed(index);
     let count = if index.is_multiple_of(3) { 12 } else { 900 };
@@ -40,11 +40,11 @@ fn state_at(index: u64) -> Model {
 }
 
 fn open_large(engine: Choice, directory: &Path) -> (Store, Opened) {
-    let options = StoreOptions { flush_batch_rows: 256, ingest_rows_min: 100, ..options() };
+    let options = StoreOptions { flush_batch_rows: 256, ..options() };
     Store::open(options, place(engine, directory, "boot 1")).expect("opens")
 }
 
-/// Writes all entries, and leaves the files as a kill during the last flush would.
+/// Writes all entries, and leaves the files as a kill after the last flush would.
 fn fill(engine: Choice, directory: &Path) {
     let (mut store, _) = open_large(engine, directory);
     for index in 1..=ENTRIES {
@@ -58,7 +58,7 @@ fn fill(engine: Choice, directory: &Path) {
         entry.commit(index);
         if index == ENTRIES {
             store.freeze_for_flush();
-            store.flush_step(&|| index).expect("writes the journal or a run");
+            store.flush_step(&|| index).expect("flushes");
             break;
         }
         flush(&store);
@@ -183,14 +183,7 @@ fn damage_every_kind(test: &str, engine: Choice, expected_kinds: &[&str]) {
 
 #[test]
 fn sled_has_all_rows_or_is_rebuilt() {
-    let kinds = [
-        "engine/db",
-        "engine/conf",
-        "engine/snap.",
-        "engine/values/",
-        "engine/blocks/",
-        "engine/runs/",
-    ];
+    let kinds = ["engine/.table", "engine/manifest", "engine/index/db"];
     damage_every_kind("sled_has_all_rows_or_is_rebuilt", sled, &kinds);
 }
 
@@ -204,7 +197,6 @@ fn fjall_has_all_rows_or_is_rebuilt() {
         "engine/meta/v",
         "engine/meta/tables/",
         "store.trust",
-        "drain.journal",
     ];
     damage_every_kind("fjall_has_all_rows_or_is_rebuilt", fjall, &kinds);
 }

@@ -1,4 +1,4 @@
-//! Tests that fjall is reused after a power failure only with the exact state at one index.
+//! Tests that both engines are reused after a power failure, with the exact state at one index.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -26,19 +26,12 @@ fn change(store: &Store, states: &mut Vec<Model>, random: &mut Rng, rows_max: us
 }
 
 /// Opens a store after a reboot, checks its state, and returns whether it needed no rebuild.
-fn is_reused(directory: &Path, states: &[Model], synced: u64) -> bool {
-    let (store, opened) = Store::open(options(), place(fjall, directory, "boot 2")).expect("opens");
+fn is_reused(engine: Choice, directory: &Path, states: &[Model], synced: u64) -> bool {
+    let (store, opened) =
+        Store::open(options(), place(engine, directory, "boot 2")).expect("opens");
     assert!(all(&store.read()) == states[opened.applied as usize], "{opened:?}");
     assert!(opened.rebuild_reason.is_some() || opened.applied >= synced, "{opened:?}");
     opened.rebuild_reason.is_none()
-}
-
-#[test]
-fn sled_is_rebuilt_after_a_power_failure() {
-    let directory = synced(sled);
-    let (_, opened) =
-        Store::open(options(), place(sled, directory.path(), "boot 2")).expect("opens");
-    assert_eq!(opened, Opened { applied: 0, rebuild_reason: Some(RebuildReason::BootChanged) });
 }
 
 /// An ext4 file system in a file. That file lacks whatever is only in the file system's cache.
@@ -66,6 +59,10 @@ impl Drop for Mounted {
 
 #[test]
 fn what_reached_the_disk_is_a_whole_state_with_all_synced_entries() {
+    BOTH.into_iter().for_each(cut_the_power);
+}
+
+fn cut_the_power(engine: Choice) {
     let directory = tempfile::tempdir().expect("a directory");
     let image = directory.path().join("disk");
     fs::File::create(&image).and_then(|file| file.set_len(16 << 20)).expect("creates");
@@ -73,8 +70,7 @@ fn what_reached_the_disk_is_a_whole_state_with_all_synced_entries() {
     let Some(disk) = is_formatted.then(|| Mounted::new(&image)).flatten() else {
         return test_support::report_skipped("cannot mount a loop device; this needs root");
     };
-    let options = StoreOptions { ingest_rows_min: 10, ..options() };
-    let (store, _) = Store::open(options, place(fjall, &disk.0, "boot 1")).expect("opens");
+    let (store, _) = Store::open(options(), place(engine, &disk.0, "boot 1")).expect("opens");
     let (mut random, mut states, mut reused) = (Rng::with_seed(1), vec![Model::new()], 0);
     for round in 0..12 {
         for _ in 0..4 {
@@ -94,8 +90,8 @@ fn what_reached_the_disk_is_a_whole_state_with_all_synced_entries() {
         let copy = directory.path().join(format!("copy-{round}"));
         fs::write(&copy, contents).expect("writes");
         let rebooted = Mounted::new(&copy).expect("mounts");
-        reused += usize::from(is_reused(&rebooted.0, &states, store.synced()));
+        reused += usize::from(is_reused(engine, &rebooted.0, &states, store.synced()));
         fs::remove_file(copy).expect("removes");
     }
-    assert!(reused >= 6, "only {reused} stores were reused");
+    assert_eq!(reused, 12);
 }

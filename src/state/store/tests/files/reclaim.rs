@@ -47,13 +47,12 @@ fn retire(store: &Store, space: u32) {
 }
 
 #[test]
-fn writes_during_a_rewrite_are_kept() {
+fn writes_during_a_purge_are_kept() {
     for engine in BOTH {
         let directory = tempfile::tempdir().expect("a directory");
         let store = with_retired_space(engine, directory.path());
         let mut model = exported(&store.freeze());
         for number in 0.. {
-            // The last row is replaced in each round, so that the copy reaches its end.
             let mut entry = store.entry();
             for row in [row(0, &number.to_string()), row(0, "replaced"), row(9, "replaced")] {
                 model.insert(row.clone(), number.to_string().into());
@@ -69,11 +68,10 @@ fn writes_during_a_rewrite_are_kept() {
             if store.backlogs().contains(&("flushed_spaces", 0)) {
                 break;
             }
-            assert!(number < 1000, "the rewrite does not end");
+            assert!(number < 1000, "the purge does not end");
         }
         flush(&store);
         assert_eq!(all(&store.read()), model);
-        assert!(directory.path().join("engine/generation-1").exists());
         assert!(disk_bytes(directory.path()) < FREED_BYTES);
         store.close(u64::MAX).expect("closes");
         drop(store);
@@ -84,12 +82,12 @@ fn writes_during_a_rewrite_are_kept() {
 }
 
 #[test]
-fn a_rewrite_can_be_interrupted_after_any_step() {
+fn a_purge_can_be_interrupted_after_any_step() {
     for engine in BOTH {
         let directory = tempfile::tempdir().expect("a directory");
         let mut store = with_retired_space(engine, directory.path());
         let (applied, model) = (store.sync().expect("syncs"), exported(&store.freeze()));
-        // Each run starts over and gets one step further, until one has committed the copy.
+        // Each run starts over and gets one step further, until one has finished.
         for steps in 1.. {
             let done = (0..steps).any(|_| !store.flush_step(&|| 0).expect("reclaims").worked());
             drop(store);
@@ -98,7 +96,7 @@ fn a_rewrite_can_be_interrupted_after_any_step() {
             assert_eq!(opened, Opened { applied, rebuild_reason: None }, "after {steps} steps");
             assert_eq!(exported(&store.freeze()), model);
             if done {
-                assert!(steps > 5, "only {steps} steps");
+                assert!(steps > 1, "only {steps} steps");
                 break;
             }
         }
@@ -137,18 +135,37 @@ fn a_small_database_beside_a_large_one_is_purged_in_place() {
         retire(&store, FLUSHED);
         flush(&store);
         assert_eq!(all(&store.read()).len(), 20);
-        assert!(!directory.path().join("engine/generation").exists());
     }
 }
 
 #[test]
-fn without_space_for_a_copy_the_rows_are_purged() {
+fn without_space_for_a_flush_the_rows_are_purged() {
     for engine in BOTH {
         let directory = tempfile::tempdir().expect("a directory");
         let store = with_retired_space(engine, directory.path());
-        let limits = FlushLimits { log_durable: &|| 0, bytes_max: 1 << 20, pause: &|_| () };
+        let limits = FlushLimits { log_durable: &|| 0, bytes_max: 0, pause: &|_| () };
         while store.flush_step_within(&limits).expect("reclaims").worked() {}
         assert_eq!(all(&store.read()).len(), 8);
-        assert!(!directory.path().join("engine/generation-1").exists());
+    }
+}
+
+#[test]
+fn deleted_and_shrunk_values_free_their_space_after_a_restart() {
+    for (engine, deletes) in BOTH.into_iter().flat_map(|engine| [(engine, true), (engine, false)]) {
+        let directory = tempfile::tempdir().expect("a directory");
+        let (store, _) = open(engine, directory.path());
+        let rows = (0..200).map(|number| row(1, &format!("{number:03}")));
+        let large = rows.clone().map(|row| Ok((row, vec![1; 100_000].into())));
+        store.reset_to_rows(1, large).expect("resets");
+        assert!(StoreSpace::of(&store).rows_bytes.abs_diff(20_000_000) < 5_000_000);
+        let mut entry = store.entry();
+        rows.for_each(|row| if deletes { entry.delete(&row) } else { entry.put(&row, "1".into()) });
+        entry.commit(2);
+        flush_only(&store);
+        drop(store);
+        let (store, _) = open(engine, directory.path());
+        flush(&store);
+        assert_eq!(all(&store.read()).len(), if deletes { 0 } else { 200 });
+        assert!(disk_bytes(directory.path()) < FREED_BYTES);
     }
 }

@@ -1,0 +1,96 @@
+//! The part that both engines share: sorted runs of immutable tables, and their manifest.
+//!
+//! Each batch becomes a [`run`] of tables, and the [`manifest`] lists the runs. A lookup checks them
+//! from newest to oldest. The [`writer`] merges runs, to bound their number and the obsolete rows.
+//! Tables and the manifest are synced and verified, so they survive a power failure. An engine
+//! provides only the [`mod@format`] of its tables.
+
+mod cursor;
+pub mod format;
+mod manifest;
+mod merge;
+mod run;
+mod schedule;
+pub mod span;
+mod table;
+#[cfg(test)]
+mod tests;
+mod version;
+mod writer;
+
+use std::fs::File;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+use self::format::Format;
+use self::table::Files;
+use self::version::Version;
+use self::writer::{Totals, Writer};
+use crate::disk::{Disk, RealDisk};
+use crate::store::disk_budget::DiskBudget;
+use crate::store::rows::StoreError;
+
+const TABLE_BYTES_MIN: u64 = 2 << 20;
+
+/// The runs in one directory.
+pub struct Runs {
+    pub current: Arc<Version>,
+    pub format: Arc<dyn Format>,
+    totals: Arc<Mutex<Totals>>,
+    /// It is `None` after closing.
+    writer: Mutex<Option<(Writer, DirectoryLock)>>,
+}
+
+/// Keeps a second engine from removing the files that this one is writing.
+struct DirectoryLock(File);
+
+impl Drop for DirectoryLock {
+    fn drop(&mut self) {
+        // A child process that is just being started shares the descriptor, and would keep the lock.
+        let _ = self.0.unlock();
+    }
+}
+
+impl Runs {
+    /// Opens or creates the runs in `directory`. `format` is called once that is locked.
+    pub fn open(
+        directory: PathBuf,
+        budget: &DiskBudget,
+        format: impl FnOnce(&Path) -> Result<Arc<dyn Format>, StoreError>,
+    ) -> Result<Runs, StoreError> {
+        RealDisk.create_directory(&directory)?;
+        let lock = DirectoryLock(File::open(&directory)?);
+        lock.0.try_lock().map_err(|error| io::Error::other(format!("cannot lock it: {error}")))?;
+        let format = format(&directory)?;
+        let writer = Writer::open(Files {
+            disk: Arc::new(RealDisk),
+            directory,
+            format: format.clone(),
+            budget: budget.clone(),
+            table_bytes_min: TABLE_BYTES_MIN,
+        })?;
+        let (current, totals) = (writer.current.clone(), writer.totals.clone());
+        Ok(Runs { current, format, totals, writer: Mutex::new(Some((writer, lock))) })
+    }
+
+    pub fn totals(&self) -> Totals {
+        *self.totals.lock()
+    }
+
+    pub fn write<T>(
+        &self,
+        call: impl FnOnce(&mut Writer) -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
+        match &mut *self.writer.lock() {
+            Some((writer, _)) => call(writer),
+            None => Err(StoreError::Engine("the engine is closed".into())),
+        }
+    }
+
+    pub fn close(&self) {
+        *self.writer.lock() = None;
+    }
+}

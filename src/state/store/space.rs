@@ -1,0 +1,57 @@
+//! The store's part in a node's account of disk space.
+
+use std::sync::atomic::Ordering::Relaxed;
+
+use super::engine::EngineSpace;
+use super::rows::StoreError;
+use super::shared::Store;
+
+/// The disk space of a store.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct StoreSpace {
+    /// The size of the engine's files.
+    pub files_bytes: u64,
+    /// The estimated size of the live rows that have been flushed.
+    pub rows_bytes: u64,
+    /// The free space that a merge needs.
+    pub working_bytes: u64,
+}
+
+impl StoreSpace {
+    /// Returns the space of `store`. This never waits for a flush.
+    pub fn of(store: &Store) -> StoreSpace {
+        let EngineSpace { files_bytes, working_bytes } = store.shared.engine.space();
+        StoreSpace { files_bytes, rows_bytes: store.shared.rows_bytes.load(Relaxed), working_bytes }
+    }
+}
+
+impl Store {
+    /// Returns the disk space that the engine's files take.
+    pub fn disk_bytes(&self) -> u64 {
+        StoreSpace::of(self).files_bytes
+    }
+
+    /// Makes the engine merge its files while they hold more than `garbage_bytes_max` of obsolete
+    /// rows. It may use `free_bytes` for that.
+    #[doc(hidden)]
+    pub fn limit_garbage(&self, garbage_bytes_max: u64, free_bytes: u64) -> Result<(), StoreError> {
+        let mut flusher = self.shared.flusher.lock();
+        flusher.garbage_and_free_bytes = Some((garbage_bytes_max, free_bytes));
+        self.shared.record_corruption(flusher.publish_size(&self.shared))
+    }
+
+    /// Lets the engine compact its tombstones in the background, with at most `spare_bytes` of the
+    /// disk.
+    pub fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
+        self.shared.record_corruption(self.shared.engine.compact_tombstones(spare_bytes))
+    }
+
+    /// Asks the engine to release disk space that it no longer needs. Returns `false` if it cannot
+    /// do so now. The work continues in the background and may free more, so call this again a few
+    /// seconds later.
+    pub fn reclaim_space(&self) -> Result<bool, StoreError> {
+        // The lock prevents a rebuild from replacing the engine's files.
+        let _flusher = self.shared.flusher.lock();
+        self.shared.record_corruption(self.shared.engine.reclaim_space())
+    }
+}
