@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::config::{Config, EngineKind, NodeConfig};
-use crate::store::{SLED_KEYS_PER_GIB, StoreOptions};
+use crate::store::StoreOptions;
 
 const MIB: u64 = 1 << 20;
 /// The memory of the parts that have fixed limits: the program, the log's cache, the entries in
@@ -19,9 +19,9 @@ const MEMTABLES_BYTES_MIN: u64 = 16 * MIB;
 const ENGINE_CACHE_BYTES_MIN: u64 = 4 * MIB;
 /// The size of fjall's write buffers when they are all full.
 const FJALL_WRITE_BUFFERS_BYTES: u64 = 320 * MIB;
-/// fjall's block cache gets at most this much. It holds the filters and indexes of the tables, which
+/// The engine's cache gets at most this much. It holds the filters and indexes of the tables, which
 /// grow with the rows, and the kernel caches the rows themselves.
-const FJALL_CACHE_BYTES_MAX: u64 = 512 * MIB;
+const ENGINE_CACHE_BYTES_MAX: u64 = 512 * MIB;
 /// With fjall, a quarter of the memory is set aside, but at most this much. fjall's short-lived
 /// copies of values lie between cached rows, and the allocator cannot return the gaps.
 const FJALL_RESERVE_BYTES_MAX: u64 = 256 * MIB;
@@ -59,23 +59,9 @@ impl MemoryPlan {
         let rows_bytes = cache_bytes.unwrap_or(default_bytes.max(MIB));
         // The allocator needs a quarter more than the row cache counts.
         let left_bytes = free_bytes.saturating_sub(rows_bytes + rows_bytes / 4);
-        // A sixteenth of the row cache holds sled's index pages. Beside a cache that was set low,
-        // sled gets more than that. Its pages take up to four times what it counts.
-        let index_bytes = (rows_bytes / 16).clamp(16 * MIB, 512 * MIB);
-        let (engine_cache_bytes, engine_cache_bytes_max) = match (engine, cache_bytes) {
-            (EngineKind::Sled, None) => (index_bytes, left_bytes / 24),
-            (EngineKind::Sled, Some(bytes)) => {
-                (index_bytes.max(64 * MIB).min(bytes), left_bytes / 24)
-            }
-            (EngineKind::Fjall, _) => (FJALL_CACHE_BYTES_MAX, left_bytes / 6),
-        };
         let store = match engine {
             // sled's runs collect the changes of several flushes, so the memtables need not grow.
-            EngineKind::Sled => StoreOptions {
-                cache_bytes: rows_bytes,
-                keys_max: Some(total_bytes / MIB * SLED_KEYS_PER_GIB / 1024),
-                ..StoreOptions::default()
-            },
+            EngineKind::Sled => StoreOptions { cache_bytes: rows_bytes, ..StoreOptions::default() },
             EngineKind::Fjall => StoreOptions::with_cache(rows_bytes),
         };
         // A configured cache may take most of the memory, but must not starve the other parts.
@@ -86,13 +72,13 @@ impl MemoryPlan {
             EngineKind::Sled => 0,
             EngineKind::Fjall => (left_bytes / 5).min(128 * MIB),
         };
-        let engine_cache_bytes_max = engine_cache_bytes_max.max(configured_bytes / 32);
+        let engine_cache_bytes = (left_bytes / 6).max(configured_bytes / 32);
         MemoryPlan {
             store: StoreOptions { memory_bytes: total_bytes, ..store }.with_memtables_at_most(
                 (memtables_bytes + more_bytes).try_into().unwrap_or(usize::MAX),
             ),
             engine_cache_bytes: engine_cache_bytes
-                .min(engine_cache_bytes_max.max(ENGINE_CACHE_BYTES_MIN)),
+                .clamp(ENGINE_CACHE_BYTES_MIN, ENGINE_CACHE_BYTES_MAX),
             write_buffers_bytes: Some(memtables_bytes / 2)
                 .filter(|bytes| *bytes < FJALL_WRITE_BUFFERS_BYTES),
         }
@@ -173,9 +159,9 @@ mod tests {
 
     #[test]
     fn the_parts_are_those_of_the_manual() {
-        assert_eq!(parts(256, None, EngineKind::Sled), [21, 20, 4]);
-        assert_eq!(parts(1024, None, EngineKind::Sled), [170, 136, 16]);
-        assert_eq!(parts(8192, None, EngineKind::Sled), [2560, 512, 160]);
+        assert_eq!(parts(256, None, EngineKind::Sled), [21, 20, 16]);
+        assert_eq!(parts(1024, None, EngineKind::Sled), [170, 136, 113]);
+        assert_eq!(parts(8192, None, EngineKind::Sled), [2560, 512, 512]);
         assert_eq!(parts(512, None, EngineKind::Fjall), [42, 81, 33]);
         assert_eq!(parts(1024, None, EngineKind::Fjall), [106, 202, 84]);
         assert_eq!(parts(8192, None, EngineKind::Fjall), [2474, 1070, 512]);
@@ -183,9 +169,9 @@ mod tests {
 
     #[test]
     fn a_configured_cache_is_kept_and_the_other_parts_get_the_rest() {
-        assert_eq!(parts(8192, Some(32), EngineKind::Sled), [32, 512, 32]);
+        assert_eq!(parts(8192, Some(32), EngineKind::Sled), [32, 512, 512]);
         assert_eq!(parts(8192, Some(1024), EngineKind::Fjall), [1024, 512, 512]);
-        assert_eq!(parts(1024, Some(512), EngineKind::Sled), [512, 128, 16]);
+        assert_eq!(parts(1024, Some(512), EngineKind::Sled), [512, 128, 42]);
         assert_eq!(parts(1024, Some(4096), EngineKind::Sled), [4096, 512, 128]);
         let warns = |total, cache| MemoryPlan::divide(total, cache, EngineKind::Sled).warning();
         assert_eq!(warns(1 << 30, Some(1 << 29)), None);

@@ -1,13 +1,12 @@
-//! Detects that the data has outgrown sled.
+//! The released check of a number of keys against [`super::StoreOptions::keys_max`]. Nodes set no
+//! such limit.
 
 use std::fmt;
 use std::sync::atomic::Ordering;
 
 use super::shared::Store;
 
-/// The number of keys that sled should hold for each GiB of a node's memory. Its files for that
-/// many small keys fill the memory that the node leaves to the kernel. With more keys a flush must
-/// read them from the disk, while fjall only appends.
+/// The number above which `init --expected-keys` chooses fjall. It is no limit of sled.
 pub const SLED_KEYS_PER_GIB: u64 = 2_000_000;
 
 /// The finding that a node has too many keys for sled. It is displayed with its remedy.

@@ -14,7 +14,7 @@ const EXAMPLES: &str = "\
 Examples:
   arakoon init 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --id shop --tls --password-file password.txt db1.example db2.example db3.example
-  arakoon init --expected-keys 50M --zones east,west,north a=10.0.0.1 b=10.0.1.1 c=10.0.2.1
+  arakoon init --zones east,west,north a=10.0.0.1 b=10.0.1.1 c=10.0.2.1
   arakoon init --data-dir data localhost localhost localhost";
 
 /// Arguments of `arakoon init`.
@@ -114,9 +114,6 @@ fn next_steps(args: &InitArgs, config: &Config) -> String {
         let dir = config.tls.dir.0.display();
         files.extend([format!("{dir}/ca*.crt"), format!("{dir}/*-NAME.*")]);
         notes += "Clients need ca.crt. Keep ca.key and ca-peer.key secret, and off the nodes.\n";
-    }
-    if args.expected_keys.is_none() {
-        notes += "For more than a few million keys, set engine = \"fjall\" for each node.\n";
     }
     if !args.tls || args.password_file.is_none() {
         notes += "Without both --tls and --password-file, keep the ports on a private network.\n";

@@ -68,38 +68,6 @@ fn the_engine_is_not_changed_while_its_store_is_the_only_copy() {
 }
 
 #[test]
-fn a_node_with_too_many_keys_for_sled_names_the_remedy() {
-    const REMEDY: &str = "sled suits at most 500000; set engine = \"fjall\"";
-    let mut cluster = Cluster::stopped(1, "");
-    let http = cluster.http_address(0);
-    cluster.set_node_settings(&format!("memory = \"256MiB\"\nhttp = \"{http}\""));
-    cluster.start_all();
-    let has_metric = |value: u8| {
-        let metrics = crate::http::wait_for(&cluster, 0, "/metrics", 200, "");
-        metrics.contains(&format!("\narakoon_engine_outgrown {value}"))
-    };
-    let warns = || Some(!cluster.report(0)?.text("engine_warning").is_empty());
-    cluster.master();
-    assert!(has_metric(0) && warns() == Some(false));
-    for first in (0..505_000).step_by(5000) {
-        let pairs = (first..first + 5000).flat_map(|key: u32| [format!("{key:06}"), String::new()]);
-        let command: Vec<String> = ["MSET".to_owned()].into_iter().chain(pairs).collect();
-        let command: Vec<&str> = command.iter().map(String::as_str).collect();
-        eventually("the keys are written", || {
-            (cluster.call(0, &command).ok()? == Reply::OK).then_some(())
-        });
-    }
-    eventually("INFO has the warning", || warns()?.then_some(()));
-    eventually("the log has the warning", || cluster.log(0).contains(REMEDY).then_some(()));
-    assert!(has_metric(1));
-    let status = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
-    let words: Vec<_> = str::from_utf8(&status.stdout).expect("text").split_whitespace().collect();
-    assert!(words.join(" ").contains(REMEDY), "{status:?}");
-    assert_eq!(cluster.redis_cli(0, &["flushall"]), "OK");
-    eventually("the warning ends", || (!warns()?).then_some(()));
-}
-
-#[test]
 fn a_new_member_gets_the_engine_of_the_cluster() {
     let dir = TempDir::new().expect("create a directory");
     let cluster = Cluster::start_custom(dir, 1, "", |_| "fjall", "test");

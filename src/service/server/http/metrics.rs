@@ -174,7 +174,7 @@ impl Metrics {
         );
         self.add(
             "engine_outgrown",
-            "Whether the node has too many keys for its storage engine.",
+            "Always 0, because neither engine limits the number of keys.",
             flag(health.engine_warning.is_some()),
         );
         self.add(

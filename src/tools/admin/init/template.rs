@@ -30,7 +30,7 @@ const NODE_KEYS: &str = r#"
 #   dir        the data directory, on a local disk
 #   zone       the data center; a write is acknowledged once it is on disk in every zone
 #   memory     the memory of the process; by default, the node's share of the machine
-#   engine     "sled" by default; choose "fjall" for more than a few million keys
+#   engine     "sled" by default, or "fjall"
 "#;
 
 const LISTEN_ALL_KEYS: &str = "\
@@ -93,7 +93,7 @@ fn node_table(plan: &Plan, node: &PlannedNode) -> anyhow::Result<String> {
         .filter_map(|(key, value)| Some(format!("{key} = \"{}\"\n", value?)))
         .collect();
     let dir = quoted(&plan.data_dir.join(&node.name))?;
-    // The nodes' memory is not known yet, so assume that of a small machine.
+    // Either engine holds any number of keys, but the option keeps its released meaning.
     let off = if plan.expected_keys > Some(SLED_KEYS_PER_GIB) { "" } else { "#" };
     Ok(format!("\n[[node]]\n{lines}dir = {dir}\n#memory = \"4GiB\"\n{off}engine = \"fjall\"\n"))
 }
