@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::store::memtable::MemtableRef;
-use crate::store::memtable::changes::{Changes, HashedKey};
+use crate::store::memtable::changes::Changes;
 
 fn scan(rows: &dyn Rows) -> Result<Vec<Bytes>, StoreError> {
     let mut found = Vec::new();
