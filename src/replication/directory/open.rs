@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context;
 
+use super::disk_plan::DiskPlan;
 use super::memory_plan::MemoryPlan;
 pub use super::memory_plan::usable_bytes;
 use super::{ClusterIdentity, data_directory};
@@ -170,6 +171,7 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
     let config = &options.config;
     let lease_us = config.cluster.lease.as_micros() as u64;
     let membership = options.membership.clone();
+    let plan = DiskPlan::of(&config.cluster, &options.node().dir);
     NodeSettings {
         paxos: Settings {
             continues_after_zone_loss: config.cluster.on_zone_loss == OnZoneLoss::Continue,
@@ -181,8 +183,8 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
         },
         membership,
         store,
-        log: transaction_log::Options::with_segment_bytes(config.cluster.log_segment_bytes),
-        snapshot_every_bytes: config.cluster.snapshot_every_bytes,
+        log: transaction_log::Options::with_segment_bytes(plan.log_segment_bytes),
+        snapshot_every_bytes: plan.snapshot_every_bytes,
         versions: VersionSettings {
             highest: CLUSTER_VERSION,
             raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),
@@ -194,6 +196,7 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
 /// Returns a cluster with a new identity, the nodes of the config, and all users.
 pub fn new_cluster(options: &ServerOptions) -> NewCluster {
     let (identity, members) = (Identity(fastrand::u128(..)), options.membership.names());
+    let plan = DiskPlan::of(&options.config.cluster, &options.node().dir);
     NewCluster {
         identity,
         cluster_file: ClusterIdentity::new(identity, members.clone()).encode(),
@@ -203,6 +206,6 @@ pub fn new_cluster(options: &ServerOptions) -> NewCluster {
         resets_users: false,
         incarnation: new_incarnation(),
         now_ms: clock::wall_ms(),
-        log: transaction_log::Options::with_segment_bytes(options.config.cluster.log_segment_bytes),
+        log: transaction_log::Options::with_segment_bytes(plan.log_segment_bytes),
     }
 }

@@ -13,6 +13,7 @@ use rustix::io::Errno;
 use super::Finding;
 use crate::config::ClusterConfig;
 use crate::directory::data_directory;
+use crate::directory::disk_plan::DiskPlan;
 use crate::disk::{BLOCK_BYTES, Disk, RealDisk};
 use crate::terminal::progress::Unit;
 
@@ -63,7 +64,8 @@ pub fn check(cluster: &ClusterConfig, dir: &Path) -> Vec<Finding> {
     let failed = |what: &str, error: io::Error| {
         Finding::Error(format!("cannot {what} in {}: {error}; check the disk", existing.display()))
     };
-    let space = RealDisk.bytes_free(existing).map(|bytes| judge_space(cluster, dir, bytes));
+    let plan = DiskPlan::of(cluster, existing);
+    let space = RealDisk.bytes_free(existing).map(|bytes| judge_space(&plan, dir, bytes));
     let syncs = measure_syncs(&probe).map(|times| judge_syncs(times, cluster.lease));
     let mut findings = vec![
         space.unwrap_or_else(|error| failed("read the free space", error)),
@@ -148,10 +150,10 @@ fn judge_syncs(mut times: Vec<Duration>, lease: Duration) -> Finding {
     }
 }
 
-fn judge_space(cluster: &ClusterConfig, dir: &Path, free_bytes: u64) -> Finding {
-    let to_write = cluster.disk_reserve_bytes + cluster.log_segment_bytes;
-    // The log reaches back to the older of two snapshots, and to the last flush.
-    let for_log = to_write + cluster.log_keep_bytes + 3 * cluster.snapshot_every_bytes;
+fn judge_space(plan: &DiskPlan, dir: &Path, free_bytes: u64) -> Finding {
+    let to_write = plan.disk_reserve_bytes + plan.log_segment_bytes;
+    // The log reaches back to the snapshot and to the last flush, and has spare files.
+    let for_log = to_write + plan.log_keep_bytes + 3 * plan.snapshot_every_bytes;
     let [free, least, ample] = [free_bytes, to_write, for_log].map(|it| Unit::Bytes.amount(it));
     let text = format!("{} has {free} free", dir.display());
     if free_bytes < to_write {
@@ -187,7 +189,8 @@ mod tests {
     fn free_space_is_compared_with_the_reserve_and_the_log() {
         let dir = Path::new("data");
         let cluster = Config::single([127, 0, 0, 1].into(), 4000, dir).cluster;
-        let judge = |mib: u64| judge_space(&cluster, dir, mib << 20);
+        let judge =
+            |mib: u64| judge_space(&DiskPlan::for_volume(&cluster, u64::MAX), dir, mib << 20);
         assert!(matches!(judge(319), Finding::Error(_)));
         assert!(matches!(judge(320), Finding::Warning(_)));
         assert!(matches!(judge(1344), Finding::Ok(_)));

@@ -65,7 +65,7 @@ impl NodeBackend {
     }
 
     pub(in crate::server) fn disk_reserve_bytes(&self) -> u64 {
-        self.config.cluster.disk_reserve_bytes
+        self.disk_plan.disk_reserve_bytes
     }
 
     /// Returns whether the node has had no leader since it started, and no handshake with a peer

@@ -18,6 +18,7 @@ use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
 use crate::config::{Config, NodeConfig, ReplicaReads, Settings, joined_config_with_settings};
 use crate::directory::ServerOptions;
+use crate::directory::disk_plan::DiskPlan;
 use crate::keyspace::{Meta, ScriptLimits};
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
@@ -80,6 +81,7 @@ pub struct NodeBackend {
     /// When the node started, in ms since the epoch.
     started_ms: u64,
     space: space::Space,
+    disk_plan: DiskPlan,
     last_master: LastMaster,
     observer: Mutex<Observer>,
     frozen_views: FrozenViews,
@@ -105,6 +107,7 @@ impl NodeBackend {
             listen_address: own.client.clone(),
             directory: own.dir.canonicalize().unwrap_or_else(|_| own.dir.clone()),
             config: options.config.clone(),
+            disk_plan: DiskPlan::of(&options.config.cluster, &own.dir),
             settings: Settings::default(),
             clients_max,
             started: Instant::now(),

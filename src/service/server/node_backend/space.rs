@@ -41,7 +41,7 @@ pub(in crate::server) enum LogHolder {
     Store,
     /// The setting `log_keep` keeps them for nodes that lag.
     Setting,
-    /// They follow the older of the two snapshots.
+    /// They follow the snapshot.
     Snapshots,
 }
 
@@ -68,7 +68,7 @@ impl NodeBackend {
             status.oldest_log_pin.map(|(index, node)| (LogHolder::Replica(node), since(index)));
         let others = [
             (LogHolder::Store, since(Index(self.space.synced.load(Ordering::Relaxed) + 1))),
-            (LogHolder::Setting, since(Index(0)).min(self.config.cluster.log_keep_bytes)),
+            (LogHolder::Setting, since(Index(0)).min(self.disk_plan.log_keep_bytes)),
             (LogHolder::Snapshots, since(status.log_needed_from.unwrap_or_default())),
         ];
         pin.into_iter().chain(others).max_by_key(|(_, bytes)| *bytes)

@@ -12,6 +12,7 @@ use crate::command::users::Seed;
 use crate::directory::ClusterIdentity;
 use crate::directory::ServerOptions;
 use crate::directory::cluster_identity::ClusterFile;
+use crate::directory::disk_plan::DiskPlan;
 use crate::directory::users_marker::UsersMarker;
 use crate::disk::RealDisk;
 use crate::node::runtime::Fatal;
@@ -45,6 +46,7 @@ pub(super) fn for_node(
         events::expect_users(shared);
     }
     let (cluster, directory) = (&options.config.cluster, &options.node().dir);
+    let plan = DiskPlan::of(cluster, directory);
     NodeDependencies {
         directory: directory.clone(),
         disk: Arc::new(RealDisk),
@@ -85,8 +87,8 @@ pub(super) fn for_node(
             let shared = shared.clone();
             Arc::new(move |took| shared.stats.count_log_sync(took))
         },
-        log_keep_bytes: cluster.log_keep_bytes,
-        disk_reserve_bytes: cluster.disk_reserve_bytes,
+        log_keep_bytes: plan.log_keep_bytes,
+        disk_reserve_bytes: plan.disk_reserve_bytes,
         user_seed,
         last_users_change: users_marker.at_start.unwrap_or_default(),
         on_node_event: {

@@ -13,7 +13,7 @@ const OPTIONAL_CLUSTER_KEYS: &str = r#"
 # How long the master may be silent before a failover. Clients wait that long if its machine is lost.
 #lease = "500ms"
 
-# The free disk space below which the master refuses writes. It should exceed a snapshot's size.
+# The free disk space below which the master refuses writes. The default is less on a volume below 4 GiB.
 #disk_reserve = "256MiB"
 
 # Whether nodes present themselves as a Redis Cluster. Turn it off to use several databases.
