@@ -154,11 +154,10 @@ impl World {
         self.after(us, Event::DiskFreed { node });
     }
 
-    /// Tells a node whether its disk is nearly full. A store that seems large is then reloaded.
+    /// Tells a node whether its disk is nearly full.
     pub fn report_disk(&mut self, node: usize, is_full: bool) {
         let space = if is_full { DiskSpace::NearlyFull } else { DiskSpace::Enough };
-        let store_bytes = if self.now_us.is_multiple_of(2) { 1 << 30 } else { 0 };
-        self.input(node, Input::DiskSpace { space, store_bytes });
+        self.input(node, Input::DiskSpace { space, store_bytes: 0 });
     }
 
     pub fn free_disk(&mut self, node: usize) {

@@ -1,7 +1,7 @@
 //! Disks that stay nearly full, on the master and on other nodes.
 //!
 //! While one voter with data has space, it must lead and acknowledge writes, whichever node asks for the
-//! leadership. The full nodes fail their readiness probes, write snapshots and reload their stores.
+//! leadership. The full nodes fail their readiness probes, and write snapshots.
 
 use arakoon::status::probes;
 
@@ -47,5 +47,5 @@ impl World {
 #[test]
 fn a_node_with_space_takes_over_and_keeps_the_leadership() {
     let Some(counts) = run_seeds(14, plan) else { return };
-    assert!(counts.contains_key("stores reloaded"), "{counts:?}");
+    assert!(counts.contains_key("snapshots on full disks"), "{counts:?}");
 }

@@ -151,7 +151,6 @@ pub struct PendingSave {
 pub enum ApplyWork {
     Job(ApplyJob),
     Install(SnapshotId),
-    Reload(SnapshotId),
     Freeze(Position),
 }
 

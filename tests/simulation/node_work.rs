@@ -219,13 +219,6 @@ impl World {
         match work {
             ApplyWork::Job(job) => self.apply(node, job),
             ApplyWork::Install(name) => self.install(node, name),
-            ApplyWork::Reload(name) => match process.applier.reload(&process.snapshots, name) {
-                Ok(()) => {
-                    self.tally("stores reloaded");
-                    self.input(node, Input::StoreReloaded);
-                }
-                Err(error) => self.fail(node, error.to_string()),
-            },
             ApplyWork::Freeze(position) => match process.applier.freeze(position) {
                 Some(frozen) => {
                     process.snapshot_jobs.push_back(SnapshotWork::Write(Box::new(frozen)));
@@ -349,9 +342,6 @@ impl World {
             SnapshotJob::Install(name) => {
                 return self.queue_apply_work(node, ApplyWork::Install(name));
             }
-            SnapshotJob::Reload(name) => {
-                return self.queue_apply_work(node, ApplyWork::Reload(name));
-            }
             SnapshotJob::Write(at) => return self.queue_apply_work(node, ApplyWork::Freeze(at)),
             _ => {}
         }
@@ -397,6 +387,9 @@ impl World {
                 Ok(info) => {
                     self.note(node, "snapshot written", (info.name.index.0, info.size.file_bytes));
                     let size = info.size;
+                    if self.process(node).is_some_and(|process| process.status.disk.is_short()) {
+                        self.tally("snapshots on full disks");
+                    }
                     self.machines[node].lost_snapshots = false;
                     self.input(node, Input::SnapshotWritten { name: info.name, size });
                 }
@@ -429,7 +422,9 @@ impl World {
                     self.input(node, Input::NewestSnapshotKept);
                 }
             }
-            SnapshotWork::Job(SnapshotJob::MarkPeak(bytes)) => process.snapshots.mark_peak(bytes),
+            SnapshotWork::Job(SnapshotJob::MarkPeak(_) | SnapshotJob::Reload(_)) => {
+                unreachable!("the driver never requests these jobs")
+            }
             SnapshotWork::Job(SnapshotJob::ConfirmCopy) => process.snapshots.confirm_copy()?,
             SnapshotWork::Job(SnapshotJob::MarkDisputed(by)) => {
                 process.snapshots.mark_disputed(by)?
@@ -437,9 +432,7 @@ impl World {
             SnapshotWork::Job(SnapshotJob::MarkDiverged { name, report }) => {
                 process.snapshots.mark_diverged(name, &report)?;
             }
-            SnapshotWork::Job(
-                SnapshotJob::Install(_) | SnapshotJob::Reload(_) | SnapshotJob::Write(_),
-            ) => {
+            SnapshotWork::Job(SnapshotJob::Install(_) | SnapshotJob::Write(_)) => {
                 unreachable!("these jobs go to the apply queue")
             }
         }

@@ -11,7 +11,7 @@ use super::condition::DiskSpace;
 use super::member_request::MemberRequest;
 use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
 use super::read_index::ReadIndexUser;
-use super::snapshot::{SnapshotInfo, SnapshotSize};
+use super::snapshot::{DataSize, SnapshotInfo, SnapshotSize};
 use super::status::Status;
 use super::submission::{Submission, Waiter};
 use crate::command::users::UserTable;
@@ -78,13 +78,12 @@ pub enum SnapshotJob {
     /// Verifies a fetched snapshot and loads it into the store. The result is
     /// [`Input::SnapshotInstalled`].
     Install(SnapshotId),
-    /// Loads this node's own snapshot into the store, which must be at its index, so that the store
-    /// gets new and smaller files. The result is [`Input::StoreReloaded`].
+    /// The driver never requests this job, because the store frees its space by merging.
     Reload(SnapshotId),
-    /// Verifies the newest snapshot. If it is intact, removes the older one and reports
+    /// Verifies the newest snapshot. If it is intact, removes any older one and reports
     /// [`Input::NewestSnapshotKept`].
     KeepNewest,
-    /// Records the largest size in bytes of the rows that the store's files have held.
+    /// The driver never requests this job.
     MarkPeak(u64),
     /// Records durably that this node's snapshot differs from the majority's, and keeps it as evidence.
     MarkDiverged {
@@ -164,7 +163,7 @@ pub enum Input {
     },
     /// A [`SnapshotJob::KeepNewest`] has found the snapshot intact.
     NewestSnapshotKept,
-    /// A [`SnapshotJob::Reload`] has ended.
+    /// The driver ignores this input; see [`SnapshotJob::Reload`].
     StoreReloaded,
     /// Whether the log is about to run out of space, so that even deletions must be refused.
     LogFull(bool),
@@ -308,6 +307,26 @@ pub trait Environment {
     /// Returns the free space below which the disk counts as nearly full.
     fn disk_needed_bytes(&self) -> u64 {
         0
+    }
+    /// Returns the size of the live data, if it is known.
+    #[doc(hidden)]
+    fn data_size(&self) -> Option<DataSize> {
+        None
+    }
+    /// Returns whether this node should write a snapshot before its disk becomes nearly full.
+    #[doc(hidden)]
+    fn wants_snapshot(&self) -> bool {
+        false
+    }
+    /// Returns whether files from before the start remain that the newest snapshot replaces.
+    #[doc(hidden)]
+    fn has_leftover_files(&self) -> bool {
+        false
+    }
+    /// Returns whether a write of this size fits on the disk.
+    #[doc(hidden)]
+    fn has_room_for(&self, _bytes: u64) -> bool {
+        true
     }
     /// Reports that a connection to another node has been established, perhaps to a new process.
     fn note_peer_connected(&mut self) {}

@@ -249,8 +249,13 @@ impl SegmentPreparer {
     /// # Errors
     /// [`LogError::Io`].
     pub fn remove_spares(&self) -> Result<(), LogError> {
+        self.limit_spares(1)
+    }
+
+    /// Deletes all but `count` of the files kept for reuse.
+    pub(crate) fn limit_spares(&self, count: usize) -> Result<(), LogError> {
         let mut spares = self.shared.spares.lock();
-        while spares.all.len() > 1
+        while spares.all.len() > count
             && let Some(Spare { path, .. }) = spares.all.pop()
         {
             self.shared.disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;

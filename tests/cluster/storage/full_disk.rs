@@ -45,6 +45,18 @@ impl SmallDisk {
         self.directory.path()
     }
 
+    pub fn used_bytes(&self) -> u64 {
+        let space = rustix::fs::statvfs(self.path()).expect("query the disk");
+        (space.f_blocks - space.f_bfree) * space.f_frsize
+    }
+
+    /// Resizes the disk so that exactly `mib` are free.
+    pub fn leave_free(&self, mib: u64) {
+        let options = format!("remount,size={}", self.used_bytes() + (mib << 20));
+        let resized = run(Command::new("mount").args(["-o", &options]).arg(self.path()));
+        assert!(resized.status.success(), "{resized:?}");
+    }
+
     /// Creates a file that leaves only [`FREE_MIB`] free. Deleting it frees space again.
     fn ballast(&self) -> PathBuf {
         let ballast = self.directory.path().join("ballast");
@@ -81,7 +93,7 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
     load.stop().check(&cluster);
 
     cluster.call(master, &["RPUSH", "list", "a", "b", "c"]).expect("a reply");
-    let value = "v".repeat(16 << 10);
+    let value = "v".repeat(64 << 10);
     let mut number = 0;
     let refused = eventually("writes are refused", || {
         number += 1;

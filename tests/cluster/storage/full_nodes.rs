@@ -12,7 +12,7 @@ use crate::http::{self, passes, wait_for};
 use crate::load::Load;
 use crate::tools::arakoon;
 
-const SETTINGS: &str = "disk_reserve = \"32MiB\"\nlog_segment = \"1MiB\"\nlog_keep = \"1MiB\"";
+const SETTINGS: &str = "snapshot_every = \"1GiB\"\ndisk_reserve = \"32MiB\"\nlog_segment = \"1MiB\"\nlog_keep = \"1MiB\"";
 /// The free space of a disk that is nearly full, and of one that is exhausted.
 const NEARLY_FULL_MIB: u64 = 29;
 const EXHAUSTED_MIB: u64 = 12;
@@ -25,12 +25,12 @@ struct Nodes {
 
 impl Nodes {
     fn start(count: usize) -> Option<Nodes> {
-        Nodes::on_disks(count, 256)
+        Nodes::on_disks(count, 256, SETTINGS)
     }
 
-    fn on_disks(count: usize, mib: usize) -> Option<Nodes> {
+    fn on_disks(count: usize, mib: usize, settings: &str) -> Option<Nodes> {
         let disks: Vec<_> = (0..count).map(|_| SmallDisk::mount(mib)).collect::<Option<_>>()?;
-        let mut cluster = http::stopped(SETTINGS, &vec![""; count]);
+        let mut cluster = http::stopped(settings, &vec![""; count]);
         for (node, disk) in disks.iter().enumerate() {
             std::os::unix::fs::symlink(disk.path(), cluster.dir(node)).expect("create the link");
         }
@@ -52,7 +52,10 @@ impl Nodes {
     /// Starts a single node whose log has `mib` writes of 1 MiB to `keys` keys, and whose only snapshot
     /// covers them all.
     fn with_snapshot(mib: usize, keys: usize) -> Option<Nodes> {
-        let nodes = Nodes::on_disks(1, 384)?;
+        // Until a restart, the log stays whenever the store flushes.
+        let keeping = SETTINGS.replace("log_keep = \"1MiB\"", "log_keep = \"1GiB\"");
+        let mut nodes = Nodes::on_disks(1, 512, &keeping)?;
+        nodes.cluster.set_settings(SETTINGS);
         let value = random_value(&mut fastrand::Rng::with_seed(1), 1 << 20);
         for write in 0..mib {
             nodes.write(&["SET", &(write % keys).to_string(), &value]);
@@ -218,7 +221,6 @@ fn a_restart_does_not_forget_that_the_data_has_shrunk() {
     nodes.cluster.wait_until_healthy();
     nodes.fill(0, NEARLY_FULL_MIB);
     let before = nodes.number("applied_index");
-    // The engine keeps a file of which less than half is garbage, so only a rebuild frees the space.
     let every_third: String = (11..50).step_by(3).map(|it| format!(" {it}")).collect();
     nodes.write(&format!("DEL{every_third}").split(' ').collect::<Vec<_>>());
     let deleted = eventually("the node reports the deletion", || {
@@ -227,9 +229,6 @@ fn a_restart_does_not_forget_that_the_data_has_shrunk() {
     eventually("a snapshot is written", || nodes.number("head_index").filter(|it| *it >= deleted));
     nodes.cluster.stop_all();
     nodes.cluster.start_all();
-    eventually("the store is rebuilt", || {
-        nodes.cluster.log(0).contains("rebuilding the store to free").then_some(())
-    });
     nodes.await_writes();
 }
 
@@ -300,7 +299,7 @@ fn the_log_makes_room_for_a_store_that_cannot_flush() {
 
 #[test]
 fn the_log_stays_if_a_restart_would_have_no_room_to_rebuild_the_store() {
-    let Some(mut nodes) = Nodes::on_disks(1, 384) else { return };
+    let Some(mut nodes) = Nodes::on_disks(1, 384, SETTINGS) else { return };
     let value = random_value(&mut fastrand::Rng::with_seed(1), 1 << 20);
     // The copies make the rows much larger than their log.
     for key in 0..24 {
@@ -352,7 +351,7 @@ fn a_replica_waits_for_room_to_fetch_a_snapshot() {
     for key in 0..12 {
         nodes.write(&["SET", &key.to_string(), &value]);
     }
-    // The log is compacted after a flush, which a graceful stop does, and two snapshots.
+    // The log is compacted after a flush, which a graceful stop does, and a snapshot.
     let others = [master, (master + 2) % 3];
     others.iter().for_each(|node| assert!(nodes.cluster.stop(*node).success()));
     others.iter().for_each(|node| nodes.cluster.start_node(*node));

@@ -6,3 +6,4 @@ mod engines;
 pub mod full_disk;
 mod full_nodes;
 mod panics;
+mod small_volumes;

@@ -1,8 +1,8 @@
 //! The node's side of a backup: replies to `AK.BACKUP`.
 //!
-//! A backup never delays log compaction. The client therefore fetches a snapshot and the entries
-//! after it at the same time. The node keeps the snapshot file open, which lets a transfer finish
-//! after newer snapshots have replaced that file.
+//! A backup delays log compaction by at most one snapshot. The client therefore fetches a snapshot
+//! and the entries after it at the same time. The node keeps the snapshot file open, which lets a
+//! transfer finish after newer snapshots have replaced that file.
 
 use std::io;
 use std::sync::Arc;
@@ -301,6 +301,7 @@ impl Source {
         if after < status.base {
             return Ok(Reply::Null);
         }
+        self.snapshots.note_backup_read(after.min(last).next());
         if after >= last {
             return Ok(Reply::error(format!(
                 "TRYAGAIN this node has no chosen entry after {after}"

@@ -122,7 +122,6 @@ impl Driver {
             self.snapshots.logged(u64::MAX);
         }
         self.divergence.copied(installed.name);
-        self.reclaim.store_replaced(installed.size);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
         self.apply_queue.continue_after(installed.position.index);
@@ -156,9 +155,8 @@ impl Driver {
     ) {
         self.divergence.written(name, !self.snapshots.is_written_alone(name.index));
         self.snapshots.written(name, size);
-        self.reclaim.written(size);
         self.log_pins.written();
         self.compact_log(environment);
-        self.end_reclaim_snapshot(name.index, environment);
+        self.end_reclaim_snapshot(name.index);
     }
 }

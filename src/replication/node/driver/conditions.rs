@@ -58,7 +58,7 @@ impl Conditions {
 impl Driver {
     /// Returns whether this node's data must not be read, because it is about to be replaced.
     pub(super) fn replaces_store(&self) -> bool {
-        self.divergence.has_diverged || self.reclaim.halts()
+        self.divergence.has_diverged
     }
 
     /// Reports this node's condition, and works out which nodes should not lead.

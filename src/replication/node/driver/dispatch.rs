@@ -179,7 +179,6 @@ impl Driver {
         let bytes = job.iter().map(|(entry, _)| entry.value.size_bytes()).sum();
         self.snapshots.logged(bytes as u64);
         self.log_pins.logged(bytes as u64);
-        self.reclaim.logged(bytes as u64);
         self.apply_queue.jobs.push_back((last.index, bytes));
         environment.apply(ApplyJob { entries: job });
     }

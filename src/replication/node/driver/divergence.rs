@@ -34,8 +34,8 @@ pub(super) struct Divergence {
     is_copy: bool,
     /// Snapshots before this index do not describe the present data.
     copied_at: Index,
-    /// The last snapshot that all nodes were asked to write. A full disk may not keep its file until
-    /// the other hashes are known.
+    /// The last snapshot that all nodes were asked to write. Snapshots that this node writes alone
+    /// may follow it before the other hashes are known.
     last_common: Option<SnapshotId>,
     /// The node that disputed the data before this node started, until the comparison knows more.
     earlier_disputant: Option<NodeId>,
@@ -179,8 +179,8 @@ impl Driver {
         let is_member = |id| members.get(id).is_some_and(|member| !member.is_removed());
         self.divergence.comparison.retain(is_member);
         let Divergence { is_copy, last_common, .. } = self.divergence;
-        let removed = last_common.filter(|common| self.snapshots.local().all(|it| it != *common));
-        for name in self.snapshots.local().chain(removed) {
+        let removed = last_common.filter(|common| self.snapshots.recent().all(|it| it != *common));
+        for name in self.snapshots.recent().chain(removed) {
             self.divergence.comparison.note(node, name, is_copy);
             for other in self.others() {
                 let message = match is_copy && environment.peer_version(other) >= Some(V4) {
@@ -236,12 +236,8 @@ impl Driver {
         );
         self.divergence.has_diverged = true;
         self.divergence.count += 1;
-        let name = self
-            .snapshots
-            .local()
-            .find(|it| *it == name)
-            .or(self.snapshots.newest())
-            .unwrap_or(name);
+        // Only the newest snapshot has a file to keep as evidence.
+        let name = self.snapshots.newest().unwrap_or(name);
         environment.snapshot(SnapshotJob::MarkDiverged { name, report });
     }
 }

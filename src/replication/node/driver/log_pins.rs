@@ -198,18 +198,10 @@ impl Driver {
         }
     }
 
-    /// Returns the first entry that this node's snapshots need. On a nearly full disk only the newest counts.
-    pub(super) fn log_needed_from(&self) -> Option<Index> {
-        match self.conditions.disk.is_short() {
-            true => self.snapshots.newest().map(|name| name.index.next()),
-            false => self.snapshots.log_needed_from(),
-        }
-    }
-
-    /// Compacts the part of the log that is needed neither by this node's snapshots nor by a
+    /// Compacts the part of the log that is needed neither by this node's snapshot nor by a
     /// follower that catches up from a snapshot.
     pub(super) fn compact_log(&self, environment: &mut dyn Environment) {
-        if let Some(below) = self.log_needed_from() {
+        if let Some(below) = self.snapshots.log_needed_from() {
             let pinned = self.log_pins.pins.values().map(|pin| pin.after.next());
             environment.compact_log(pinned.fold(below, Ord::min));
         }

@@ -109,7 +109,7 @@ pub struct DriverSetup {
     pub has_diverged: bool,
     /// The node that disputed the data when this node last ran.
     pub disputed_by: Option<NodeId>,
-    /// The size of the last `SnapshotJob::MarkPeak`, or 0.
+    /// The driver ignores this field.
     pub peak_bytes: u64,
     /// The index of the newest snapshot, if the data is a copy that not all nodes have confirmed.
     pub copied_at: Option<Index>,
@@ -297,11 +297,7 @@ impl Driver {
             repayment: Repayment::default(),
             versions: Versions::new(start.versions),
             users: UserSeeding::new(start.user_seed),
-            reclaim: Reclaim::new(
-                start.snapshots.iter().map(|(_, size)| *size),
-                start.log_bytes_since_snapshot,
-                start.peak_bytes,
-            ),
+            reclaim: Reclaim::default(),
             snapshots: SnapshotSchedule::new(
                 start.snapshots,
                 start.snapshot_every_bytes,
@@ -496,9 +492,9 @@ impl Driver {
             Input::Message { from, incarnation, message } => {
                 self.on_message(from, incarnation, message, environment);
             }
-            Input::Submission(submission) => self.on_submission(submission),
+            Input::Submission(submission) => self.on_submission(submission, environment),
             Input::Deferred(submission) => {
-                self.on_submission(Submission { read_at_us: now_us, ..submission });
+                self.on_submission(Submission { read_at_us: now_us, ..submission }, environment);
             }
             Input::Saved(id) => self.replica.saved(now_us, id),
             Input::Read(ReadPurpose::Replica(request), entries) => {
@@ -514,7 +510,7 @@ impl Driver {
             Input::SnapshotFailed(index) => {
                 self.snapshots.failed(index, now_us);
                 self.log_pins.write_failed(now_us);
-                self.end_reclaim_snapshot(index, environment);
+                self.end_reclaim_snapshot(index);
             }
             Input::SnapshotDamaged(name) => self.on_snapshot_damaged(name, environment),
             Input::SnapshotChunkStored { name, kept_bytes, size_bytes } => {
@@ -528,14 +524,14 @@ impl Driver {
                 self.on_snapshot_installed(installed);
             }
             Input::Compacted(base) => self.replica.compact(base.min(self.replica.chosen())),
-            Input::DiskSpace { space, store_bytes } => {
+            Input::DiskSpace { space, .. } => {
                 if !std::mem::replace(&mut self.conditions.disk, space).is_short() {
-                    self.reclaim.begin(store_bytes, self.snapshots.newest_size());
+                    self.reclaim.begin(now_us);
                 }
                 self.make_way_for_space();
             }
             Input::NewestSnapshotKept => self.compact_log(environment),
-            Input::StoreReloaded => self.on_store_reloaded(environment),
+            Input::StoreReloaded => {}
             Input::LogFull(full) => self.log_full = full,
             Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.succession.request_stop(now_us),
@@ -555,12 +551,15 @@ impl Driver {
 
     /// Queues a batch of client writes to be proposed, or refuses it. Commands that only delete
     /// data are accepted even if the disk is nearly full.
-    fn on_submission(&mut self, submission: Submission) {
+    fn on_submission(&mut self, submission: Submission, environment: &dyn Environment) {
         self.clock_entries.note_load(self.now_us);
         let only_deletes = || {
             !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
         };
-        match self.write_refusal_now() {
+        let too_large = (!environment.has_room_for(submission.items.len() as u64)).then_some(
+            Refusal::Misconf("the disk has too little free space for a write of this size"),
+        );
+        match self.write_refusal_now().or(too_large) {
             Some(Refusal::Misconf(_)) if only_deletes() => self.proposals.enqueue(submission),
             Some(refusal) => (submission.respond)(Err(refusal)),
             None => self.proposals.enqueue(submission),

@@ -121,7 +121,7 @@ impl Driver {
         let (mut asks_for_snapshot, mut evicted_keys_max) = (false, 0);
         if let Some(ahead_ms) = self.correction_ms(environment) {
             batch::encode_real_time(&mut items, ahead_ms);
-        } else if self.snapshots.due(self.now_us) {
+        } else if self.snapshots.due(self.now_us, environment.data_size()) {
             batch::encode_snapshot(&mut items);
             asks_for_snapshot = true;
         } else if let Some(keys_max) =

@@ -206,7 +206,7 @@ impl Driver {
             chosen_in_cluster: self.replica.chosen_in_cluster(),
             applied,
             base: self.replica.base().index,
-            log_needed_from: self.log_needed_from(),
+            log_needed_from: self.snapshots.log_needed_from(),
             oldest_log_pin: self.log_pins.oldest(),
             lease_until_us: self.replica.lease_until_us(),
             followers: self.replica.followers(),

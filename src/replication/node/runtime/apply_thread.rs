@@ -4,6 +4,7 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use super::prefetch::load_keys;
 use super::report::timed;
 use super::shared::{SnapshotWork, StoreJob, ThreadContext};
 use crate::node::apply::Applier;
@@ -15,14 +16,13 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
     context.apply_time.watch_this_thread();
     let mut jobs = Vec::new();
     while context.store_jobs.take(&mut jobs) {
-        super::prefetch::load_keys(&context.store, &jobs);
-        for job in jobs.drain(..) {
+        let (mut rest, mut loaded) = (jobs.drain(..), 0);
+        while let Some(job) = rest.next() {
             let done = match job {
-                StoreJob::Apply(job, queued) => apply(&mut applier, job, queued, context),
+                StoreJob::Apply(job, queued) => {
+                    apply(&mut applier, job, queued, rest.as_slice(), &mut loaded, context)
+                }
                 StoreJob::Install(name) => install(&mut applier, name, context),
-                StoreJob::Reload(name) => (applier.reload(&context.snapshots, name))
-                    .map(|()| context.inbox.push(Input::StoreReloaded))
-                    .map_err(|error| error.to_string()),
                 StoreJob::Freeze(position) => {
                     match applier.freeze(position) {
                         Some(frozen) => context.snapshot_work.replace(SnapshotWork::Write(frozen)),
@@ -38,13 +38,28 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
     }
 }
 
+/// Applies `job`, behind which `later` waits. The keys of the next `loaded` entries are in memory.
 fn apply(
     applier: &mut Applier,
     job: ApplyJob,
     queued: Instant,
+    later: &[StoreJob],
+    loaded: &mut usize,
     context: &ThreadContext,
 ) -> Result<(), String> {
-    for (entry, waiters) in job.entries {
+    let mut entries = job.entries.into_iter();
+    while let Some((entry, waiters)) = entries.next() {
+        if *loaded == 0 && context.store.loads_in_background() {
+            let later = later.iter().flat_map(|job| match job {
+                StoreJob::Apply(job, _) => &job.entries[..],
+                _ => &[],
+            });
+            let next = entries.as_slice().iter().chain(later).map(|(entry, _)| entry);
+            let began = Instant::now();
+            *loaded = load_keys(&context.store, std::iter::once(&entry).chain(next));
+            context.applying_us.fetch_add(began.elapsed().as_micros() as u64, Ordering::Relaxed);
+        }
+        *loaded = loaded.saturating_sub(1);
         let (began, before) = (Instant::now(), applier.applied());
         let (has_clients, memtables) = (!waiters.is_empty(), context.store.unflushed());
         let one = ApplyJob { entries: vec![(entry, waiters)] };
@@ -65,8 +80,6 @@ fn apply(
             // older view would keep its memtables in memory, but would never be written as a
             // snapshot.
             context.snapshot_work.replace(SnapshotWork::Write(frozen));
-            let applying_us = context.applying_us.load(Ordering::Relaxed);
-            context.snapshot_began_us.store(applying_us, Ordering::Relaxed);
         }
         for submission in applier.take_deferred() {
             context.inbox.push(Input::Deferred(submission));

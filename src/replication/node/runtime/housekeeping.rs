@@ -1,156 +1,201 @@
-//! The housekeeping thread: prepares log segments, and monitors the free space on the disk, the
-//! row cache and the work of a replay.
+//! The housekeeping thread: keeps the account of disk space, applies its limits to the log's files,
+//! and monitors the row cache.
 
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::disk_watch::{DataDirectory, DiskUsage};
-use super::replay_watch::ReplayWatch;
+use super::backup_hold::BackupHold;
 use super::shared::{IDLE_SLEEP, ThreadContext};
+use super::space_account::{Account, DataDirectory};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::Input;
-use crate::store::DiskBudget;
+use crate::node::snapshot::{DataSize, LARGE_DATA_BYTES};
+use crate::paxos::Index;
+use crate::store::{DiskBudget, StoreSpace};
 use crate::transaction_log::{LogError, Reader, SegmentPreparer};
 
 /// Spare log segments are preallocated once nothing has been appended for this long.
 const IDLE_AFTER: Duration = Duration::from_millis(300);
-
+/// A node is at rest once it has logged less than [`REST_BYTES`] for this long.
+const REST_AFTER: Duration = Duration::from_secs(5);
+const REST_BYTES: u64 = 16 << 10;
+/// The spare log segments that a node with little data keeps at rest.
+const SPARES_AT_REST: usize = 2;
+/// Removing leftovers takes a read of the whole snapshot, which must not slow down the start.
+const LEFTOVERS_AFTER: Duration = Duration::from_secs(20);
 /// A row cache that is too small is logged at most once in this time.
 const CACHE_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Estimates the size of a node's first snapshot by that of its store.
-#[derive(Default)]
-struct FirstSnapshot {
-    /// The flushed index at which the store's files were measured.
-    flushed: u64,
-    files_bytes: u64,
+pub(super) struct Housekeeper {
+    log: Reader,
+    preparer: SegmentPreparer,
+    directory: DataDirectory,
+    context: ThreadContext,
+    started: Instant,
+    /// The log's end offset and the time, when it last moved at all and by [`REST_BYTES`].
+    appended: (u64, Instant),
+    loaded: (u64, Instant),
+    backup_hold: BackupHold,
+    is_log_full: bool,
+    cache_warned_at: Option<Instant>,
 }
 
-impl FirstSnapshot {
-    /// Returns how much more space the snapshot needs than it may take from the reserve.
-    fn bytes_beyond(&mut self, reserve_bytes: u64, context: &ThreadContext) -> u64 {
-        let flushed = context.store.flushed();
-        if std::mem::replace(&mut self.flushed, flushed) != flushed {
-            self.files_bytes = context.store.disk_bytes();
+impl Housekeeper {
+    /// Takes the first measurement, on which the other threads rely.
+    pub fn new(
+        log: Reader,
+        preparer: SegmentPreparer,
+        directory: DataDirectory,
+        context: ThreadContext,
+    ) -> Result<Housekeeper, String> {
+        let started = Instant::now();
+        let housekeeper = Housekeeper {
+            log,
+            preparer,
+            directory,
+            context,
+            started,
+            appended: (0, started),
+            loaded: (0, started),
+            backup_hold: BackupHold::default(),
+            is_log_full: false,
+            cache_warned_at: None,
+        };
+        housekeeper.publish(housekeeper.measure(false)?);
+        Ok(housekeeper)
+    }
+
+    pub fn run(mut self) {
+        while !self.context.stopping.load(Ordering::SeqCst) {
+            match self.step() {
+                Ok(true) => {}
+                Ok(false) => thread::sleep(IDLE_SLEEP),
+                Err(error) => return (self.context.fatal)(&error),
+            }
         }
-        let bytes = self.files_bytes + context.store.unflushed().changes_bytes as u64;
-        bytes.saturating_sub(reserve_bytes / 2)
     }
-}
 
-/// Returns the index up to which the log may drop entries that the store has not synced. A restart must
-/// then rebuild the store, so the rows of the newest snapshot must fit in the space that it would have.
-fn releasable_index(log: &Reader, free_bytes: u64, context: &ThreadContext) -> Option<u64> {
-    let store = &context.store;
-    let newest = context.snapshots.newest().filter(|it| it.name.index.0 > store.synced())?;
-    let index = newest.name.index;
-    let freed_bytes = context.log_writer.freeable_bytes(log, index.next());
-    let room_bytes = free_bytes.saturating_add(freed_bytes + store.disk_bytes());
-    (newest.size.state_bytes <= room_bytes).then(|| index.0.min(store.applied()))
-}
-
-fn bound_replay(watch: &mut ReplayWatch, context: &ThreadContext) {
-    let [work, saved] = [&context.applying_us, &context.snapshot_began_us]
-        .map(|us| Duration::from_micros(us.load(Ordering::Relaxed)));
-    let state_bytes = context.snapshots.newest().map_or(0, |it| it.size.state_bytes);
-    // The driver has its own schedule for the retries of a snapshot that does not fit.
-    if watch.is_due(work, saved, state_bytes) && !context.snapshots.last_failed() {
-        context.inbox.push(Input::WriteSnapshot);
+    /// Returns whether more work is waiting.
+    fn step(&mut self) -> Result<bool, String> {
+        self.watch_cache();
+        let (end, began) = (self.preparer.appended(), Instant::now());
+        for (last, bytes_min) in [(&mut self.appended, 1), (&mut self.loaded, REST_BYTES)] {
+            if last.0.abs_diff(end) >= bytes_min {
+                *last = (end, began);
+            }
+        }
+        let (worked, lacks_segment) = match self.prepare_segments() {
+            Ok(worked) => (worked, false),
+            // There is no space for the next segment. Appends continue in the current segment.
+            Err(LogError::Full { .. }) => (false, true),
+            Err(error) => return Err(format!("the transaction log failed: {error}")),
+        };
+        // The preparer fills the next file no faster than the log will need it.
+        DiskBudget::of(&self.context.store).charge(began.elapsed());
+        let account = self.measure(lacks_segment)?;
+        self.publish(account);
+        self.limit_log(&account);
+        Ok(worked)
     }
-}
 
-pub(super) fn run(
-    log: &Reader,
-    preparer: &SegmentPreparer,
-    data_directory: &DataDirectory,
-    context: &ThreadContext,
-) {
-    let (mut appended, mut since, mut is_scarce) = (0, Instant::now(), true);
-    let mut was_log_full = false;
-    let mut first_snapshot = FirstSnapshot::default();
-    let mut cache_warned_at: Option<Instant> = None;
-    let mut replay = ReplayWatch::default();
-    while !context.stopping.load(Ordering::SeqCst) {
-        bound_replay(&mut replay, context);
-        context.store.watch_cache(Instant::now());
-        if let Some(shortage) = context.store.cache_shortage()
-            && cache_warned_at.is_none_or(|at| at.elapsed() >= CACHE_WARNING_INTERVAL)
+    /// Under load, the log reuses its spare files before the directory reaches its peak size. At
+    /// rest they would add to the size.
+    fn prepare_segments(&self) -> Result<bool, LogError> {
+        let account = self.context.space.latest();
+        let is_small = account.data.rows_bytes < LARGE_DATA_BYTES / 2;
+        if account.is_scarce() {
+            self.preparer.remove_spares()?;
+        } else if account.is_at_rest {
+            self.preparer.limit_spares(if is_small { SPARES_AT_REST } else { 0 })?;
+        }
+        let is_idle = self.appended.1.elapsed() >= IDLE_AFTER;
+        self.preparer.prepare_step(is_idle && is_small && !account.is_scarce())
+    }
+
+    fn measure(&self, lacks_segment: bool) -> Result<Account, String> {
+        let ThreadContext { store, snapshots, log_writer, .. } = &self.context;
+        // In this order, a snapshot that ends meanwhile is not counted twice, and the rows of a
+        // flush that ends meanwhile are not missed.
+        let writing_bytes = snapshots.writing_bytes();
+        let unflushed_bytes = store.unflushed().changes_bytes as u64;
+        let (space, listed) = (StoreSpace::of(store), snapshots.list());
+        let (index, snapshot) =
+            listed.last().map(|newest| (newest.name.index, newest.size)).unwrap_or_default();
+        let has_leftovers = self.started.elapsed() >= LEFTOVERS_AFTER
+            && !log_writer.has_compacted()
+            && (listed.len() > 1 || log_writer.can_compact(&self.log, index.next()));
+        Ok(Account {
+            reserve_bytes: self.directory.reserve_bytes,
+            data: DataSize { rows_bytes: space.rows_bytes, unflushed_bytes },
+            store_bytes: space.files_bytes,
+            merge_step_bytes: space.working_bytes,
+            snapshot,
+            writing_bytes,
+            log_bytes: self.log.bytes_since(index.next()),
+            covered_log_bytes: self.log.removable_bytes(index.next()),
+            free_bytes: self.directory.free_bytes()?,
+            lacks_segment,
+            is_at_rest: self.loaded.1.elapsed() >= REST_AFTER,
+            has_leftovers,
+        })
+    }
+
+    fn publish(&self, account: Account) {
+        let Some(space) = self.context.space.update(account, Instant::now()) else { return };
+        let text = match space {
+            DiskSpace::Enough => "the disk has enough free space again; accepting writes",
+            DiskSpace::NearlyFull => {
+                "the disk is nearly full; this node accepts no writes as master until space is freed"
+            }
+            DiskSpace::Exhausted => {
+                "the disk is nearly full and its reserve is running out; free space, or this node will stop"
+            }
+        };
+        tracing::warn!(
+            free_bytes = account.free_bytes,
+            reserve_bytes = account.reserve_bytes,
+            unflushed_bytes = account.data.unflushed_bytes,
+            next_snapshot_bytes = account.next_snapshot_bytes(),
+            merge_step_bytes = account.merge_step_bytes,
+            cannot_create_log_file = account.lacks_segment,
+            "{text}"
+        );
+        let store_bytes = account.store_bytes + account.data.unflushed_bytes;
+        self.context.inbox.push(Input::DiskSpace { space, store_bytes });
+    }
+
+    fn limit_log(&mut self, account: &Account) {
+        let ThreadContext { snapshots, log_writer, inbox, .. } = &self.context;
+        let snapshot = snapshots.newest().map_or(Index(0), |newest| newest.name.index);
+        let held = self.backup_hold.update(snapshots.take_backup_read(), snapshot, Instant::now());
+        log_writer.limit_tail(&self.log, account.kept_log_bytes_max(), held);
+        log_writer.release_unflushed(self.releasable_index(account, snapshot).unwrap_or(0));
+        let is_log_full = account.lacks_segment && self.preparer.is_active_nearly_full();
+        if std::mem::replace(&mut self.is_log_full, is_log_full) != is_log_full {
+            inbox.push(Input::LogFull(is_log_full));
+        }
+    }
+
+    /// Returns the index up to which the log may drop entries that the store has no room to flush.
+    /// A restart must then rebuild the store, so the snapshot's rows must fit on the disk.
+    fn releasable_index(&self, account: &Account, snapshot: Index) -> Option<u64> {
+        let ThreadContext { store, log_writer, .. } = &self.context;
+        if account.has_room_to_flush() || snapshot.0 <= store.synced() {
+            return None;
+        }
+        let freed_bytes = log_writer.freeable_bytes(&self.log, snapshot.next());
+        let room_bytes = account.free_bytes.saturating_add(freed_bytes + account.store_bytes);
+        (account.snapshot.state_bytes <= room_bytes).then(|| snapshot.0.min(store.applied()))
+    }
+
+    fn watch_cache(&mut self) {
+        self.context.store.watch_cache(Instant::now());
+        if let Some(shortage) = self.context.store.cache_shortage()
+            && self.cache_warned_at.is_none_or(|at| at.elapsed() >= CACHE_WARNING_INTERVAL)
         {
             tracing::warn!("node is slow: {shortage}");
-            cache_warned_at = Some(Instant::now());
+            self.cache_warned_at = Some(Instant::now());
         }
-        if std::mem::replace(&mut appended, preparer.appended()) != appended {
-            since = Instant::now();
-        }
-        let is_idle = !is_scarce && since.elapsed() >= IDLE_AFTER;
-        let mut worked = false;
-        let mut lacks_segment = false;
-        let began = Instant::now();
-        match preparer.prepare_step(is_idle) {
-            Ok(more) => worked = more,
-            // There is no space for the next segment. Appends continue in the current segment.
-            Err(LogError::Full { .. }) => lacks_segment = true,
-            Err(error) => return (context.fatal)(&format!("the transaction log failed: {error}")),
-        }
-        // The preparer fills the next file no faster than the log will need it.
-        DiskBudget::of(&context.store).charge(began.elapsed());
-        let free_bytes = match data_directory.free_bytes() {
-            Ok(free_bytes) => free_bytes,
-            Err(error) => return (context.fatal)(&error),
-        };
-        let reserve_bytes = data_directory.reserve_bytes;
-        let memtables = context.store.unflushed();
-        let unflushed_bytes = memtables.changes_bytes as u64;
-        let usage = DiskUsage {
-            free_bytes,
-            reserve_bytes,
-            unflushed_bytes,
-            // A flush can make progress with this share of the memtables' limit.
-            journal_bytes: unflushed_bytes.min(memtables.memory_bytes_max as u64 / 4),
-            is_writing_snapshot: context.snapshots.is_writing(),
-            snapshot_bytes: match context.snapshots.bytes_on_disk() {
-                0 => first_snapshot.bytes_beyond(reserve_bytes, context),
-                _ => context.snapshots.bytes_for_second(),
-            },
-            lacks_segment,
-        };
-        is_scarce = usage.is_scarce();
-        if is_scarce && let Err(error) = preparer.remove_spares() {
-            return (context.fatal)(&format!("the transaction log failed: {error}"));
-        }
-        if let Some(space) = context.disk_watch.update(usage) {
-            let text = match space {
-                DiskSpace::Enough => "the disk has enough free space again; accepting writes",
-                DiskSpace::NearlyFull => {
-                    "the disk is nearly full; this node accepts no writes as master until space is freed"
-                }
-                DiskSpace::Exhausted => {
-                    "the disk is nearly full and its reserve is running out; free space, or this node will stop"
-                }
-            };
-            tracing::warn!(
-                free_bytes,
-                reserve_bytes,
-                unflushed_bytes,
-                cannot_create_log_file = lacks_segment,
-                "{text}"
-            );
-            let keep_bytes_max = if space.is_short() { reserve_bytes / 8 } else { u64::MAX };
-            context.log_writer.limit_kept_bytes(keep_bytes_max);
-            let store_bytes = context.store.disk_bytes() + unflushed_bytes;
-            context.inbox.push(Input::DiskSpace { space, store_bytes });
-        }
-        let is_blocked = usage.blocks_flush() && context.disk_watch.is_nearly_full();
-        let released = if is_blocked { releasable_index(log, free_bytes, context) } else { None };
-        context.log_writer.release_unflushed(released.unwrap_or(0));
-        let is_log_full = lacks_segment && preparer.is_active_nearly_full();
-        if std::mem::replace(&mut was_log_full, is_log_full) != is_log_full {
-            context.inbox.push(Input::LogFull(is_log_full));
-        }
-        if worked {
-            continue;
-        }
-        thread::sleep(IDLE_SLEEP);
     }
 }

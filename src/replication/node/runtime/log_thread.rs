@@ -38,8 +38,9 @@ pub(super) struct LogWriter {
     on_sync: SyncListener,
     pub timings: Arc<Timings>,
     keep_bytes: u64,
-    /// See [`LogWriter::limit_kept_bytes`].
+    /// See [`LogWriter::limit_tail`].
     keep_bytes_max: AtomicU64,
+    held: AtomicU64,
     /// The highest log index for which compaction was requested. Entries below it may be dropped.
     below: AtomicU64,
     /// See [`LogWriter::release_unflushed`].
@@ -66,14 +67,32 @@ impl LogWriter {
             timings: Arc::default(),
             keep_bytes,
             keep_bytes_max,
+            held: AtomicU64::new(u64::MAX),
             below,
             released: AtomicU64::new(0),
         }
     }
 
-    /// Limits the tail that compaction keeps for lagging followers, while the disk lacks space.
-    pub fn limit_kept_bytes(&self, keep_bytes_max: u64) {
-        self.keep_bytes_max.store(keep_bytes_max, Ordering::SeqCst);
+    /// Extends the tail that compaction keeps to the entry `held`, and limits it to `bytes_max`.
+    pub fn limit_tail(&self, log: &Reader, bytes_max: u64, held: Option<Index>) {
+        let held = held.map_or(u64::MAX, |index| index.0);
+        let held_before = self.held.swap(held, Ordering::SeqCst);
+        let bytes_before = self.keep_bytes_max.swap(bytes_max, Ordering::SeqCst);
+        if (held > held_before || bytes_max < bytes_before)
+            && self.can_compact(log, Index(self.below.load(Ordering::SeqCst)))
+        {
+            self.retry_compaction();
+        }
+    }
+
+    /// Returns whether a compaction has been requested since the start.
+    pub fn has_compacted(&self) -> bool {
+        self.below.load(Ordering::SeqCst) > 0
+    }
+
+    /// Returns whether a compaction of the entries before `below` would free disk space.
+    pub fn can_compact(&self, log: &Reader, below: Index) -> bool {
+        log.removable_bytes(below) > 0 && self.freeable_bytes(log, below) > 0
     }
 
     /// Lets compaction drop the entries up to `applied` although the store has not synced them; 0 ends
@@ -202,9 +221,11 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Returns the highest index up to `below` from which the log still holds `keep_bytes`, or 0.
+    /// Returns the highest index up to `below` from which the log still holds its tail, or 0.
     fn first_kept(&self, log: &Reader, below: Index) -> Index {
-        let keep_bytes = self.keep_bytes.min(self.keep_bytes_max.load(Ordering::SeqCst));
+        let held_bytes = log.bytes_since(Index(self.held.load(Ordering::SeqCst)));
+        let keep_bytes =
+            self.keep_bytes.max(held_bytes).min(self.keep_bytes_max.load(Ordering::SeqCst));
         let (mut low, mut high) = (0_u64, below.0);
         while low < high {
             let middle = low.midpoint(high) + 1;
@@ -274,6 +295,20 @@ mod tests {
             assert!(is_close, "{keep_kib} KiB, below {below}: {predicted} for {freed} bytes");
             assert_eq!(predicted > 0, frees, "{keep_kib} KiB, below {below}");
         }
+    }
+
+    #[test]
+    fn a_backup_holds_the_log_only_as_far_as_the_space_allows() {
+        let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
+        let writer = LogWriter::new(log(), Arc::default(), fatal, Arc::new(drop), 0);
+        let reader = writer.log.lock().reader();
+        let limits =
+            [(u64::MAX, Some(30)), (reader.bytes_since(Index(60)), Some(30)), (u64::MAX, None)];
+        let kept = limits.map(|(bytes_max, held)| {
+            writer.limit_tail(&reader, bytes_max, held.map(Index));
+            writer.first_kept(&reader, Index(90)).0
+        });
+        assert_eq!(kept, [30, 60, 90]);
     }
 
     #[test]

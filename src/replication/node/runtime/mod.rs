@@ -4,12 +4,12 @@
 //! |---|---|---|---|
 //! | driver | [`Driver::step`] and the peer connections; never work for clients | the inbox and a timer | |
 //! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Compacted` |
-//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled`, `StoreReloaded` |
+//! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled` |
 //! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
 //! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
 //! | snapshot | writes snapshots | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine, and merges sled's runs | a timer | |
-//! | housekeeping | prepares log segments and monitors free space | a timer | `DiskSpace`, `LogFull` |
+//! | housekeeping | prepares log segments and keeps the account of disk space | a timer | `DiskSpace`, `LogFull` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
 //! Background work yields to the log by the one rule of the [`DiskBudget`].
@@ -17,7 +17,7 @@
 //! A disk failure ends the process immediately ([`Fatal`]) and is never retried.
 
 mod apply_thread;
-mod disk_watch;
+mod backup_hold;
 mod engine_watch;
 mod flush;
 mod housekeeping;
@@ -28,10 +28,10 @@ mod outbox;
 mod prefetch;
 mod processor_time;
 mod read_thread;
-mod replay_watch;
 mod report;
 mod shared;
 mod snapshot_thread;
+mod space_account;
 mod thread_environment;
 
 use std::cell::Cell;
@@ -47,10 +47,11 @@ use tokio::runtime::Handle as Runtime;
 use tokio::task::JoinHandle as Task;
 use tokio::time::MissedTickBehavior;
 
-use self::disk_watch::{DataDirectory, DiskWatch};
 use self::engine_watch::EngineWatch;
+use self::housekeeping::Housekeeper;
 use self::log_thread::LogWriter;
 use self::shared::ThreadContext;
+use self::space_account::{DataDirectory, SpaceAccount};
 use self::thread_environment::ThreadEnvironment;
 use crate::command::users::Seed;
 use crate::disk::Disk;
@@ -177,18 +178,24 @@ impl Node {
             applied_is_awaited: Arc::new(AtomicBool::new(true)),
             apply_time: Arc::default(),
             applying_us: Arc::default(),
-            snapshot_began_us: Arc::default(),
+            snapshot_delay_us: Arc::default(),
             log_durable,
             large_entry: Arc::default(),
             store: store.clone(),
             snapshots: snapshots.within(DiskBudget::of(&store)),
-            disk_watch: DiskWatch::default(),
+            space: SpaceAccount::default(),
             fatal,
         };
         let handle = Handle::new(context.inbox.clone(), store, Arc::new(clock::boot_us))
             .with_counts(counts)
             .with_runtime(context.timings.clone(), reader.clone());
         let outbox_mutex = Arc::new(parking_lot::Mutex::new(dependencies.outbox));
+        let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
+            dependencies;
+        let data_directory = DataDirectory { disk, directory, reserve_bytes };
+        let housekeeper =
+            Housekeeper::new(space_reader, preparer, data_directory.clone(), context.clone())
+                .map_err(std::io::Error::other)?;
         let mut workers = Vec::new();
         let mut spawn = |name: &str, work: Box<dyn FnOnce() + Send>| {
             thread::Builder::new().name(name.to_string()).spawn(work).map(|it| workers.push(it))
@@ -209,20 +216,12 @@ impl Node {
             move || snapshot_thread::run(&snapshot_reader, snapshot_every_bytes, &shared);
         spawn("snapshot", Box::new(snapshot))?;
         let shared = context.clone();
-        let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
-            dependencies;
-        let data_directory = DataDirectory { disk, directory, reserve_bytes };
-        let flush_directory = data_directory.clone();
         let flush =
-            move || flush::run(&flush_reader, snapshot_every_bytes, &flush_directory, &shared);
+            move || flush::run(&flush_reader, snapshot_every_bytes, &data_directory, &shared);
         if has_store {
             spawn("flush", Box::new(flush))?;
         }
-        let shared = context.clone();
-        spawn(
-            "housekeeping",
-            Box::new(move || housekeeping::run(&space_reader, &preparer, &data_directory, &shared)),
-        )?;
+        spawn("housekeeping", Box::new(move || housekeeper.run()))?;
         let engine_watch = EngineWatch::start(context.store.clone(), context.fatal.clone())?;
         // A master that restarts has stepped down, but clients may still get its address.
         let promised = start.recovered.state.promised;
@@ -289,7 +288,7 @@ impl Node {
         // The log thread has finished all its jobs, so every applied entry is durable in the log.
         let durable = self.context.log_writer.last().0;
         // Index 0 starts no flush. One that filled the disk would keep the node from starting again.
-        let durable = if self.context.disk_watch.has_room_to_flush() { durable } else { 0 };
+        let durable = if self.context.space.latest().has_room_to_flush() { durable } else { 0 };
         if let Err(error) = self.context.store.close(durable) {
             tracing::warn!(%error, "the store was not closed cleanly; it will be checked at the next start");
         }

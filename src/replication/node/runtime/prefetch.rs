@@ -8,26 +8,31 @@ use std::sync::mpsc;
 
 use bytes::Bytes;
 
-use super::shared::StoreJob;
 use crate::command::batch::Batch;
 use crate::command::batch_keys::first_keys;
 use crate::keyspace::View;
-use crate::paxos::Value;
+use crate::paxos::{Entry, Value};
 use crate::store::{Loads, Missed, Rows, Store};
 
 /// The number of keys that are loaded at once. The first entry waits for all of them.
 const KEYS_MAX: usize = 256;
 
-/// Loads the first keys that `jobs` name into the row cache, and waits for them. Errors are
-/// ignored, because applying the entries meets them again.
-pub(super) fn load_keys(store: &Store, jobs: &[StoreJob]) {
-    if !store.loads_in_background() {
-        return;
-    }
+/// Loads the first keys that `entries` name into the row cache, and waits for them. Returns the
+/// number of entries that this covers. Errors are ignored, because applying meets them again.
+pub(super) fn load_keys<'a>(store: &Store, entries: impl Iterator<Item = &'a Entry>) -> usize {
     let mut by_database: BTreeMap<u8, Vec<Bytes>> = BTreeMap::new();
-    let keys = batches(jobs).flat_map(|batch| first_keys(batch, KEYS_MAX));
-    for (database, key) in keys.take(KEYS_MAX) {
-        by_database.entry(database).or_default().push(key);
+    let (mut covered, mut keys) = (0, 0);
+    for entry in entries {
+        if keys >= KEYS_MAX {
+            break;
+        }
+        covered += 1;
+        let Value::Batch(batch) = &entry.value else { continue };
+        let Ok(batch) = Batch::open(batch) else { continue };
+        for (database, key) in first_keys(batch, KEYS_MAX - keys) {
+            by_database.entry(database).or_default().push(key);
+            keys += 1;
+        }
     }
     let (rows, mut loads) = (store.read(), Loads::default());
     rows.defer_slow_reads(&loads);
@@ -44,15 +49,5 @@ pub(super) fn load_keys(store: &Store, jobs: &[StoreJob]) {
         // The call returns when the sender is dropped.
         let _ = finished.recv();
     }
-}
-
-fn batches(jobs: &[StoreJob]) -> impl Iterator<Item = Batch> {
-    let entries = jobs.iter().flat_map(|job| match job {
-        StoreJob::Apply(job, _) => &job.entries[..],
-        StoreJob::Install(_) | StoreJob::Reload(_) | StoreJob::Freeze(_) => &[],
-    });
-    entries.filter_map(|(entry, _)| match &entry.value {
-        Value::Batch(batch) => Batch::open(batch).ok(),
-        _ => None,
-    })
+    covered
 }

@@ -71,7 +71,6 @@ fn read(
         }
         ReadJob::Release(node) => context.snapshots.release(node),
         ReadJob::Keep(chunk) => keep(&chunk, context).map_err(|error| error.to_string())?,
-        ReadJob::MarkPeak(bytes) => context.snapshots.mark_peak(bytes),
         ReadJob::ConfirmCopy => {
             context.snapshots.confirm_copy().map_err(|error| error.to_string())?
         }
@@ -95,7 +94,7 @@ fn read(
 /// can still vote.
 fn keep(chunk: &SnapshotChunk, context: &ThreadContext) -> Result<(), SnapshotFileError> {
     let (name, size_bytes) = (chunk.name, chunk.size_bytes);
-    let needed_bytes = size_bytes.saturating_add(context.disk_watch.kept_free_bytes());
+    let needed_bytes = size_bytes.saturating_add(context.space.latest().kept_free_bytes());
     let room = match chunk.offset_bytes {
         0 => context.snapshots.make_room_to_fetch(needed_bytes),
         _ => Ok(()),

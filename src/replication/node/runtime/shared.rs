@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::{Duration, Instant};
 
-use super::disk_watch::DiskWatch;
 use super::job_queue::JobQueue;
 use super::large_entry::LargeEntry;
 use super::log_thread::LogWriter;
 use super::processor_time::ProcessorTime;
 use super::report::Fatal;
+use super::space_account::SpaceAccount;
 use crate::node::environment::{ApplyJob, ReadPurpose};
 use crate::node::inbox::Inbox;
 use crate::node::message::{SnapshotChunk, SnapshotId};
@@ -27,7 +27,6 @@ pub(super) enum StoreJob {
     /// Entries, and when they were queued.
     Apply(ApplyJob, Instant),
     Install(SnapshotId),
-    Reload(SnapshotId),
     Freeze(Position),
 }
 
@@ -43,7 +42,6 @@ pub(super) enum ReadJob {
     Keep(SnapshotChunk),
     MarkDiverged { name: SnapshotId, report: String },
     ConfirmCopy,
-    MarkPeak(u64),
     MarkDisputed(Option<NodeId>),
     SnapshotWritten(SnapshotId, SnapshotSize),
 }
@@ -63,10 +61,10 @@ pub(super) struct ThreadContext {
     /// woken when it does.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
     pub(super) apply_time: Arc<ProcessorTime>,
-    /// The time that the apply thread has spent on entries.
+    /// The time that the apply thread has spent on entries, including its waits for their rows.
     pub(super) applying_us: Arc<AtomicU64>,
-    /// The value of `applying_us` when the latest snapshot of all nodes began.
-    pub(super) snapshot_began_us: Arc<AtomicU64>,
+    /// The delay between entries with which the snapshot in progress keeps up with the log.
+    pub(super) snapshot_delay_us: Arc<AtomicU64>,
     /// The index up to which the log on disk is durable and matches the Paxos replica's log. The
     /// store may flush up to this index. The consensus loop updates it before passing entries to
     /// the apply thread. So when the end of the log is overwritten, the index drops before the new
@@ -75,7 +73,7 @@ pub(super) struct ThreadContext {
     pub(super) store: Store,
     pub(super) large_entry: Arc<LargeEntry>,
     pub(super) snapshots: SnapshotDirectory,
-    pub(super) disk_watch: DiskWatch,
+    pub(super) space: SpaceAccount,
     pub(super) fatal: Fatal,
 }
 

@@ -15,6 +15,7 @@ use crate::node::environment::{ApplyJob, Environment, ReadPurpose, SnapshotJob};
 use crate::node::event::{EventListener, NodeEvent};
 use crate::node::handle::Handle;
 use crate::node::message::{NodeMessage, SnapshotId};
+use crate::node::snapshot::DataSize;
 use crate::node::status::Status;
 use crate::paxos::{Index, Membership, NodeId, Save};
 use crate::peers::Profile;
@@ -27,6 +28,8 @@ const PAUSE_CHECK_INTERVAL_US: u64 = 1_000;
 const STORE_STALLED_US: u64 = 10_000_000;
 /// On a nearly full disk, the memtables may exceed their limit by this part.
 const OVERFILL_DIVISOR: usize = 4;
+/// The smallest reserve has room for writes of this size.
+const SMALL_WRITE_BYTES: u64 = 1 << 20;
 
 /// The driver's `Environment` in a real node, as opposed to a simulated one.
 pub(super) struct ThreadEnvironment {
@@ -60,7 +63,15 @@ impl ThreadEnvironment {
     fn may_overfill(&self, memtables: &MemtableUsage) -> bool {
         let limit_bytes = memtables.memory_bytes_max;
         memtables.memory_bytes <= limit_bytes.saturating_add(limit_bytes / OVERFILL_DIVISOR)
-            && self.context.disk_watch.is_nearly_full()
+            && self.context.space.is_nearly_full()
+    }
+
+    /// Returns the least time between two entries with writes, for the sake of memory or disk space.
+    fn write_delay_us(&self, memtables: &MemtableUsage) -> u64 {
+        let on_disk = self.context.space.latest().unflushed_bytes_max();
+        let memory_bytes_max = (memtables.memory_bytes_max as u64).min(on_disk) as usize;
+        let delay = write_delay(&MemtableUsage { memory_bytes_max, ..*memtables });
+        (delay.as_micros() as u64).max(self.context.snapshot_delay_us.load(Ordering::Relaxed))
     }
 }
 
@@ -92,13 +103,12 @@ impl Environment for ThreadEnvironment {
             }
             SnapshotJob::Keep(chunk) => self.context.read_jobs.push(ReadJob::Keep(chunk)),
             SnapshotJob::Install(name) => self.context.store_jobs.push(StoreJob::Install(name)),
-            SnapshotJob::Reload(name) => self.context.store_jobs.push(StoreJob::Reload(name)),
+            SnapshotJob::Reload(_) | SnapshotJob::MarkPeak(_) => {}
             // The same thread stores chunks, so the marker exists before any later installation.
             SnapshotJob::MarkDiverged { name, report } => {
                 self.context.read_jobs.push(ReadJob::MarkDiverged { name, report });
             }
             SnapshotJob::KeepNewest => self.context.snapshot_work.replace(SnapshotWork::KeepNewest),
-            SnapshotJob::MarkPeak(bytes) => self.context.read_jobs.push(ReadJob::MarkPeak(bytes)),
             SnapshotJob::ConfirmCopy => self.context.read_jobs.push(ReadJob::ConfirmCopy),
             SnapshotJob::MarkDisputed(by) => self.context.read_jobs.push(ReadJob::MarkDisputed(by)),
         }
@@ -149,17 +159,33 @@ impl Environment for ThreadEnvironment {
 
     fn admits_writes(&self) -> bool {
         let unflushed = self.context.memtable_pressure();
-        let delay_us = write_delay(&unflushed).as_micros() as u64;
+        let delay_us = self.write_delay_us(&unflushed);
         let is_early = || clock::boot_us() < self.proposed_at_us.get() + delay_us;
         !unflushed.is_full() && (delay_us == 0 || !is_early()) || self.may_overfill(&unflushed)
     }
 
     fn is_disk_tight(&self) -> bool {
-        self.context.disk_watch.is_tight()
+        self.context.space.latest().is_tight()
     }
 
     fn disk_needed_bytes(&self) -> u64 {
-        self.context.disk_watch.needed_bytes()
+        self.context.space.latest().resuming_bytes()
+    }
+
+    fn data_size(&self) -> Option<DataSize> {
+        Some(self.context.space.latest().data)
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        self.context.space.latest().wants_snapshot()
+    }
+
+    fn has_leftover_files(&self) -> bool {
+        self.context.space.latest().has_leftovers
+    }
+
+    fn has_room_for(&self, bytes: u64) -> bool {
+        bytes <= SMALL_WRITE_BYTES || bytes <= self.context.space.latest().write_bytes_max()
     }
 
     fn note_peer_connected(&mut self) {
@@ -168,7 +194,7 @@ impl Environment for ThreadEnvironment {
 
     fn stalls_writes(&self) -> bool {
         let unflushed = self.context.memtable_pressure();
-        unflushed.is_full() || !write_delay(&unflushed).is_zero()
+        unflushed.is_full() || self.write_delay_us(&unflushed) > 0
     }
 
     fn store_makes_progress(&mut self) -> bool {

@@ -1,9 +1,10 @@
 //! The snapshot files of one node. A snapshot is written or fetched under a temporary name,
-//! verified, and then renamed. The two newest are kept.
+//! verified, and then renamed. It then replaces the older ones.
 //!
 //! The file names are "INDEX.head" for a complete snapshot, "INDEX.HASH.part" for one that is being
 //! fetched, and "writing" for one that is being written. INDEX has 16 hexadecimal digits.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::{self};
 use std::path::{Path, PathBuf};
@@ -15,7 +16,6 @@ use parking_lot::Mutex;
 use super::divergence::{COPIED, DISPUTED_PREFIX, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource, PacedSource, append};
-use super::markers::PEAK_PREFIX;
 use crate::disk::{Disk, DiskFile, Open};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
 use crate::node::members_row::{member_list, members};
@@ -25,10 +25,12 @@ use crate::planted::{Bug, plants};
 use crate::snapshot::{
     SnapshotBallot, SnapshotError, SnapshotMeta, SnapshotReader, SnapshotWriter,
 };
-use crate::store::{DiskBudget, FrozenView, Pacer, Store, StoreError};
+use crate::store::{DiskBudget, FrozenView, Store, StoreError};
 
 /// The number of rows that are loaded between two checks for a stop request.
 const ROWS_PER_STOP_CHECK: u64 = 1024;
+/// The store learns of a snapshot's progress each time this many bytes of rows are written.
+const RELEASE_BYTES: u64 = 1 << 20;
 const WRITING: &str = "writing";
 const PART: &str = ".part";
 
@@ -100,6 +102,9 @@ pub struct SnapshotDirectory {
     /// The complete snapshots, oldest first.
     pub(super) snapshots: Arc<Mutex<Vec<SnapshotInfo>>>,
     writing: Arc<AtomicBool>,
+    writing_bytes: Arc<AtomicU64>,
+    /// See [`SnapshotDirectory::take_backup_read`].
+    backup_read: Arc<Mutex<Option<Index>>>,
     /// Why the last attempt to write a snapshot failed, or `None` if it succeeded.
     failure: Arc<Mutex<Option<String>>>,
     failures: Arc<AtomicU64>,
@@ -137,6 +142,8 @@ impl SnapshotDirectory {
             highest_version: CLUSTER_VERSION,
             snapshots: Arc::default(),
             writing: Arc::default(),
+            writing_bytes: Arc::default(),
+            backup_read: Arc::default(),
             failure: Arc::default(),
             failures: Arc::default(),
             successes: Arc::default(),
@@ -146,8 +153,7 @@ impl SnapshotDirectory {
         };
         let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
-            let is_number = [DISPUTED_PREFIX, PEAK_PREFIX].iter().any(|it| name.starts_with(it));
-            if name == DIVERGED || name == COPIED || is_number {
+            if name == DIVERGED || name == COPIED || name.starts_with(DISPUTED_PREFIX) {
                 continue;
             }
             if !name.ends_with(".head") {
@@ -178,7 +184,7 @@ impl SnapshotDirectory {
         SnapshotDirectory { highest_version, ..self }
     }
 
-    /// Makes this handle write and verify snapshots within `budget`.
+    /// Makes this handle write snapshots in the slices of `budget`.
     pub(in crate::node) fn within(self, budget: &DiskBudget) -> SnapshotDirectory {
         SnapshotDirectory { budget: budget.clone(), ..self }
     }
@@ -191,6 +197,23 @@ impl SnapshotDirectory {
     /// Returns whether a snapshot is being written.
     pub fn is_writing(&self) -> bool {
         self.writing.load(Ordering::Relaxed)
+    }
+
+    /// Returns the size so far of the snapshot that is being written.
+    pub(in crate::node) fn writing_bytes(&self) -> Option<u64> {
+        self.is_writing().then(|| self.writing_bytes.load(Ordering::Relaxed))
+    }
+
+    /// Records that a backup reads the log from `first` on.
+    pub(in crate::node) fn note_backup_read(&self, first: Index) {
+        let mut read = self.backup_read.lock();
+        *read = Some(read.map_or(first, |earlier| earlier.min(first)));
+    }
+
+    /// Returns the first entry that backups have read since the last call. A new snapshot should
+    /// not replace that entry yet.
+    pub(in crate::node) fn take_backup_read(&self) -> Option<Index> {
+        self.backup_read.lock().take()
     }
 
     /// Returns whether the last attempt to write a snapshot failed. An attempt that was cancelled
@@ -250,7 +273,7 @@ impl SnapshotDirectory {
     }
 
     /// Removes the older snapshot if the newer one is intact.
-    pub(in crate::node) fn remove_older(&self) -> Result<(), SnapshotFileError> {
+    fn remove_older(&self) -> Result<(), SnapshotFileError> {
         if self.list().len() > 1 { self.keep_newest().map(drop) } else { Ok(()) }
     }
 
@@ -272,15 +295,26 @@ impl SnapshotDirectory {
     }
 
     /// Writes a snapshot, verifies it by reading it back, and only then gives it its final name.
-    /// `pace` is called after each row with the bytes done so far. It may sleep to throttle the
-    /// work, or return an error to cancel it.
+    /// `pace` is called often with the bytes of rows written, plus those of the file read back. It
+    /// may sleep to throttle the work, or return an error to cancel it.
     pub fn write(
         &self,
         frozen: &FrozenState,
         pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
     ) -> Result<SnapshotInfo, SnapshotFileError> {
+        self.write_releasing(frozen, pace, &|_| ())
+    }
+
+    /// Like [`SnapshotDirectory::write`], and passes rows to `release` below which it reads no more.
+    pub(in crate::node) fn write_releasing(
+        &self,
+        frozen: &FrozenState,
+        pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
+        release: &dyn Fn(&[u8]),
+    ) -> Result<SnapshotInfo, SnapshotFileError> {
+        self.writing_bytes.store(0, Ordering::Relaxed);
         self.writing.store(true, Ordering::Relaxed);
-        let written = self.try_write(frozen, pace);
+        let written = self.try_write(frozen, pace, release);
         match &written {
             Err(SnapshotFileError::Stopped | SnapshotFileError::Store(StoreError::Replaced)) => (),
             written => {
@@ -303,6 +337,7 @@ impl SnapshotDirectory {
         &self,
         frozen: &FrozenState,
         mut pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
+        release: &dyn Fn(&[u8]),
     ) -> Result<SnapshotInfo, SnapshotFileError> {
         let path = self.directory.join(WRITING);
         let keys = Meta::read(&frozen.view)?.databases.iter().map(|database| database.keys).sum();
@@ -323,14 +358,18 @@ impl SnapshotDirectory {
         };
         self.remove_if_there(&path)?;
         let file = self.disk.open(&path, Open::CreateNew).map_err(io_at(&path))?;
-        let sink = FileSink::new(file.clone(), &self.budget);
+        let sink = FileSink::new(file.clone(), &self.budget, self.writing_bytes.clone());
         let mut writer = SnapshotWriter::new(sink, meta).map_err(snapshot_at(&path))?;
         let mut result = Ok(());
         let mut paced = Ok(());
-        let mut done_bytes = 0;
+        let (mut done_bytes, mut released_bytes) = (0, 0);
         frozen.view.export_rows(&[], &mut |row, value| {
             result = writer.push(row, value);
             done_bytes += (row.len() + value.len()) as u64;
+            if done_bytes >= released_bytes + RELEASE_BYTES {
+                released_bytes = done_bytes;
+                release(row);
+            }
             paced = pace(done_bytes);
             paced.is_ok() && result.is_ok()
         })?;
@@ -338,13 +377,11 @@ impl SnapshotDirectory {
         paced?;
         writer.finish().map_err(snapshot_at(&path))?;
         file.sync().map_err(io_at(&path))?;
-        let source = PacedSource(FileSource(file), Pacer::new(&self.budget).into());
-        SnapshotReader::open(source).and_then(|it| it.verify()).map_err(snapshot_at(&path))?;
+        verify_file(file, &path, |read_bytes| pace(done_bytes + read_bytes))?;
         self.commit_file(&path)
     }
 
-    /// Durably renames a verified file to its final name, and removes all but the two newest
-    /// snapshots.
+    /// Durably renames a verified file to its final name, and removes the older snapshots.
     fn commit_file(&self, path: &Path) -> Result<SnapshotInfo, SnapshotFileError> {
         let info = self.read_info(path)?;
         let to = self.path(info.name.index);
@@ -354,7 +391,7 @@ impl SnapshotDirectory {
         snapshots.retain(|snapshot| snapshot.name.index != info.name.index);
         snapshots.push(info.clone());
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
-        let obsolete = snapshots.len().saturating_sub(2);
+        let obsolete = snapshots.partition_point(|snapshot| snapshot.name.index < info.name.index);
         let obsolete: Vec<_> = snapshots.drain(..obsolete).collect();
         // Removing a large file is slow.
         drop(snapshots);
@@ -414,6 +451,16 @@ impl SnapshotDirectory {
     pub fn verify(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
         let path = self.path(name.index);
         self.reader(&path)?.verify().map_err(snapshot_at(&path))
+    }
+
+    /// Like [`SnapshotDirectory::verify`]. `pace` gets the bytes read so far, and may sleep or fail.
+    pub(in crate::node) fn verify_paced(
+        &self,
+        name: SnapshotId,
+        pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
+    ) -> Result<(), SnapshotFileError> {
+        let path = self.path(name.index);
+        verify_file(self.open_file(name).map_err(io_at(&path))?, &path, pace)
     }
 
     /// Replaces the store's state with a snapshot.
@@ -527,6 +574,22 @@ impl SnapshotDirectory {
             _ => Ok(()),
         }
     }
+}
+
+fn verify_file(
+    file: Arc<dyn DiskFile>,
+    path: &Path,
+    mut pace: impl FnMut(u64) -> Result<(), SnapshotFileError>,
+) -> Result<(), SnapshotFileError> {
+    let (mut read_bytes, mut paced) = (0, Ok(()));
+    let on_read = |bytes| {
+        read_bytes += bytes;
+        paced = pace(read_bytes);
+        if paced.is_ok() { Ok(()) } else { Err(io::Error::other("cancelled")) }
+    };
+    let source = PacedSource(FileSource(file), RefCell::new(on_read));
+    let verified = SnapshotReader::open(source).and_then(|reader| reader.verify());
+    paced.and(verified.map_err(snapshot_at(path)))
 }
 
 /// A snapshot that one node is fetching.

@@ -3,10 +3,11 @@
 use std::cell::RefCell;
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::disk::DiskFile;
 use crate::snapshot::ReadAt;
-use crate::store::{DiskBudget, Pacer};
+use crate::store::DiskBudget;
 
 /// Appends to a snapshot file whose first `offset` bytes were written in the same way, and syncs each slice.
 pub(super) fn append(
@@ -36,12 +37,12 @@ impl ReadAt for FileSource {
     }
 }
 
-/// Reads a whole file within the budget.
-pub(super) struct PacedSource(pub FileSource, pub RefCell<Pacer>);
+/// Passes the size of each read to a callback, which may sleep or fail.
+pub(super) struct PacedSource<F>(pub FileSource, pub RefCell<F>);
 
-impl ReadAt for PacedSource {
+impl<F: FnMut(u64) -> io::Result<()>> ReadAt for PacedSource<F> {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.1.borrow_mut().advance(buffer.len() as u64, || DiskBudget::AWAITED);
+        self.1.borrow_mut()(buffer.len() as u64)?;
         self.0.read_at(buffer, offset)
     }
 
@@ -54,12 +55,14 @@ pub(super) struct FileSink {
     budget: DiskBudget,
     file: Arc<dyn DiskFile>,
     offset: u64,
+    /// Publishes `offset` to other threads.
+    length: Arc<AtomicU64>,
     buffer: Vec<u8>,
 }
 
 impl FileSink {
-    pub fn new(file: Arc<dyn DiskFile>, budget: &DiskBudget) -> FileSink {
-        FileSink { budget: budget.clone(), file, offset: 0, buffer: Vec::new() }
+    pub fn new(file: Arc<dyn DiskFile>, budget: &DiskBudget, length: Arc<AtomicU64>) -> FileSink {
+        FileSink { budget: budget.clone(), file, offset: 0, length, buffer: Vec::new() }
     }
 }
 
@@ -74,6 +77,7 @@ impl Write for FileSink {
 
     fn flush(&mut self) -> io::Result<()> {
         self.offset = append(&*self.file, &self.buffer, self.offset, &self.budget)?;
+        self.length.store(self.offset, Ordering::Relaxed);
         self.buffer.clear();
         Ok(())
     }

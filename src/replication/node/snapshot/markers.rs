@@ -6,21 +6,9 @@ use super::directory::SnapshotDirectory;
 use super::error::{SnapshotFileError, io_at};
 use crate::disk::Open;
 
-pub(super) const PEAK_PREFIX: &str = "peak.";
-
 impl SnapshotDirectory {
-    /// Returns what [`SnapshotDirectory::mark_peak`] has recorded, or 0.
-    pub(in crate::node) fn peak_bytes(&self) -> Result<u64, SnapshotFileError> {
-        Ok(self.marked_number(PEAK_PREFIX)?.unwrap_or(0))
-    }
-
-    /// Records the largest size of the rows that the store's files have held. A failure is only logged,
-    /// because no data depends on it.
-    pub fn mark_peak(&self, bytes: u64) {
-        if let Err(error) = self.mark_number(PEAK_PREFIX, Some(bytes)) {
-            tracing::warn!(%error, "cannot record the size of the data for the next start");
-        }
-    }
+    /// Does nothing, because the store knows how much of its files is obsolete.
+    pub fn mark_peak(&self, _bytes: u64) {}
 
     pub(super) fn marked_number<T: FromStr>(
         &self,

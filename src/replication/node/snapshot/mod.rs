@@ -22,6 +22,7 @@ pub use directory::{FrozenState, SnapshotDirectory, SnapshotInfo, SnapshotSize};
 pub use error::SnapshotFileError;
 pub(super) use fetch::Fetch;
 pub use file_io::FileSource;
-pub(super) use schedule::SnapshotSchedule;
+pub use schedule::DataSize;
+pub(super) use schedule::{LARGE_DATA_BYTES, SnapshotSchedule};
 pub use serve::DamagedSnapshot;
 pub use state::SnapshotState;

@@ -1,4 +1,7 @@
 //! Decides when a snapshot is due.
+//!
+//! The snapshot and the log after it are a second copy of the data. A new snapshot is due when it
+//! would make that copy much smaller, or a rebuild from it much shorter.
 
 use super::directory::SnapshotSize;
 use crate::node::message::SnapshotId;
@@ -15,11 +18,49 @@ const INTERVAL_FACTOR_MAX: u64 = 4;
 /// the snapshots during a long load would take quadratic time.
 const STATE_DIVISOR: u64 = 4;
 
+/// From this size on, a node's directory is bounded by a multiple of its data. Less data may take
+/// the same space, which saves snapshots.
+pub(in crate::node) const LARGE_DATA_BYTES: u64 = 1_000_000_000;
+/// The snapshot and its log may exceed the live rows by their size divided by this number.
+const SURPLUS_DIVISOR: u64 = 4;
+/// The size of the rows is an estimate, whose error is far below a quarter plus this many bytes.
+const ERROR_BYTES: u64 = 16 << 20;
+/// A log that only adds rows may grow to this multiple of the rows in the snapshot.
+const GROWTH_FACTOR_MAX: u64 = 2;
+
+/// The size of a node's live data.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DataSize {
+    /// An estimate of the live rows that have been flushed.
+    pub rows_bytes: u64,
+    /// The changes in the memtables, which may add, replace or delete rows.
+    pub unflushed_bytes: u64,
+}
+
+impl DataSize {
+    /// Returns the size of the rows if all unflushed changes add to them.
+    pub(in crate::node) fn bytes_max(self) -> u64 {
+        self.rows_bytes + self.unflushed_bytes
+    }
+
+    /// Returns how much the rows have grown since `snapshot`, or 0 if that could be an error.
+    pub(in crate::node) fn clear_growth_bytes(self, snapshot: SnapshotSize) -> u64 {
+        let has_grown = self.rows_bytes >= with_surplus(snapshot.state_bytes) + ERROR_BYTES;
+        if has_grown { self.rows_bytes - snapshot.state_bytes } else { 0 }
+    }
+}
+
+fn with_surplus(bytes: u64) -> u64 {
+    bytes + bytes / SURPLUS_DIVISOR
+}
+
 /// The consensus loop's record of this node's snapshots.
 #[derive(Debug)]
 pub(in crate::node) struct SnapshotSchedule {
-    /// This node's verified snapshots, oldest first. At most two are kept.
-    local: Vec<(SnapshotId, SnapshotSize)>,
+    /// This node's verified snapshot.
+    newest: Option<(SnapshotId, SnapshotSize)>,
+    /// The snapshot before it. Its file is gone, but a lagging node can compare its hash.
+    previous: Option<SnapshotId>,
     every_bytes: u64,
     since_bytes: u64,
     /// A snapshot was explicitly requested, for example by SAVE.
@@ -37,12 +78,13 @@ pub(in crate::node) struct SnapshotSchedule {
 
 impl SnapshotSchedule {
     pub fn new(
-        local: Vec<(SnapshotId, SnapshotSize)>,
+        mut local: Vec<(SnapshotId, SnapshotSize)>,
         every_bytes: u64,
         since_bytes: u64,
     ) -> SnapshotSchedule {
         SnapshotSchedule {
-            local,
+            newest: local.pop(),
+            previous: local.pop().map(|(name, _)| name),
             every_bytes,
             since_bytes,
             wanted: false,
@@ -60,19 +102,46 @@ impl SnapshotSchedule {
     }
 
     /// Returns whether the leader should propose a snapshot: a snapshot was requested, a retry is
-    /// due, or the log has grown enough. Failures are retried because the log cannot be compacted
+    /// due, or the last one is outdated. Failures are retried because the log cannot be compacted
     /// without a snapshot, so a full disk would stay full.
+    pub fn due(&self, now_us: u64, data: Option<DataSize>) -> bool {
+        let is_settled = self.outstanding.is_none() && self.retry_at_us.is_none();
+        self.wanted
+            || self.retry_at_us.is_some_and(|at_us| at_us <= now_us)
+            || self.since_bytes >= self.interval_bytes(data.unwrap_or_default())
+            || is_settled && data.is_some_and(|data| self.wastes_space(data))
+    }
+
+    /// Returns the most that the log may grow between two snapshots.
     ///
     /// A large state must not be rewritten constantly. So the log must also have grown by half the
     /// size of the newest snapshot file, and by the uncompressed size of the state. The second
-    /// requirement is capped, because the log needs disk space too.
-    pub fn due(&self, now_us: u64) -> bool {
-        let newest = self.newest_size();
-        let of_state = newest.state_bytes.min(self.every_bytes.saturating_mul(INTERVAL_FACTOR_MAX));
-        let of_state = of_state.max(newest.state_bytes / STATE_DIVISOR);
-        self.wanted
-            || self.retry_at_us.is_some_and(|at_us| at_us <= now_us)
-            || self.since_bytes >= self.every_bytes.max(of_state).max(newest.file_bytes / 2)
+    /// requirement is capped, because the log needs disk space too. Entries that add to much data
+    /// count less, because a snapshot would be no smaller than they are.
+    fn interval_bytes(&self, data: DataSize) -> u64 {
+        let SnapshotSize { file_bytes, state_bytes } = self.newest_size();
+        let of_state = state_bytes.min(self.every_bytes.saturating_mul(INTERVAL_FACTOR_MAX));
+        let of_state = of_state.max(state_bytes / STATE_DIVISOR).max(file_bytes / 2);
+        let is_large = data.rows_bytes >= LARGE_DATA_BYTES / 2;
+        let grown_bytes = if is_large { data.rows_bytes.saturating_sub(state_bytes) } else { 0 };
+        let bytes = (of_state + grown_bytes).min(GROWTH_FACTOR_MAX * state_bytes);
+        bytes.max(of_state).max(self.every_bytes)
+    }
+
+    /// Returns whether the snapshot and its log hold too many replaced or deleted rows.
+    fn wastes_space(&self, data: DataSize) -> bool {
+        let SnapshotSize { file_bytes, state_bytes } = self.newest_size();
+        let deleted_bytes = state_bytes.saturating_sub(data.bytes_max());
+        let copy_bytes = file_bytes.min(state_bytes).saturating_add(self.since_bytes);
+        let has_shrunk = state_bytes >= with_surplus(data.bytes_max()) + ERROR_BYTES;
+        has_shrunk
+            || self.since_bytes.saturating_add(deleted_bytes) >= self.every_bytes
+                && copy_bytes >= with_surplus(data.rows_bytes.max(LARGE_DATA_BYTES))
+    }
+
+    /// Returns whether this leader has requested a snapshot that it has not finished.
+    pub fn is_outstanding(&self) -> bool {
+        self.outstanding.is_some()
     }
 
     /// Requests a snapshot now, if this node is the leader and has no request outstanding. Only one
@@ -114,34 +183,32 @@ impl SnapshotSchedule {
     }
 
     pub fn newest(&self) -> Option<SnapshotId> {
-        self.local.last().map(|(name, _)| *name)
+        self.newest.map(|(name, _)| name)
     }
 
-    /// Returns this node's snapshots, newest first.
-    pub fn local(&self) -> impl Iterator<Item = SnapshotId> {
-        self.local.iter().rev().map(|(name, _)| *name)
+    /// Returns the last two snapshots that this node has had, newest first.
+    pub fn recent(&self) -> impl Iterator<Item = SnapshotId> + use<> {
+        self.newest().into_iter().chain(self.previous)
     }
 
     /// Forgets all snapshots, because they hold data that has been replaced.
     pub fn clear(&mut self) {
-        self.local.clear();
+        (self.newest, self.previous) = (None, None);
     }
 
     /// Returns the size of the newest snapshot.
     pub fn newest_size(&self) -> SnapshotSize {
-        self.local.last().map_or(SnapshotSize::default(), |(_, size)| *size)
+        self.newest.map_or(SnapshotSize::default(), |(_, size)| size)
     }
 
     /// Forgets a snapshot that was damaged and has been removed.
     pub fn remove(&mut self, name: SnapshotId) {
-        self.local.retain(|(local, _)| *local != name);
+        self.newest.take_if(|(newest, _)| *newest == name);
     }
 
-    /// Returns the first index that the log must keep: the index after the older of the two
-    /// retained snapshots. Returns `None` while there are fewer than two snapshots.
+    /// Returns the first index that the log must keep, or `None` while there is no snapshot.
     pub fn log_needed_from(&self) -> Option<Index> {
-        let older = self.local.len().checked_sub(2)?;
-        Some(self.local[older].0.index.next())
+        self.newest().map(|name| name.index.next())
     }
 
     /// Returns whether the snapshot at `index` is one that only this node writes.
@@ -150,17 +217,17 @@ impl SnapshotSchedule {
     }
 
     pub fn written(&mut self, name: SnapshotId, size: SnapshotSize) {
-        if self.written_alone.take_if(|index| *index == name.index).is_none() {
+        let is_alone = self.written_alone.take_if(|index| *index == name.index).is_some();
+        // A leader counts from its request, which includes the entries during the snapshot.
+        if !is_alone && self.outstanding.is_none() {
             self.since_bytes = 0;
         }
         self.outstanding.take_if(|outstanding| *outstanding <= name.index);
         self.retry_at_us = None;
         self.failures = 0;
-        self.local.retain(|(local, _)| local.index != name.index);
-        self.local.push((name, size));
-        self.local.sort_by_key(|(local, _)| local.index);
-        if self.local.len() > 2 {
-            self.local.remove(0);
+        if self.newest().is_none_or(|newest| newest.index <= name.index) {
+            self.previous = self.recent().find(|recent| recent.index < name.index);
+            self.newest = Some((name, size));
         }
     }
 }
@@ -174,14 +241,63 @@ mod tests {
     }
 
     #[test]
-    fn the_log_is_needed_after_the_older_of_two_snapshots() {
+    fn the_log_is_needed_after_the_newest_snapshot_and_two_hashes_are_known() {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
-        schedule.written(name(10, 1), SnapshotSize::default());
-        assert_eq!(schedule.log_needed_from(), None, "one snapshot is not enough");
-        schedule.written(name(20, 2), SnapshotSize::default());
-        assert_eq!(schedule.log_needed_from(), Some(Index(11)));
-        schedule.written(name(30, 3), SnapshotSize::default());
-        assert_eq!(schedule.log_needed_from(), Some(Index(21)));
+        assert_eq!(schedule.log_needed_from(), None);
+        for (index, needed) in [(10, 11), (20, 21), (30, 31), (30, 31), (25, 31)] {
+            schedule.written(name(index, 1), SnapshotSize::default());
+            assert_eq!(schedule.log_needed_from(), Some(Index(needed)));
+        }
+        assert!(schedule.recent().eq([name(30, 1), name(20, 1)]));
+    }
+
+    /// Starts with a snapshot of `first` MiB that do not compress. Each step logs and adds the
+    /// given MiB. Returns the MiB of all new snapshots, and the largest percentage of large data
+    /// that a snapshot and its log have taken.
+    fn run(first: u64, steps: u64, logged: u64, added: i64) -> (u64, u64) {
+        let size = |bytes| SnapshotSize { file_bytes: bytes, state_bytes: bytes };
+        let (mut rows_bytes, mut written_bytes, mut percent) = (first << 20, 0, 0);
+        let mut schedule =
+            SnapshotSchedule::new(vec![(name(0, 1), size(rows_bytes))], 256 << 20, 0);
+        for step in 1..=steps {
+            schedule.logged(logged << 20);
+            rows_bytes = rows_bytes.saturating_add_signed(added << 20);
+            let copy_bytes = schedule.newest_size().file_bytes + schedule.since_bytes;
+            percent = percent.max(100 * copy_bytes / rows_bytes.max(LARGE_DATA_BYTES));
+            if schedule.due(0, Some(DataSize { rows_bytes, unflushed_bytes: 0 })) {
+                schedule.written(name(step, 1), size(rows_bytes));
+                written_bytes += rows_bytes;
+            }
+        }
+        (written_bytes >> 20, percent)
+    }
+
+    #[test]
+    fn space_and_written_bytes_are_proportional_to_the_data() {
+        for mib in [1000, 10_000, 100_000] {
+            for (load, (written, percent), factor) in [
+                ("filling", run(0, mib, 1, 1), 1.5),
+                ("overwriting", run(mib, mib, 1, 0), 4.0),
+                ("deleting", run(mib, mib, 0, -1), 4.0),
+                ("both", run(mib, mib / 2, 1, -1), 4.0),
+            ] {
+                assert!(written > 0 && written as f64 <= factor * mib as f64, "{load}: {written}");
+                assert!(percent <= 127, "{load} {mib} MiB: {percent}%");
+            }
+        }
+        assert_eq!(run(500, 5000, 1, 0).0, 5000, "small data is written once for its size in log");
+    }
+
+    #[test]
+    fn deletions_cause_one_snapshot_at_a_time() {
+        let size = SnapshotSize { file_bytes: 1 << 30, state_bytes: 1 << 30 };
+        let mut schedule = SnapshotSchedule::new(vec![(name(1, 1), size)], 256 << 20, 0);
+        let data = |unflushed_bytes| Some(DataSize { rows_bytes: 0, unflushed_bytes });
+        assert!(schedule.due(0, data(0)) && !schedule.due(0, data(1 << 30)));
+        schedule.proposed(Index(2));
+        assert!(!schedule.due(0, data(0)));
+        schedule.failed(Index(2), 0);
+        assert!(!schedule.due(0, data(0)));
     }
 
     #[test]
@@ -190,40 +306,40 @@ mod tests {
         schedule.writes_alone(Index(10));
         schedule.written(name(10, 1), SnapshotSize::default());
         schedule.logged(60);
-        assert!(schedule.due(0));
+        assert!(schedule.due(0, None));
     }
 
     #[test]
     fn only_one_requested_snapshot_is_outstanding() {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
         schedule.want(true);
-        assert!(schedule.due(0));
+        assert!(schedule.due(0, None));
         schedule.proposed(Index(20));
         for _ in 0..3 {
             schedule.want(true);
-            assert!(!schedule.due(0), "the first is still outstanding");
+            assert!(!schedule.due(0, None), "the first is still outstanding");
         }
         schedule.written(name(10, 1), SnapshotSize::default());
         schedule.failed(Index(19), 0);
         schedule.want(true);
-        assert!(!schedule.due(0), "older snapshots do not complete the request");
+        assert!(!schedule.due(0, None), "older snapshots do not complete the request");
 
         schedule.written(name(20, 2), SnapshotSize::default());
-        assert!(!schedule.due(0), "requests in the meantime are dropped");
+        assert!(!schedule.due(0, None), "requests in the meantime are dropped");
         schedule.want(true);
-        assert!(schedule.due(0));
+        assert!(schedule.due(0, None));
 
         schedule.proposed(Index(30));
         schedule.failed(Index(30), 0);
         schedule.want(true);
-        assert!(schedule.due(0), "after a failure");
+        assert!(schedule.due(0, None), "after a failure");
 
         schedule.proposed(Index(40));
         schedule.leadership_ended();
         schedule.want(false);
-        assert!(!schedule.due(0), "only a leader may propose");
+        assert!(!schedule.due(0, None), "only a leader may propose");
         schedule.want(true);
-        assert!(schedule.due(0), "in the next leadership");
+        assert!(schedule.due(0, None), "in the next leadership");
     }
 
     #[test]
@@ -234,16 +350,19 @@ mod tests {
             schedule.proposed(Index(attempt));
             schedule.failed(Index(attempt), now_us);
             let later_us = now_us + (RETRY_AFTER_US << attempt.min(RETRY_DOUBLINGS_MAX.into()));
-            assert!(!schedule.due(later_us - 1) && schedule.due(later_us), "attempt {attempt}");
+            assert!(
+                !schedule.due(later_us - 1, None) && schedule.due(later_us, None),
+                "attempt {attempt}"
+            );
             now_us = later_us;
         }
         schedule.written(name(20, 2), SnapshotSize::default());
-        assert!(!schedule.due(u64::MAX), "a snapshot was written");
+        assert!(!schedule.due(u64::MAX, None), "a snapshot was written");
         schedule.proposed(Index(30));
         schedule.failed(Index(30), 0);
-        assert!(schedule.due(RETRY_AFTER_US), "the backoff was reset");
+        assert!(schedule.due(RETRY_AFTER_US, None), "the backoff was reset");
         schedule.leadership_ended();
-        assert!(!schedule.due(u64::MAX), "only a leader may propose");
+        assert!(!schedule.due(u64::MAX, None), "only a leader may propose");
     }
 
     #[test]
@@ -251,7 +370,8 @@ mod tests {
         let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 0);
         schedule.proposed(Index(10));
         schedule.logged(100);
-        assert!(schedule.due(0));
+        assert!(schedule.due(0, None));
+        schedule.proposed(Index(10));
         // The larger the data set, the more the log must grow before the next snapshot is due.
         for (state_bytes, file_bytes, enough) in [
             (50, 50, 100),
@@ -262,9 +382,9 @@ mod tests {
         ] {
             schedule.written(name(10, 1), SnapshotSize { file_bytes, state_bytes });
             schedule.logged(enough - 1);
-            assert!(!schedule.due(0), "{state_bytes}");
+            assert!(!schedule.due(0, None), "{state_bytes}");
             schedule.logged(1);
-            assert!(schedule.due(0), "{state_bytes}");
+            assert!(schedule.due(0, None), "{state_bytes}");
         }
     }
 }

@@ -67,6 +67,24 @@ fn a_snapshot_found_at_startup_survives_a_power_failure() {
 }
 
 #[test]
+fn a_power_failure_during_a_replacement_leaves_an_intact_snapshot() {
+    for step in 0.. {
+        let disk = SimulatedDisk::new(step);
+        let snapshots = open(&disk);
+        let first = snapshots.write(&frozen(), |_| Ok(())).unwrap();
+        let position = Position { index: Index(2), ..first.position };
+        disk.fail_from_change(disk.changes() + step);
+        if let Ok(second) = snapshots.write(&FrozenState { position, ..frozen() }, |_| Ok(())) {
+            assert_eq!(snapshots.list(), [second]);
+            assert_eq!(disk.contents(&snapshots.path(first.name.index)), None);
+            return;
+        }
+        disk.crash(true);
+        assert!(open(&disk).keep_newest().unwrap(), "step {step}");
+    }
+}
+
+#[test]
 fn a_failed_write_is_reported_until_a_write_succeeds() {
     let disk = SimulatedDisk::new(1);
     let snapshots = open(&disk);

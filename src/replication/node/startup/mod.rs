@@ -202,7 +202,7 @@ pub fn open(
         snapshots: snapshots.list().iter().map(|snapshot| (snapshot.name, snapshot.size)).collect(),
         has_diverged: snapshots.has_diverged()?,
         disputed_by: snapshots.disputant()?,
-        peak_bytes: snapshots.peak_bytes()?,
+        peak_bytes: 0,
         copied_at: snapshots
             .is_unconfirmed_copy()?
             .then(|| newest.as_ref().map_or(Index(0), |it| it.name.index)),

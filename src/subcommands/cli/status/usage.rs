@@ -17,7 +17,7 @@ pub fn disk(node: &NodeInfo) -> String {
     });
     let mut text = format!("Disk of {}: {}.\n", node.name, parts.collect::<Vec<_>>().join(", "));
     let reason = match node.log_held_by.as_str() {
-        "snapshots" => "until two newer snapshots exist".to_owned(),
+        "snapshots" => "until the next snapshot".to_owned(),
         "log_keep" => "for nodes that fall behind (`log_keep`)".to_owned(),
         "store" => "until the store has synced them".to_owned(),
         other => format!("for the {other}"),

@@ -250,11 +250,8 @@ fn a_node_that_loses_its_log_does_not_begin_the_restored_cluster_again() {
     operator.restore(0, "");
     operator.cluster.start_all();
     operator.assert_ends_with("saved");
-    let heads = operator.cluster.dir(1).join("heads");
-    let is_snapshot = |it: &std::fs::DirEntry| it.path().extension().is_some_and(|it| it == "head");
-    eventually("n2 has a snapshot after the first one", || {
-        (std::fs::read_dir(&heads).ok()?.flatten().filter(is_snapshot).count() == 2).then_some(())
-    });
+    // n2 has fetched the first snapshot, so this is a later one.
+    operator.cluster.wait_for_log(1, "snapshot written");
     operator.cluster.kill_all();
     std::fs::remove_dir_all(operator.cluster.dir(1).join("log")).expect("remove the log");
     operator.start(1);

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use crate::store::MemtableUsage;
 
-/// A flush starts once the memtables, the unflushed log or its work reach this fraction of their limit.
+/// A flush starts once the memtables reach this fraction of their limit.
 const FLUSH_THRESHOLD: f64 = 3.0 / 8.0;
 /// Once the memtables fill this fraction of their memory limit, writes are throttled.
 const STALL_THRESHOLD: f64 = 0.5;
@@ -21,19 +21,17 @@ const FULL_STALL_THRESHOLD: f64 = 0.75;
 /// The longest delay that write throttling puts between two log entries with client writes. It is
 /// well below the timeout of a write.
 const DELAY_MAX: Duration = Duration::from_millis(500);
-/// The limit on the bytes of log whose changes are not flushed yet. A restart must replay that part
-/// of the log.
-const LOG_BYTES_MAX: f64 = 2e9;
-/// The limit on the time that applying those entries has taken. Writes to a few keys fill no memtable,
-/// and under full load a restarted node replays them little faster than new ones arrive.
-const WORK_MAX: Duration = Duration::from_secs(24);
-/// The size limit for log entries whose changes are not flushed yet, as a multiple of
-/// `snapshot_every_bytes`. Such entries cannot be removed from the log, even if a snapshot covers
-/// them.
-const LOG_SNAPSHOTS_MAX: f64 = 8.0;
-/// The size limit for log entries whose changes are not flushed yet shrinks with the free disk
-/// space, but never below this many bytes.
-const LOG_BYTES_MIN: f64 = 128e6;
+/// A flush starts once this much of the log is unflushed. A restart must replay that part, which an
+/// ordinary disk reads in two seconds.
+const REPLAY_BYTES: u64 = 256 << 20;
+/// A flush also starts once applying those entries has taken this long, with the waits for their
+/// rows. Writes to a few keys, or to keys on a slow disk, take long to fill a memtable.
+const REPLAY_WORK: Duration = Duration::from_secs(3);
+/// A flush stops pausing once the replay has grown by this fraction beyond those limits.
+const REPLAY_EXCESS_MAX: f64 = 0.5;
+/// [`REPLAY_BYTES`] is at most this multiple of `snapshot_every_bytes`, because unflushed entries
+/// stay in the log even if a snapshot covers them.
+const LOG_SNAPSHOTS_MAX: u64 = 3;
 /// A flush starts once there are this many frozen memtables, because each lookup searches all of
 /// them.
 const FROZEN_MEMTABLES_MAX: usize = 4;
@@ -41,14 +39,10 @@ const FROZEN_MEMTABLES_MAX: usize = 4;
 const INTERVAL: Duration = Duration::from_secs(300);
 /// While no writes arrive, any unflushed data is flushed this long after the last flush.
 const INTERVAL_PAUSED: Duration = Duration::from_secs(30);
-/// On a nearly full disk, the log is compacted only as far as the store has flushed, so it flushes this
-/// often.
+/// The interval while a flush would free disk space that is needed.
 const INTERVAL_DISK_FULL: Duration = Duration::from_secs(1);
 /// Writes count as paused when no entry was applied for this long.
 const PAUSE: Duration = Duration::from_secs(1);
-/// How often the storage engine releases unused disk space while writes are arriving. This is
-/// infrequent because deleting files can delay the log's syncs.
-const RELEASE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The amount of data that the store has not flushed yet.
 #[derive(Clone, Copy, Debug)]
@@ -61,9 +55,10 @@ pub struct Backlog {
     pub log_bytes: u64,
     /// The time that this process has spent applying entries.
     pub work: Duration,
-    /// The number of bytes that flushes may still write to the disk.
-    pub budget_bytes: u64,
-    pub is_disk_nearly_full: bool,
+    /// The limit that the disk space sets on the unflushed changes.
+    pub changes_bytes_max: u64,
+    /// Whether space is needed that the log or deleted rows may take until the next flush.
+    pub holds_space: bool,
     pub frozen_memtables: usize,
     pub memtables: MemtableUsage,
 }
@@ -90,20 +85,19 @@ pub struct Governor {
     flushed_work: Duration,
     applied: u64,
     applied_at: Instant,
-    released_at: Instant,
 }
 
 impl Governor {
     pub fn new(applied: u64, snapshot_every_bytes: u64, now: Instant) -> Governor {
         Governor {
-            log_bytes_max: LOG_BYTES_MAX.min(LOG_SNAPSHOTS_MAX * snapshot_every_bytes as f64),
+            log_bytes_max: REPLAY_BYTES.min(snapshot_every_bytes.saturating_mul(LOG_SNAPSHOTS_MAX))
+                as f64,
             is_flushing: false,
             flushed_at: now,
             frozen_work: Duration::ZERO,
             flushed_work: Duration::ZERO,
             applied,
             applied_at: now,
-            released_at: now,
         }
     }
 
@@ -117,12 +111,12 @@ impl Governor {
             (self.flushed_at, self.flushed_work) = (now, self.frozen_work);
         }
         let interval = match () {
-            () if backlog.is_disk_nearly_full => INTERVAL_DISK_FULL,
+            () if backlog.holds_space => INTERVAL_DISK_FULL,
             () if self.is_paused(now) => INTERVAL_PAUSED,
             () => INTERVAL,
         };
         let waited = (now - self.flushed_at).as_secs_f64() / interval.as_secs_f64();
-        let is_due = self.filled(backlog) / FLUSH_THRESHOLD + waited >= 1.0;
+        let is_due = (filled(backlog) / FLUSH_THRESHOLD).max(self.replay(backlog)) + waited >= 1.0;
         let freezes = is_due && backlog.applied > backlog.flushed;
         if freezes {
             self.frozen_work = backlog.work;
@@ -137,25 +131,8 @@ impl Governor {
 
     /// Returns the urgency of flushing: 0 where a flush is due, and 1 halfway from there to a write stall.
     pub fn urgency(&self, backlog: &Backlog) -> f64 {
-        let excess = (self.filled(backlog) - FLUSH_THRESHOLD) / (STALL_THRESHOLD - FLUSH_THRESHOLD);
-        (2.0 * excess).clamp(0.0, 1.0)
-    }
-
-    /// Returns whether flushing can be put off without affecting clients: no writes are arriving,
-    /// and that is not because they are stalled.
-    pub fn can_wait(&self, backlog: &Backlog, now: Instant) -> bool {
-        let memtables = &backlog.memtables;
-        self.is_paused(now) && write_delay(memtables).is_zero() && !memtables.is_full()
-    }
-
-    /// Returns whether the idle engine should release disk space now.
-    pub fn should_release_space(&mut self, is_scarce: bool, now: Instant) -> bool {
-        let every = if is_scarce || self.is_paused(now) { PAUSE } else { RELEASE_INTERVAL };
-        let is_due = now - self.released_at >= every;
-        if is_due {
-            self.released_at = now;
-        }
-        is_due
+        let excess = (filled(backlog) - FLUSH_THRESHOLD) / (STALL_THRESHOLD - FLUSH_THRESHOLD);
+        (2.0 * excess).max((self.replay(backlog) - 1.0) / REPLAY_EXCESS_MAX).clamp(0.0, 1.0)
     }
 
     fn note_updates(&mut self, applied: u64, now: Instant) {
@@ -168,20 +145,17 @@ impl Governor {
         now - self.applied_at >= PAUSE
     }
 
-    /// Returns the highest of four ratios: unflushed memtable data to its limit in memory and to the
-    /// disk space for a flush, and the bytes and the work of the unflushed log to their limits. The
-    /// limit for the bytes is capped by the free disk space.
-    fn filled(&self, backlog: &Backlog) -> f64 {
-        let budget_bytes = (backlog.budget_bytes as f64).max(LOG_BYTES_MIN);
-        let log = backlog.log_bytes as f64 / self.log_bytes_max.min(budget_bytes);
-        let disk = backlog.memtables.changes_bytes as f64 / backlog.budget_bytes.max(1) as f64;
-        let work = backlog.work.saturating_sub(self.flushed_work).div_duration_f64(WORK_MAX);
-        log.max(disk).max(work).max(memory_filled(&backlog.memtables))
+    /// Returns the cost of a replay, as a fraction of the one at which a flush is due.
+    fn replay(&self, backlog: &Backlog) -> f64 {
+        let work = backlog.work.saturating_sub(self.flushed_work).div_duration_f64(REPLAY_WORK);
+        work.max(backlog.log_bytes as f64 / self.log_bytes_max)
     }
 }
 
-fn memory_filled(memtables: &MemtableUsage) -> f64 {
-    memtables.memory_bytes as f64 / memtables.memory_bytes_max.max(1) as f64
+/// Returns the size of the memtables as a fraction of their limit in memory or on disk.
+fn filled(Backlog { memtables, changes_bytes_max, .. }: &Backlog) -> f64 {
+    let memory = memtables.memory_bytes as f64 / memtables.memory_bytes_max.max(1) as f64;
+    memory.max(memtables.changes_bytes as f64 / (*changes_bytes_max).max(1) as f64)
 }
 
 /// Returns the minimum time between two log entries with client writes. This delay slows writes
@@ -189,7 +163,11 @@ fn memory_filled(memtables: &MemtableUsage) -> f64 {
 pub fn write_delay(memtables: &MemtableUsage) -> Duration {
     let staying_bytes = memtables.memory_bytes.saturating_sub(memtables.releasing_bytes);
     let filled = staying_bytes as f64 / memtables.memory_bytes_max.max(1) as f64;
-    let excess = (filled - STALL_THRESHOLD) / (FULL_STALL_THRESHOLD - STALL_THRESHOLD);
+    stall_delay((filled - STALL_THRESHOLD) / (FULL_STALL_THRESHOLD - STALL_THRESHOLD))
+}
+
+/// Returns the delay of a write stall, which begins at an `excess` of 0 and is longest at 1.
+pub fn stall_delay(excess: f64) -> Duration {
     DELAY_MAX.mul_f64(excess.clamp(0.0, 1.0).powi(3))
 }
 
@@ -216,8 +194,8 @@ mod tests {
             flushed: 5,
             log_bytes: 1000,
             work: Duration::ZERO,
-            budget_bytes: u64::MAX,
-            is_disk_nearly_full: false,
+            changes_bytes_max: u64::MAX,
+            holds_space: false,
             frozen_memtables: 0,
             memtables: memtables(0.01),
         }
@@ -240,8 +218,8 @@ mod tests {
         assert_eq!(decision(full(FLUSH_THRESHOLD - 0.01), 0, false), Decision::Wait);
         assert_eq!(decision(full(FLUSH_THRESHOLD), 0, false), Decision::Freeze);
         let log = |log_bytes| Backlog { log_bytes, ..backlog(6) };
-        assert_eq!(decision(log(700 << 20), 0, false), Decision::Wait);
-        assert_eq!(decision(log(800 << 20), 0, false), Decision::Freeze);
+        assert_eq!(decision(log(255 << 20), 0, false), Decision::Wait);
+        assert_eq!(decision(log(256 << 20), 0, false), Decision::Freeze);
         let frozen = |frozen_memtables| Backlog { frozen_memtables, ..backlog(6) };
         assert_eq!(decision(frozen(FROZEN_MEMTABLES_MAX - 1), 0, false), Decision::Wait);
         assert_eq!(decision(frozen(FROZEN_MEMTABLES_MAX), 0, false), Decision::Flush);
@@ -261,25 +239,21 @@ mod tests {
     fn costly_writes_are_flushed_although_they_fill_no_memtable() {
         let start = Instant::now();
         let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
-        let freezes = (1..=30).filter(|second| {
+        let freezes = (1..=10).filter(|second| {
             let work = Duration::from_secs(*second);
             let backlog = Backlog { work, ..backlog(5 + second) };
             governor.decide(&backlog, start + work) == Decision::Freeze
         });
-        assert_eq!(freezes.collect::<Vec<_>>(), [9, 18, 27]);
+        assert_eq!(freezes.collect::<Vec<_>>(), [3, 6, 9]);
     }
 
     #[test]
     fn low_disk_space_starts_a_flush_earlier() {
-        let decision = |log_bytes, changes_bytes, budget_bytes| {
-            let memtables = MemtableUsage { changes_bytes, ..memtables(0.01) };
-            decision(Backlog { log_bytes, budget_bytes, memtables, ..backlog(6) }, 0, false)
-        };
-        assert_eq!(decision(100 << 20, 0, 300 << 20), Decision::Wait);
-        assert_eq!(decision(100 << 20, 0, 200 << 20), Decision::Freeze);
-        assert_eq!(decision(30 << 20, 0, 0), Decision::Wait, "the log is below the minimum");
-        assert_eq!(decision(0, 10 << 20, 40 << 20), Decision::Wait);
-        assert_eq!(decision(0, 20 << 20, 40 << 20), Decision::Freeze);
+        let limited = |changes_bytes_max| Backlog { changes_bytes_max, ..backlog(6) };
+        assert_eq!(decision(limited(20 << 20), 0, false), Decision::Wait);
+        assert_eq!(decision(limited(10 << 20), 0, false), Decision::Freeze);
+        let holding = Backlog { holds_space: true, ..backlog(6) };
+        assert_eq!(decision(holding, 1, false), Decision::Freeze);
     }
 
     #[test]
@@ -305,33 +279,6 @@ mod tests {
             |part| governor.urgency(&Backlog { memtables: memtables(part), ..backlog(6) });
         assert_eq!([0.1, FLUSH_THRESHOLD, 13.0 / 32.0, 0.45].map(urgency), [0.0, 0.0, 0.5, 1.0]);
         assert!(write_delay(&memtables(0.45)).is_zero());
-    }
-
-    #[test]
-    fn a_flush_can_wait_only_while_no_client_wants_to_write() {
-        let start = Instant::now();
-        let governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
-        let can_wait = |part, now| {
-            governor.can_wait(&Backlog { memtables: memtables(part), ..backlog(5) }, now)
-        };
-        assert!(can_wait(0.4, start + PAUSE));
-        assert!(!can_wait(0.4, start), "a write has just been applied");
-        assert!(!can_wait(0.7, start + PAUSE), "writes are stalled");
-    }
-
-    #[test]
-    fn disk_space_is_released_sooner_when_writes_pause_or_space_is_scarce() {
-        let start = Instant::now();
-        let mut governor = Governor::new(5, SNAPSHOT_EVERY_BYTES, start);
-        let mut should_release_space = |applied, is_scarce, second| {
-            let now = start + Duration::from_secs(second);
-            governor.decide(&backlog(applied), now);
-            governor.should_release_space(is_scarce, now)
-        };
-        let times = (1..=150).filter(|second| should_release_space(5 + second, false, *second));
-        assert_eq!(times.collect::<Vec<_>>(), [60, 120]);
-        assert!(!should_release_space(156, false, 151) && should_release_space(157, true, 152));
-        assert!(should_release_space(157, false, 153), "writes have paused");
     }
 
     /// Simulates writes at the highest admitted rate, and an engine that flushes 128 MiB at a time

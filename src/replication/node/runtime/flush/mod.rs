@@ -1,22 +1,21 @@
-//! The flush thread: writes memtables to the engine when the [`Governor`] says so, and compacts it.
+//! The flush thread: writes memtables to the engine when the [`Governor`] says so, and merges its
+//! files within the limits of the account of space.
 
-mod capacity_watch;
 mod governor;
 
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use self::capacity_watch::CapacityWatch;
 use self::governor::{Backlog, Decision, Governor};
-use super::disk_watch::{DataDirectory, FLUSH_BUDGET_BYTES_MIN};
 use super::report::timed;
 use super::shared::{IDLE_SLEEP, ThreadContext};
+use super::space_account::{Account, DataDirectory};
 use crate::paxos::Index;
 use crate::store::{DiskBudget, FlushLimits, FlushProgress, StoreError};
 use crate::transaction_log::Reader;
 
-pub(super) use governor::write_delay;
+pub(super) use governor::{stall_delay, write_delay};
 
 /// The delay before retrying a flush that ran out of disk space. It is also the minimum interval
 /// between syncs of the storage engine.
@@ -31,11 +30,16 @@ pub(super) fn run(
 ) {
     let now = Instant::now();
     let governor = Governor::new(context.store.applied(), snapshot_every_bytes, now);
-    let mut flusher =
-        Flusher { log, data_directory, context, governor, sync_at: now, lacks_space: false };
-    let mut capacity = CapacityWatch::default();
+    let mut flusher = Flusher {
+        log,
+        data_directory,
+        context,
+        governor,
+        sync_at: now,
+        retry_at: now,
+        lacks_space: false,
+    };
     while !context.stopping.load(Ordering::SeqCst) {
-        capacity.poll(&context.store, Instant::now());
         if let Err(error) = flusher.step() {
             return (context.fatal)(&error);
         }
@@ -49,6 +53,8 @@ struct Flusher<'a> {
     governor: Governor,
     /// The earliest time at which the storage engine may be synced again.
     sync_at: Instant,
+    /// The earliest time for the next flush, after one has run out of space.
+    retry_at: Instant,
     lacks_space: bool,
 }
 
@@ -57,91 +63,80 @@ fn failed(error: StoreError) -> String {
 }
 
 impl Flusher<'_> {
-    fn backlog(&self) -> Result<Backlog, String> {
-        let store = &self.context.store;
-        let flushed = store.flushed();
-        Ok(Backlog {
+    fn backlog(&self) -> Backlog {
+        let ThreadContext { store, space, applying_us, .. } = self.context;
+        let (flushed, account) = (store.flushed(), space.latest());
+        let log_bytes = self.log.bytes_since(Index(flushed + 1));
+        let holds_log =
+            || self.context.snapshots.newest().is_some_and(|newest| newest.name.index.0 > flushed);
+        Backlog {
             applied: store.applied(),
             flushed,
-            log_bytes: self.log.bytes_since(Index(flushed + 1)),
-            work: Duration::from_micros(self.context.applying_us.load(Ordering::Relaxed)),
-            budget_bytes: self.data_directory.flush_budget_bytes()?,
-            is_disk_nearly_full: self.context.disk_watch.is_nearly_full(),
+            log_bytes,
+            work: Duration::from_micros(applying_us.load(Ordering::Relaxed)),
+            changes_bytes_max: account.unflushed_bytes_max(),
+            holds_space: space.is_nearly_full() || account.is_scarce() && holds_log(),
             frozen_memtables: store.frozen_memtables(),
             memtables: store.unflushed(),
-        })
+        }
     }
 
     fn step(&mut self) -> Result<(), String> {
         let store = &self.context.store;
-        let backlog = self.backlog()?;
+        let backlog = self.backlog();
         self.context.large_entry.flushed(backlog.flushed);
         let decision = self.governor.decide(&backlog, Instant::now());
         if decision == Decision::Freeze {
             store.freeze_for_flush();
         }
         self.sync()?;
-        // A flush slows down a snapshot's scan of the engine, and a client may be waiting for it.
-        if self.context.snapshots.is_writing()
-            && !self.context.disk_watch.is_scarce()
-            && self.governor.can_wait(&backlog, Instant::now())
-        {
-            thread::sleep(IDLE_SLEEP);
-            return Ok(());
-        }
-        let began = Instant::now();
-        let has_space = backlog.budget_bytes >= store.flush_step_bytes() as u64;
-        let progress = match has_space {
-            true => self.flush_step(decision != Decision::Wait, backlog.budget_bytes)?,
-            // The end of a compaction frees space.
-            false
-                if backlog.budget_bytes >= FLUSH_BUDGET_BYTES_MIN
-                    && self.flush_step(false, 0)?.worked() =>
-            {
-                return Ok(());
-            }
-            false => FlushProgress::DiskFull,
+        // The last step may have used space since the account was measured.
+        let account = Account {
+            free_bytes: self.data_directory.free_bytes()?,
+            ..self.context.space.latest()
         };
-        let lacked_space =
-            std::mem::replace(&mut self.lacks_space, progress == FlushProgress::DiskFull);
-        if self.lacks_space && !lacked_space && backlog.frozen_memtables > 0 {
+        store
+            .limit_garbage(account.garbage_bytes_max(), account.merge_bytes_max())
+            .map_err(failed)?;
+        let (began, is_due) = (Instant::now(), decision != Decision::Wait);
+        let fits =
+            began >= self.retry_at && account.flush_bytes_max() >= store.flush_step_bytes() as u64;
+        let lacked_space = std::mem::replace(&mut self.lacks_space, is_due && !fits);
+        if self.lacks_space && !lacked_space {
             tracing::warn!(
-                backlog.budget_bytes,
+                free_bytes = account.free_bytes,
                 "not enough disk space to flush; memtables stay in memory until space is freed"
             );
         }
-        match progress {
+        match self.flush_step(is_due && fits, &account)? {
             FlushProgress::Worked | FlushProgress::Maintenance => self.throttle(began.elapsed()),
             // No sleep is needed: the work was short, or the flush has already slept between its
             // batches of rows.
             FlushProgress::Flushed(_) => {}
-            FlushProgress::DiskFull if has_space => thread::sleep(RETRY),
-            FlushProgress::DiskFull => thread::sleep(IDLE_SLEEP),
-            FlushProgress::Idle => {
-                let disk = &self.context.disk_watch;
-                let spare_bytes = disk.free_bytes().saturating_sub(disk.needed_bytes());
-                store.compact_tombstones(spare_bytes).map_err(failed)?;
-                let is_scarce = disk.is_scarce();
-                if self.governor.should_release_space(is_scarce, Instant::now()) {
-                    store.reclaim_space().map_err(failed)?;
-                }
-                thread::sleep(IDLE_SLEEP);
-            }
+            // Merges go on meanwhile, because they free space.
+            FlushProgress::DiskFull if is_due && fits => self.retry_at = Instant::now() + RETRY,
+            FlushProgress::DiskFull => thread::sleep(RETRY),
+            FlushProgress::Idle => thread::sleep(IDLE_SLEEP),
         }
         Ok(())
     }
 
     /// Does one step of the store's background work, which includes flushing: see
     /// [`crate::store::Store::flush_step`].
-    fn flush_step(&self, may_start: bool, budget_bytes: u64) -> Result<FlushProgress, String> {
+    fn flush_step(&self, may_start: bool, account: &Account) -> Result<FlushProgress, String> {
         // To keep a new flush from starting, report that the log is durable only up to index 0: no
-        // memtable ends at that index. A flush in progress continues.
+        // memtable ends at that index.
         let log_durable =
             || if may_start { self.context.log_durable.load(Ordering::SeqCst) } else { 0 };
         let limits = FlushLimits {
             log_durable: &log_durable,
-            bytes_max: usize::try_from(budget_bytes).unwrap_or(usize::MAX),
-            pause: &|worked| self.throttle(worked),
+            bytes_max: usize::try_from(account.flush_bytes_max()).unwrap_or(usize::MAX),
+            pause: &|worked| {
+                self.throttle(worked);
+                if may_start {
+                    self.await_space(account.floor_bytes() / 2);
+                }
+            },
         };
         self.context.store.flush_step_within(&limits).map_err(failed)
     }
@@ -157,29 +152,33 @@ impl Flusher<'_> {
         Ok(())
     }
 
-    /// Pauses as the budget demands, and then until the disk has free space.
+    fn must_continue(&self) -> bool {
+        self.context.stopping.load(Ordering::SeqCst) || self.context.store.flush_is_awaited()
+    }
+
+    /// Pauses as the budget demands.
     fn throttle(&self, worked: Duration) {
-        let store = &self.context.store;
-        // An error can be ignored here, because the next iteration of the flush loop reports it.
-        let urgency = self.backlog().map_or(1.0, |backlog| self.governor.urgency(&backlog));
-        let must_continue =
-            || self.context.stopping.load(Ordering::SeqCst) || store.flush_is_awaited();
-        if !must_continue() {
-            let budget = DiskBudget::of(store);
-            budget.pause(worked, urgency.max(budget.engine_urgency()));
+        if !self.must_continue() {
+            let budget = DiskBudget::of(&self.context.store);
+            budget
+                .pause(worked, self.governor.urgency(&self.backlog()).max(budget.engine_urgency()));
         }
-        let lacks_space = || {
-            self.data_directory
-                .flush_budget_bytes()
-                .is_ok_and(|usage| usage < FLUSH_BUDGET_BYTES_MIN)
+    }
+
+    /// Waits until `bytes` are free. The flush fitted when it began, but other programs or nodes can
+    /// take its space, and a log without space stops the node.
+    fn await_space(&self, bytes: u64) {
+        // An error can be ignored here, because the next iteration of the flush loop reports it.
+        let waits = || {
+            self.data_directory.free_bytes().is_ok_and(|free| free < bytes) && !self.must_continue()
         };
-        if lacks_space() && !must_continue() {
+        if waits() {
             tracing::warn!(
                 "not enough disk space to flush; the current flush waits until space is freed"
             );
-        }
-        while lacks_space() && !must_continue() {
-            thread::sleep(IDLE_SLEEP);
+            while waits() {
+                thread::sleep(IDLE_SLEEP);
+            }
         }
     }
 }
