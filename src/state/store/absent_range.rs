@@ -75,23 +75,18 @@ mod tests {
     fn many_deleted_rows_are_not_scanned() {
         let mut expected = RowList::default();
         (10..=20).for_each(|number| expected.add(&[&row(number)]));
-        // The deletions reach fjall's tables in the first case, and its write buffer in the second.
-        for ingest_rows_min in [1, usize::MAX] {
-            let directory = tempfile::tempdir().expect("a directory");
-            let engine = EngineChoice::fjall(directory.path().join("store"), 1 << 20);
-            let location = StoreLocation { engine, ..StoreLocation::in_memory() };
-            let options = StoreOptions { ingest_rows_min, ..StoreOptions::default() };
-            let (store, _) = Store::open(options, location).expect("opens");
-            assert!(AbsentRange::find(&store.shared, &expected).is_some());
-            let mut rows = store.entry();
-            for number in 0..=DELETED_ROWS_MAX {
-                rows.delete(&[&row(15)[..], &number.to_be_bytes()[..]].concat());
-            }
-            rows.commit(1);
-            store.freeze_for_flush();
-            while store.flush_step(&|| 1).expect("flushes").worked() {}
-            assert!(AbsentRange::find(&store.shared, &expected).is_none());
+        let directory = tempfile::tempdir().expect("a directory");
+        let engine = EngineChoice::fjall(directory.path().join("store"), 1 << 20);
+        let location = StoreLocation { engine, ..StoreLocation::in_memory() };
+        let (store, _) = Store::open(StoreOptions::default(), location).expect("opens");
+        assert!(AbsentRange::find(&store.shared, &expected).is_some());
+        // The engine keeps only the tombstones of rows that it has.
+        for value in [Some(Bytes::new()), None] {
+            let rows = (0..=DELETED_ROWS_MAX).map(|at| [&row(15)[..], &at.to_be_bytes()].concat());
+            let changes: Vec<_> = rows.map(|row| (row.into(), value.clone())).collect();
+            store.shared.engine.apply(&changes).expect("applies");
         }
+        assert!(AbsentRange::find(&store.shared, &expected).is_none());
     }
 
     #[test]

@@ -24,7 +24,7 @@ use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::mode::Mode;
 use crate::server::startup::{Host, LoadOutcome, Server, load, open_files};
-use crate::store::{engine_panic_is_caught, record_engine_thread_panic};
+use crate::store::engine_panic_is_caught;
 use crate::terminal::stop_signals::Signals;
 
 /// The exit code of a node whose disk failed.
@@ -223,9 +223,6 @@ fn abort_on_panic() {
         if crate::node::panics::panic_is_contained() {
             return logging::log_panic(panic);
         }
-        // If a storage engine thread panicked, flag the engine for a rebuild. Do so before logging,
-        // which may block on a slow reader.
-        record_engine_thread_panic();
         logging::log_panic(panic);
         std::process::abort();
     }));

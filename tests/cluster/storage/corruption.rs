@@ -118,7 +118,7 @@ fn a_path_that_cannot_be_opened_is_reported_once_with_its_cause() {
     cluster.wait_until_healthy();
 }
 
-/// The damaged SSTables are read only by fjall's background compaction. Without a rebuild of the
+/// The damaged SSTables are read only by a compaction. Without a rebuild of the
 /// store, that compaction would fail again after every restart.
 #[test]
 fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
@@ -140,10 +140,7 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
         let entries = std::fs::read_dir(path).expect("the path exists");
         entries.map(|entry| entry.expect("read a directory entry").path()).collect::<Vec<PathBuf>>()
     };
-    let tables = || {
-        let keyspaces = list(store.join("keyspaces"));
-        keyspaces.into_iter().flat_map(|it| list(it.join("tables"))).collect::<Vec<PathBuf>>()
-    };
+    let tables = || list(store.clone());
     let before = tables();
     (0..5).for_each(|_| ingest());
     for table in tables().into_iter().filter(|table| !before.contains(table)) {
@@ -153,7 +150,7 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
         std::fs::write(&table, bytes).expect("write the file");
     }
     (0..5).for_each(|_| ingest());
-    eventually("a compaction fails", || engine.check().err());
+    eventually("a compaction fails", || engine.collect_garbage().err());
     drop(engine);
 
     cluster.start_node(fjall);

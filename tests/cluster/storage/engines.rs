@@ -31,7 +31,7 @@ fn the_engine_is_changed_one_node_at_a_time_while_clients_write() {
         cluster.wait_until_caught_up(member);
         cluster.wait_for_log(member, "the previous run used the engine sled");
         let store = cluster.dir(member).join("store");
-        assert!(store.join("keyspaces").exists() && !store.join("db").exists());
+        assert!(store.join("manifest").exists() && !store.join("index").exists());
         load.wait_for(100);
     }
     load.stop().check(&cluster);

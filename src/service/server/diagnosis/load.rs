@@ -56,11 +56,10 @@ const BYTES_RATE: u64 = 16 << 20;
 /// A background job matters from this many microseconds per second on.
 const JOB_US: u64 = 200_000;
 /// The beginnings of the names of background threads, and their work.
-const JOB_THREADS: [(&str, &str); 7] = [
+const JOB_THREADS: [(&str, &str); 6] = [
     ("snapshot", "Writing a snapshot"),
     ("flush", "Flushing the store"),
-    ("fjall", "Compacting the store"),
-    ("tombstones", "Compacting the store"),
+    ("fjall", "Flushing the store"),
     ("export", "An export"),
     ("dump", "Writing the RDB file"),
     ("read", "Sending data to a node that catches up"),

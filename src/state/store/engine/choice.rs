@@ -29,7 +29,7 @@ pub enum EngineChoice {
         directory: PathBuf,
         /// The size of fjall's block cache.
         cache_capacity_bytes: u64,
-        /// The memory for fjall's write buffers, or `None` for its own limit of 320 MiB.
+        /// This has no effect, because the engine has no write buffers.
         write_buffers_bytes: Option<u64>,
     },
     /// An in-memory engine that outlives the store but not the process. Used by simulation and
@@ -47,7 +47,7 @@ impl EngineChoice {
         }
     }
 
-    /// Returns a choice of the fjall engine in `directory`, with its own limit on write buffers.
+    /// Returns a choice of the fjall engine in `directory`.
     pub fn fjall(directory: impl Into<PathBuf>, cache_capacity_bytes: u64) -> Self {
         let directory = directory.into();
         EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes: None }
@@ -58,7 +58,7 @@ impl EngineChoice {
     pub fn name(&self) -> &'static str {
         match self {
             EngineChoice::Sled { .. } => "sled with tables",
-            EngineChoice::Fjall { .. } => "fjall with sampled sizes",
+            EngineChoice::Fjall { .. } => "fjall with tables",
             EngineChoice::Memory(_) => "memory",
         }
     }
@@ -70,12 +70,6 @@ impl EngineChoice {
             EngineChoice::Sled { .. } | EngineChoice::Fjall { .. } => true,
             EngineChoice::Memory(engine) => engine.is_like_fjall(),
         }
-    }
-
-    /// Returns whether damaged files can end the process: by a huge allocation while the engine
-    /// opens, or by a panic on one of its threads.
-    pub(in crate::store) fn may_crash_on_damage(&self) -> bool {
-        matches!(self, EngineChoice::Fjall { .. })
     }
 
     /// Opens or creates the engine. A panic inside the engine is returned as an error.
@@ -90,14 +84,10 @@ impl EngineChoice {
                     SledEngine::open_within(directory.clone(), *cache_capacity_bytes, budget);
                 Box::new(engine.map_err(in_directory(directory))?)
             }
-            EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes } => {
+            EngineChoice::Fjall { directory, cache_capacity_bytes, .. } => {
                 let engine =
                     FjallEngine::open_within(directory.clone(), *cache_capacity_bytes, budget);
-                Box::new(
-                    engine
-                        .map_err(in_directory(directory))?
-                        .with_write_buffers(*write_buffers_bytes),
-                )
+                Box::new(engine.map_err(in_directory(directory))?)
             }
             EngineChoice::Memory(engine) => Box::new(engine.clone()),
         })

@@ -1,7 +1,7 @@
 //! Detects calls into the storage engine that never return.
 //!
-//! Both sled and fjall write, compact and sync on background threads, and a call can block forever
-//! if one of those threads fails. [`WatchedEngine`] counts the progress of calls that modify the
+//! A call can block forever on a failing disk, or if one of sled's background threads has
+//! failed. [`WatchedEngine`] counts the progress of calls that modify the
 //! engine, so that another thread can detect a stuck call.
 
 use std::sync::Arc;
@@ -140,10 +140,6 @@ impl Engine for WatchedEngine {
         self.engine.deleted_rows()
     }
 
-    fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
-        self.watched(|engine| engine.compact_tombstones(spare_bytes))
-    }
-
     fn collect_garbage(&self) -> Result<bool, StoreError> {
         self.watched(|engine| engine.collect_garbage())
     }
@@ -162,14 +158,6 @@ impl Engine for WatchedEngine {
 
     fn flush(&self) -> Result<(), StoreError> {
         self.watched(|engine| engine.flush())
-    }
-
-    fn reclaim_space(&self) -> Result<bool, StoreError> {
-        self.watched(|engine| engine.reclaim_space())
-    }
-
-    fn check(&self) -> Result<(), StoreError> {
-        self.engine.check()
     }
 
     fn ingest(&self) -> Option<&dyn Ingest> {

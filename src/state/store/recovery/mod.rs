@@ -17,7 +17,6 @@ use super::disk_budget::DiskBudget;
 use super::engine::choice::EngineChoice;
 use super::engine::watchdog::WatchedEngine;
 use super::flush::state::Flusher;
-use super::health::watch_threads;
 use super::memtable::Memtables;
 use super::memtable::usage::UsageCounters;
 use super::options::StoreOptions;
@@ -121,38 +120,28 @@ impl Store {
             boot_clock_ms: now_ms,
             rebuild_progress: None,
         };
-        let opening_mark = RebuildReason::OpenInterrupted.to_string();
-        let mark = if choice.may_crash_on_damage() { opening_mark.clone() } else { String::new() };
-        let opening = ControlState { mark, ..running.clone() };
         let mut opened = None;
         if reason_to_rebuild.is_none() {
             // Update the control file, which records whether the engine can be reused, before
             // touching the engine. That way only `close` records a clean stop.
             //
-            // While fjall opens, the file says that a rebuild is needed. Otherwise a corrupt
-            // length field that makes the engine abort on allocation would crash every start. The
-            // same holds for a panic on one of its threads, until those are watched.
-            //
             // If the control file is missing, do not create it until the engine is found to be
             // empty. Otherwise a crash here would hide that it was missing.
             if !missing {
-                opening.write(&*control_file)?;
+                running.write(&*control_file)?;
             }
-            match validate::open_and_validate(&choice, &budget, running.synced_index, missing) {
-                Ok(Ok(validated)) => opened = Some(validated),
-                Ok(Err(rebuild_reason)) => reason_to_rebuild = Some(rebuild_reason),
-                Err(error) => {
-                    if !missing {
-                        running.write(&*control_file)?;
-                    }
-                    return Err(error);
-                }
+            match validate::open_and_validate(&choice, &budget, running.synced_index, missing)? {
+                Ok(validated) => opened = Some(validated),
+                Err(rebuild_reason) => reason_to_rebuild = Some(rebuild_reason),
+            }
+            if missing && opened.is_some() {
+                running.write(&*control_file)?;
             }
         }
         let half = rebuild::reopen(&choice, &budget, &*control_file, &found, &running)?;
         let (half, rebuild_progress) = half.unzip();
         let (control, engine, flusher, applied) = match (opened, half, &reason_to_rebuild) {
-            (Some((engine, flusher, applied)), ..) => (opening, engine, flusher, applied),
+            (Some((engine, flusher, applied)), ..) => (running, engine, flusher, applied),
             (None, Some((engine, control)), _) => (control, engine, Flusher::default(), 0),
             (None, None, rebuild_reason) => {
                 let reason =
@@ -197,14 +186,6 @@ impl Store {
             flush_waiters: AtomicUsize::new(0),
             entry_open: AtomicBool::new(false),
         });
-        if choice.may_crash_on_damage() {
-            watch_threads(&shared);
-        }
-        shared.update_control_file(|control| {
-            if control.mark == opening_mark {
-                control.mark.clear();
-            }
-        })?;
         shared.flusher.lock().publish_size(&shared)?;
         Ok((Store { shared }, Opened { applied, rebuild_reason: reason_to_rebuild }))
     }

@@ -1,57 +1,42 @@
 //! Stores rows whose keys exceed fjall's limit.
 //!
-//! A row key longer than [`PLAIN_BYTES`] is stored as its prefix plus a hash. Long keys with the
-//! same prefix are adjacent, and a scan sorts each such group.
+//! The key of such a row is its first [`PLAIN_BYTES`] and its position among the table's long rows,
+//! which keeps the order. The value is the postcard encoding of the rest of the row and its change.
 
-use bytes::Bytes;
-use fjall::Slice;
-
-use crate::store::rows::StoreError;
+use lsm_tree::{Error, InternalValue, Result, Slice, ValueType};
 
 /// The longest row key that is stored unchanged. fjall's limit is 65,535 bytes.
 pub(super) const PLAIN_BYTES: usize = 60_000;
-pub(super) const HASH_BYTES: usize = blake3::OUT_LEN;
 
-/// Returns the fjall key for a row, and the part of a long row key that does not fit in it. That
-/// part must be stored in front of the value.
-pub(super) fn stored(row: &[u8]) -> (Bytes, &[u8]) {
-    match row.split_at_checked(PLAIN_BYTES) {
-        None | Some((_, [])) => (Bytes::copy_from_slice(row), &[]),
-        Some((prefix, rest)) => {
-            (Bytes::from([prefix, blake3::hash(row).as_bytes()].concat()), rest)
-        }
+pub(super) fn is_long(row: &[u8]) -> bool {
+    row.len() > PLAIN_BYTES
+}
+
+pub(super) fn key(long_row: &[u8], position: u32) -> Slice {
+    [&long_row[..PLAIN_BYTES], &position.to_be_bytes()].concat().into()
+}
+
+/// Returns the item for a change that follows this many long rows in its table. All items have the
+/// same sequence number, because the order of the runs decides which one is the newest.
+pub(super) fn encode(row: &[u8], value: Option<&[u8]>, long_rows: u32) -> InternalValue {
+    if is_long(row) {
+        let rest = postcard::to_stdvec(&(&row[PLAIN_BYTES..], value));
+        let rest = rest.expect("a vector takes any length");
+        return InternalValue::from_components(key(row, long_rows), rest, 0, ValueType::Value);
+    }
+    match value {
+        Some(value) => InternalValue::from_components(row, value, 0, ValueType::Value),
+        None => InternalValue::new_tombstone(row, 0),
     }
 }
 
-/// Builds the stored value of a row with a long key, from the key's suffix `rest` and the row's
-/// actual value.
-pub(super) fn join(rest: &[u8], value: &[u8]) -> Vec<u8> {
-    [&(rest.len() as u32).to_le_bytes(), rest, value].concat()
-}
-
-/// Splits the stored value of a row with a long key into the key's suffix and the row's actual
-/// value.
-pub(super) fn split(encoded: &[u8]) -> Result<(&[u8], &[u8]), StoreError> {
-    let cut = || StoreError::Damaged("fjall: a row with a long key is truncated".into());
-    let (length, encoded) = encoded.split_first_chunk::<4>().ok_or_else(cut)?;
-    encoded.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(cut)
-}
-
-pub(super) fn is_long(key: &[u8]) -> bool {
-    key.len() > PLAIN_BYTES
-}
-
-/// Returns the value of `row`, given a function that looks up a fjall key. The value is a copy,
-/// because fjall's may be a slice that keeps a whole block alive.
-pub(super) fn get(
-    row: &[u8],
-    look_up: impl FnOnce(&[u8]) -> Result<Option<Slice>, StoreError>,
-) -> Result<Option<Bytes>, StoreError> {
-    if !is_long(row) {
-        return Ok(look_up(row)?.map(|value| Bytes::copy_from_slice(&value)));
+/// Returns the row of an item, and its value unless it is a tombstone.
+pub(super) fn decode(item: InternalValue) -> Result<(Slice, Option<Slice>)> {
+    if !is_long(&item.key.user_key) {
+        let value = (!item.is_tombstone()).then_some(item.value);
+        return Ok((item.key.user_key, value));
     }
-    let (key, rest) = stored(row);
-    let Some(encoded) = look_up(&key)? else { return Ok(None) };
-    let (stored_rest, value) = split(&encoded)?;
-    Ok((stored_rest == rest).then(|| Bytes::copy_from_slice(value)))
+    let (rest, value): (&[u8], Option<&[u8]>) =
+        postcard::from_bytes(&item.value).map_err(|_| Error::InvalidHeader("a long row"))?;
+    Ok(([&item.key.user_key[..PLAIN_BYTES], rest].concat().into(), value.map(Slice::from)))
 }

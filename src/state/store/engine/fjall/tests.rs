@@ -1,7 +1,16 @@
 //! Compares fjall with the in-memory engine, also across reopening, and checks its disk usage.
 
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::FileExt;
+
+use bytes::Bytes;
+
+use super::long_keys::PLAIN_BYTES;
 use super::*;
+use crate::store::change::Change;
 use crate::store::engine::memory::MemoryEngine;
+use crate::store::engine::{Engine, EngineRows, GarbageLimit, Ingest};
 
 /// Returns a random key, often with a shared prefix and near the length above which keys are
 /// hashed.
@@ -54,6 +63,7 @@ fn rows_of_any_length_match_the_memory_engine() {
         }
         fjall.apply(&changes).expect("applies");
         memory.apply(&changes).expect("applies");
+        fjall.collect_garbage().expect("merges");
         if step % 100 == 99 {
             fjall.close().expect("closes");
             fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens again");
@@ -80,7 +90,6 @@ fn ingested_rows_replace_older_ones() {
     let path = directory.path().join("fjall");
     let mut fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
     let memory = MemoryEngine::new();
-    memory.set_ingests(Some(PLAIN_BYTES));
     let mut random = fastrand::Rng::with_seed(7);
     for step in 0..120 {
         let numbers = 0..random.usize(1..400);
@@ -93,15 +102,8 @@ fn ingested_rows_replace_older_ones() {
             .collect();
         changes.sort_by(|one, other| one.0.cmp(&other.0));
         changes.dedup_by(|one, other| one.0 == other.0);
-        for engine in [&fjall as &dyn Engine, &memory] {
-            match step % 3 {
-                0 => engine.apply(&changes).expect("applies"),
-                _ => {
-                    let ingest = engine.ingest().expect("supports ingestion");
-                    ingest.ingest(&mut changes.iter().cloned()).expect("ingests");
-                }
-            }
-        }
+        Ingest::ingest(&fjall, &mut changes.iter().cloned()).expect("ingests");
+        memory.apply(&changes).expect("applies");
         if step % 20 == 19 {
             fjall.flush().expect("flushes");
             drop(fjall);
@@ -118,102 +120,88 @@ fn ingested_rows_replace_older_ones() {
     }
 }
 
-/// With alternating batches and ingestions, old journals and compacted tables are still deleted.
-#[test]
-fn obsolete_files_are_deleted_after_ingestion() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("fjall");
-    let fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
-    let changes = |rows: usize| {
-        let row = |row: usize| Bytes::from(format!("row {row:06}"));
-        let value = Bytes::from(vec![7; 10_000]);
-        (0..rows).map(move |number| (row(number), Some(value.clone()))).collect::<Vec<Change>>()
-    };
-    let (many, few) = (changes(2_000), changes(1));
-    let mut most_tables = 0;
-    for _ in 0..16 {
-        many.chunks(100).for_each(|batch| fjall.apply(batch).expect("applies"));
-        Ingest::ingest(&fjall, &mut few.iter().cloned()).expect("ingests");
-        let rows = fjall.files().expect("is open").rows;
-        most_tables = most_tables.max(rows.l0_table_count());
-    }
-    let Files { database, rows: _open } = fjall.files().expect("is open");
-    let journal_bytes = || database.journal_disk_space().expect("exists");
-    assert!(most_tables <= L0_STALL_TRIGGER + 4, "{most_tables} tables overlap");
-    let deadline = std::time::Instant::now() + Duration::from_secs(60);
-    let until = |what: &str, done: &dyn Fn() -> bool| {
-        while !done() {
-            assert!(
-                std::time::Instant::now() < deadline,
-                "{what}, {} of journals",
-                journal_bytes()
-            );
-            thread::sleep(Duration::from_millis(20));
-        }
-    };
-    until("old journals are deleted", &|| journal_bytes() <= JOURNAL_BYTES_MAX + (64 << 20));
-    // Wait for the running flushes and compactions to end before each attempt to reclaim disk
-    // space.
-    let ends = || database.outstanding_flushes() == 0 && database.active_compactions() == 0;
-    for _ in 0..RECLAIM_ROUNDS {
-        until("background work ends", &ends);
-        let before = database.compactions_completed();
-        // A queued compaction can start at any moment, and then reclaiming must wait for it.
-        until("reclaiming starts", &|| fjall.reclaim_space().expect("starts reclaiming"));
-        until("compactions are scheduled", &|| {
-            database.compactions_completed() >= before + WORKERS - 1
-        });
-    }
-    until("old tables are deleted", &|| {
-        let bytes = database.disk_space().expect("exists") - journal_bytes();
-        bytes < 60_000_000
-    });
+fn tables(directory: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(directory).expect("lists");
+    entries
+        .map(|entry| entry.expect("is listed").path())
+        .filter(|path| !path.ends_with("manifest"))
+        .collect()
 }
 
-/// Overwrites the middle of every table file.
-fn damage_tables(directory: &Path) {
-    for keyspace in fs::read_dir(directory.join("keyspaces")).expect("it has keyspaces") {
-        let tables = keyspace.expect("is listed").path().join("tables");
-        for table in fs::read_dir(tables).expect("it has tables") {
-            let path = table.expect("is listed").path();
-            let mut bytes = fs::read(&path).expect("is read");
-            let length = bytes.len();
-            bytes[length / 4..length / 2].fill(0xa5);
-            fs::write(&path, bytes).expect("is written");
+fn disk_bytes(directory: &Path) -> u64 {
+    tables(directory).iter().flat_map(fs::metadata).map(|file| file.len()).sum()
+}
+
+/// The size of a value from [`put`].
+const ROW_BYTES: u64 = 10_000;
+
+fn key(number: u32) -> Bytes {
+    Bytes::copy_from_slice(&number.to_be_bytes())
+}
+
+fn put(fjall: &FjallEngine, numbers: impl Iterator<Item = u32>, byte: Option<u8>) {
+    let value = byte.map(|byte| Bytes::from(vec![byte; ROW_BYTES as usize]));
+    Ingest::ingest(fjall, &mut numbers.map(|number| (key(number), value.clone())))
+        .expect("ingests");
+}
+
+fn limit(fjall: &FjallEngine, rows: u64, free_bytes: u64) {
+    let rows_bytes = rows * ROW_BYTES;
+    let limit = GarbageLimit { rows_bytes, garbage_bytes_max: rows_bytes / 5, free_bytes };
+    fjall.limit_garbage(limit).expect("limits");
+}
+
+fn open(directory: &Path) -> FjallEngine {
+    FjallEngine::open(directory.into(), 1 << 20).expect("opens")
+}
+
+fn merge(fjall: &FjallEngine) -> Result<(), StoreError> {
+    while fjall.collect_garbage()? {}
+    Ok(())
+}
+
+/// Only a merge reads the corrupt blocks.
+#[test]
+fn corruption_found_by_a_merge_is_reported() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let fjall = open(directory.path());
+    (0..3).for_each(|_| put(&fjall, 0..50, Some(1)));
+    for path in tables(directory.path()) {
+        let mut bytes = fs::read(&path).expect("is read");
+        bytes[100_000] ^= 1;
+        fs::write(&path, bytes).expect("is written");
+    }
+    limit(&fjall, 0, u64::MAX);
+    assert!(matches!(merge(&fjall), Err(StoreError::Damaged(_))));
+}
+
+#[test]
+fn no_damaged_byte_changes_a_row_or_ends_the_process() {
+    let directory = tempfile::tempdir().expect("a directory");
+    open(directory.path()).apply(&[(key(1), Some(key(2)))]).expect("applies");
+    let path = tables(directory.path()).pop().expect("has a table");
+    let intact = fs::read(&path).expect("is read");
+    let file = fs::File::options().write(true).open(path).expect("opens");
+    for (offset, byte) in (0..).zip(intact) {
+        file.write_all_at(&[!byte], offset).expect("is written");
+        match open(directory.path()).get(&key(1)) {
+            Err(StoreError::Damaged(_)) => {}
+            value => assert_eq!(value.expect("reads"), Some(key(2)), "byte {offset}"),
         }
+        file.write_all_at(&[byte], offset).expect("is written");
     }
 }
 
-/// Only a background compaction reads the corrupt blocks.
+/// The table has several partitions of its filter.
 #[test]
-fn corruption_found_by_a_compaction_is_reported() {
+fn only_the_tombstones_of_stored_rows_are_kept() {
     let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("fjall");
-    let fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
-    let row = |row: usize| (Bytes::from(format!("row {row:06}")), Some(Bytes::from(vec![7; 100])));
-    let ingest = |times: u8| {
-        for _ in 0..times {
-            Ingest::ingest(&fjall, &mut (0..10_000).map(row)).expect("ingests");
-        }
-    };
-    ingest(L0_COMPACTION_TRIGGER / 2);
-    fjall.check().expect("no corruption yet");
-    damage_tables(&path);
-    // Ingest enough tables to trigger a compaction even if the first table was moved directly to
-    // the last level.
-    ingest(L0_COMPACTION_TRIGGER / 2 + 1);
-    let deadline = std::time::Instant::now() + Duration::from_secs(60);
-    let error = loop {
-        match fjall.check() {
-            Err(error) => break error,
-            Ok(()) => {
-                assert!(std::time::Instant::now() < deadline, "the corruption was not reported")
-            }
-        }
-        thread::sleep(Duration::from_millis(10));
-    };
-    assert!(matches!(error, StoreError::Damaged(_)), "{error}");
-    assert!(matches!(fjall.apply(&[row(1)]), Err(StoreError::Damaged(_))));
+    let fjall = open(directory.path());
+    let mut stored = (0..10_000).map(|number| (key(2 * number + 1), Some(Bytes::new())));
+    Ingest::ingest(&fjall, &mut stored).expect("ingests");
+    put(&fjall, 0..30_000, None);
+    assert!((10_000..10_500).contains(&fjall.deleted_rows()), "{}", fjall.deleted_rows());
+    assert_eq!(rows(&fjall, (b"", None), false, 1), []);
 }
 
 #[test]
@@ -221,7 +209,6 @@ fn a_snapshot_keeps_its_rows_and_only_its_own_tables() {
     let directory = tempfile::tempdir().expect("a directory");
     let fjall = FjallEngine::open(directory.path().into(), 1 << 20).expect("opens");
     let (memory, mut random) = (MemoryEngine::new(), fastrand::Rng::with_seed(1));
-    let keyspace = fjall.files().expect("is open").rows;
     let mut snapshots = Vec::new();
     for step in 0..60_u8 {
         let mut change = |row: Bytes| (row, (random.u8(..4) > 0).then(|| vec![step].into()));
@@ -245,11 +232,9 @@ fn a_snapshot_keeps_its_rows_and_only_its_own_tables() {
             }
         }
     }
-    // The steps wrote 60 tables. The snapshots and the current version have fewer than 30.
-    test_support::eventually("the tables of other moments are deleted", || {
-        FjallEngine::request_compactions(&keyspace).expect("flushes");
-        (fs::read_dir(keyspace.path().join("tables")).expect("lists").count() < 30).then_some(())
-    });
+    // The steps wrote 120 tables. The snapshots and the current version have fewer than 30.
+    merge(&fjall).expect("merges");
+    assert!(tables(directory.path()).len() < 30);
     for (snapshot, expected) in &snapshots {
         assert!(
             rows(&**snapshot, (b"", None), false, 100) == rows(expected, (b"", None), false, 100)
@@ -281,25 +266,53 @@ fn a_read_that_misses_the_cache_loads_only_a_few_blocks() {
     assert!(bytes < 20 << 10, "each read loaded {bytes} bytes");
 }
 
+/// Little free space makes the steps small, so that reads and restarts fall inside merges.
 #[test]
-fn only_deletions_of_much_of_the_data_rewrite_all_tables() {
+fn unfinished_merges_keep_all_rows() {
     let directory = tempfile::tempdir().expect("a directory");
-    let open = || FjallEngine::open(directory.path().into(), 1 << 20).expect("opens");
-    let compacts_after = |prefix: &str, value: Option<Bytes>| {
-        let row = |number: u32| Bytes::from(format!("{prefix} {number:05}"));
-        let mut changes = (0..11_000).map(|number| (row(number), value.clone()));
-        let fjall = open();
-        Ingest::ingest(&fjall, &mut changes).expect("ingests");
-        // A restart comes before the decision.
-        fjall.close().expect("closes");
-        let fjall = open();
-        fjall.compact_tombstones(u64::MAX).expect("decides");
-        let is_running = fjall.compactor.lock().is_running();
-        fjall.close().expect("closes");
-        is_running
-    };
-    assert!(!compacts_after("document", Some(vec![1; 3000].into())));
-    assert!(!compacts_after("session", Some(vec![1; 100].into())));
-    assert!(!compacts_after("session", None));
-    assert!(compacts_after("document", None));
+    let (mut fjall, mut model) = (open(directory.path()), BTreeMap::new());
+    let mut random = fastrand::Rng::with_seed(1);
+    for step in 0..80 {
+        let first = random.u32(..1000);
+        let numbers = (first..first + random.u32(1..300)).step_by(random.usize(1..4));
+        let byte = (random.u8(..3) > 0).then_some(step);
+        put(&fjall, numbers.clone(), byte);
+        model.extend(numbers.map(|number| (key(number), byte)));
+        if step % 16 == 0 {
+            fjall.drop_files_within(&key(first), Some(&key(first + 300))).expect("drops");
+            put(&fjall, first..first + 300, None);
+            model.extend((first..first + 300).map(|number| (key(number), None)));
+        }
+        if step % 7 == 0 {
+            drop(fjall);
+            fjall = open(directory.path());
+        }
+        limit(&fjall, random.u64(..1000), 600_000);
+        for _ in 0..random.u8(..10) {
+            fjall.collect_garbage().expect("merges");
+        }
+        let found = rows(&fjall, (b"", None), step % 2 == 0, usize::MAX);
+        assert_eq!(found.len(), model.values().flatten().count(), "step {step}");
+        assert!(found.iter().all(|(row, value)| model[row] == Some(value[0])), "step {step}");
+        for (row, byte) in model.iter().step_by(7) {
+            assert_eq!(fjall.get(row).expect("reads").map(|value| value[0]), *byte, "step {step}");
+        }
+    }
+}
+
+#[test]
+fn a_merge_within_the_working_space_frees_deleted_rows_and_keeps_untouched_tables() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let fjall = open(directory.path());
+    put(&fjall, 0..4000, Some(1));
+    let before = tables(directory.path());
+    put(&fjall, (0..3000).step_by(2), None);
+    let working_bytes = fjall.space().working_bytes;
+    assert!(working_bytes < 600 * ROW_BYTES, "{working_bytes}");
+    limit(&fjall, 2500, working_bytes);
+    merge(&fjall).expect("merges");
+    fjall.close().expect("closes");
+    assert_eq!(fjall.space().files_bytes, disk_bytes(directory.path()));
+    assert!(disk_bytes(directory.path()) < 2550 * ROW_BYTES);
+    assert!(before.iter().filter(|path| path.exists()).count() >= 4);
 }

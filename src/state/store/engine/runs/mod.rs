@@ -6,6 +6,7 @@
 //! provides only the [`mod@format`] of its tables.
 
 mod cursor;
+mod engine;
 pub mod format;
 mod manifest;
 mod merge;
@@ -25,6 +26,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
+pub use self::engine::HasRuns;
 use self::format::Format;
 use self::table::Files;
 use self::version::Version;

@@ -249,6 +249,7 @@ impl Writer {
         let is_clipped = matches!(&*runs, [run] if run.0.iter().any(|member| member.is_clipped));
         let rest = (is_clipped && self.merges.is_empty()).then_some(0..1);
         if let Some(inputs) = backlog.due().or(rest) {
+            tracing::debug!(first = inputs.start, runs = inputs.len(), "merging runs");
             self.merges.push(Merge::new(inputs));
             self.extensible_after = None;
         }

@@ -78,7 +78,7 @@ fn files_by_kind(directory: &Path) -> BTreeMap<String, Vec<PathBuf>> {
         if fs::metadata(&path).expect("exists").len() > 0 {
             let path = path.strip_prefix(directory).expect("is inside").to_owned();
             let is_number = |it: char| it.is_ascii_digit() || it.is_ascii_uppercase();
-            let kind = path.to_string_lossy().replace("keyspaces/0", "meta").replace(is_number, "");
+            let kind = path.to_string_lossy().replace(is_number, "");
             kinds.entry(kind).or_default().push(path);
         }
     }
@@ -189,14 +189,6 @@ fn sled_has_all_rows_or_is_rebuilt() {
 
 #[test]
 fn fjall_has_all_rows_or_is_rebuilt() {
-    let kinds = [
-        "engine/.jnl",
-        "engine/keyspaces//current",
-        "engine/keyspaces//v",
-        "engine/keyspaces//tables/",
-        "engine/meta/v",
-        "engine/meta/tables/",
-        "store.trust",
-    ];
+    let kinds = ["engine/manifest", "engine/.table", "store.trust"];
     damage_every_kind("fjall_has_all_rows_or_is_rebuilt", fjall, &kinds);
 }

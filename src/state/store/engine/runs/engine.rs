@@ -1,0 +1,99 @@
+//! Presents the runs as an engine.
+
+use bytes::Bytes;
+
+use super::Runs;
+use crate::store::change::Change;
+use crate::store::engine::{Engine, EngineRows, EngineSpace, GarbageLimit, Ingest};
+use crate::store::rows::StoreError;
+
+/// An engine that keeps all its rows in runs.
+pub trait HasRuns: Send + Sync {
+    fn runs(&self) -> &Runs;
+}
+
+impl<T: HasRuns> EngineRows for T {
+    fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.runs().current.get(row)
+    }
+
+    fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
+    ) -> Result<(), StoreError> {
+        self.runs().current.scan(first, end, reverse, visit)
+    }
+}
+
+impl<T: HasRuns> Ingest for T {
+    fn row_bytes_max(&self) -> usize {
+        usize::MAX
+    }
+
+    fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError> {
+        self.runs().write(|writer| writer.ingest(changes))
+    }
+}
+
+impl<T: HasRuns> Engine for T {
+    fn apply(&self, changes: &[Change]) -> Result<(), StoreError> {
+        let mut changes = changes.to_vec();
+        changes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        Ingest::ingest(self, &mut changes.into_iter())
+    }
+
+    fn snapshot(&self) -> Option<Box<dyn EngineRows>> {
+        Some(Box::new(self.runs().current.snapshot()))
+    }
+
+    fn cached_bytes(&self) -> Option<u64> {
+        Some(self.runs().format.cached_bytes())
+    }
+
+    fn deleted_rows(&self) -> u64 {
+        self.runs().totals().tombstones
+    }
+
+    fn space(&self) -> EngineSpace {
+        self.runs().totals().space
+    }
+
+    fn limit_garbage(&self, limit: GarbageLimit) -> Result<(), StoreError> {
+        self.runs().write(|writer| {
+            writer.limit = limit;
+            Ok(())
+        })
+    }
+
+    fn drop_files_within(&self, first: &[u8], end: Option<&[u8]>) -> Result<(), StoreError> {
+        self.runs().write(|writer| writer.drop_tables(first, end))
+    }
+
+    fn ingest(&self) -> Option<&dyn Ingest> {
+        Some(self)
+    }
+
+    fn flush(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn collect_garbage(&self) -> Result<bool, StoreError> {
+        self.runs().write(|writer| writer.work())
+    }
+
+    fn sync(&self) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn wipe(&self) -> Result<(), StoreError> {
+        self.runs().write(|writer| writer.wipe())
+    }
+
+    fn close(&self) -> Result<(), StoreError> {
+        self.runs().close();
+        Ok(())
+    }
+}
