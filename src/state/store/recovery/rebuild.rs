@@ -22,10 +22,8 @@ use crate::store::shared::{Shared, Store};
 use crate::store::size_sample::SampleUpdate;
 use crate::store::small_file::SmallFile;
 
-/// The size limit of one atomic write to the engine.
+/// The size limit of one write to the engine. Each write ends a table, and a start opens them all.
 const BATCH_BYTES: usize = 32 << 20;
-/// The approximate memory overhead per row.
-const ROW_OVERHEAD_BYTES: usize = 100;
 
 /// Reopens the storage engine to resume a rebuild, if the file `store.trust` records that one was
 /// stopped gracefully. The saved progress is then cleared from the file, so that the rebuild starts
@@ -56,8 +54,9 @@ pub(super) fn reopen(
 /// until another rebuild finishes or the store is reopened.
 pub struct Rebuild {
     store: Store,
-    batch: Vec<Change>,
-    batch_bytes: usize,
+    /// The buffered rows and values, one after the other, and their lengths.
+    batch: Vec<u8>,
+    lengths: Vec<[usize; 2]>,
     /// The new members of the size sample. They are written last, so that all batches ascend.
     sampled: Vec<SampleUpdate>,
     rows: u64,
@@ -132,7 +131,7 @@ impl Rebuild {
         Rebuild {
             store: store.clone(),
             batch,
-            batch_bytes: 0,
+            lengths: Vec::new(),
             sampled,
             rows: 0,
             last: None,
@@ -150,14 +149,15 @@ impl Rebuild {
             return Err(StoreError::Damaged("the snapshot contains an internal row".into()));
         }
         self.last = Some(row.clone());
-        self.batch_bytes += row.len() + value.len() + ROW_OVERHEAD_BYTES;
         let checksummed = add_checksum(&row, value);
+        self.lengths.push([row.len(), checksummed.len()]);
+        self.batch.extend_from_slice(&row);
+        self.batch.extend_from_slice(&checksummed);
         let change = (row, Some(checksummed));
         self.sampled.extend(SampleUpdate::of(&change).filter(SampleUpdate::adds));
-        self.batch.push(change);
         self.rows += 1;
-        if self.batch_bytes >= BATCH_BYTES {
-            self.write_buffered()?;
+        if self.batch.len() + size_of_val(&self.lengths[..]) >= BATCH_BYTES {
+            self.write_buffered(Vec::new())?;
         }
         Ok(())
     }
@@ -170,7 +170,7 @@ impl Rebuild {
 
     /// Stops gracefully and saves the progress. The store must not be used afterwards.
     pub fn stop(mut self) -> Result<(), StoreError> {
-        self.write_with_sample()?;
+        self.write_with_sample(Vec::new())?;
         let shared = &*self.store.shared;
         shared.engine.close()?;
         let partial = self.last.take().filter(|_| !self.source.is_empty());
@@ -186,23 +186,26 @@ impl Rebuild {
         self.rows
     }
 
-    /// Writes the buffered rows to the engine.
-    fn write_buffered(&mut self) -> Result<(), StoreError> {
-        self.batch_bytes = 0;
-        write_batch(&*self.store.shared.engine, &mut self.batch.drain(..))
+    /// Writes the buffered rows to the engine, followed by the `internal` ones.
+    fn write_buffered(&mut self, internal: Vec<Change>) -> Result<(), StoreError> {
+        let mut batch = Bytes::from(std::mem::take(&mut self.batch));
+        let rows = self
+            .lengths
+            .drain(..)
+            .map(|[row, value]| (batch.split_to(row), Some(batch.split_to(value))));
+        write_batch(&*self.store.shared.engine, &mut rows.chain(internal))
     }
 
-    fn write_with_sample(&mut self) -> Result<(), StoreError> {
+    fn write_with_sample(&mut self, mut internal: Vec<Change>) -> Result<(), StoreError> {
         SampleUpdate::sort(&mut self.sampled);
-        self.batch.extend(self.sampled.drain(..).map(SampleUpdate::change));
-        self.write_buffered()
+        internal.extend(self.sampled.drain(..).map(SampleUpdate::change));
+        self.write_buffered(internal)
     }
 
     /// Completes the rebuild and makes the rows durable as the state at index `applied`.
     pub fn finish(mut self, applied: u64) -> Result<(), StoreError> {
         // The applied index is written last, so its presence implies that all rows are present.
-        self.batch.push(index_change(applied));
-        self.write_with_sample()?;
+        self.write_with_sample(vec![index_change(applied)])?;
         let shared = &*self.store.shared;
         shared.engine.sync()?;
         let mut flusher = shared.flusher.lock();
