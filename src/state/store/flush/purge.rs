@@ -12,7 +12,7 @@ use crate::store::rows::StoreError;
 use crate::store::shared::Shared;
 
 /// Each step writes a file, so it joins this many of the batches that the options allow.
-const BATCHES_PER_STEP: usize = 32;
+const BATCHES_PER_STEP: usize = 96;
 const READ_BYTES_MAX: usize = 4 << 20;
 
 impl Flusher {

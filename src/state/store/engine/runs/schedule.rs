@@ -10,6 +10,8 @@ use std::ops::Range;
 const FAN_IN: usize = 5;
 /// Rewriting this much takes about as long as a scan takes to skip a tombstone.
 const SKIP_BYTES: u64 = 32;
+/// A tombstone counts as this many skips in advance, so that a mass deletion is merged at once.
+const SKIPS_PER_TOMBSTONE: u64 = 8;
 
 /// What a merge could improve.
 pub(super) struct Backlog {
@@ -22,6 +24,8 @@ pub(super) struct Backlog {
     pub has_excess_garbage: bool,
     /// How often scans have skipped a tombstone since the last merge of all runs.
     pub skips: u64,
+    /// The tombstones in all runs but the oldest.
+    pub tombstones: u64,
 }
 
 impl Backlog {
@@ -31,7 +35,8 @@ impl Backlog {
         if self.first_free == 0 && count > 1 {
             // With most rows in one run, the others are likely to be cached.
             let has_doubled = all_bytes >= 2 * self.run_bytes[0].max(self.small_bytes);
-            let slows_scans = self.skips * SKIP_BYTES >= all_bytes.max(self.small_bytes);
+            let skips = self.skips + SKIPS_PER_TOMBSTONE * self.tombstones;
+            let slows_scans = skips * SKIP_BYTES >= all_bytes.max(self.small_bytes);
             if self.has_excess_garbage || has_doubled || slows_scans {
                 return Some(0..count);
             }
@@ -53,6 +58,7 @@ fn the_runs_and_the_copies_of_a_row_grow_slowly_with_the_data() {
             small_bytes: 1,
             has_excess_garbage: false,
             skips: 0,
+            tombstones: 0,
         };
         let (mut random, mut written, mut runs_max) = (fastrand::Rng::with_seed(1), 0, 0);
         for _ in 0..flushes {

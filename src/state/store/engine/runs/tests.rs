@@ -352,3 +352,17 @@ fn a_merge_leaves_the_tables_without_changes_alone() {
     let replaced = before.iter().filter(|file| !after.contains(file)).count();
     assert!(writer.current.runs().len() == 1 && before.len() > 100 && replaced <= 6, "{replaced}");
 }
+
+#[test]
+fn small_batches_do_not_pile_up_beside_a_large_run_or_an_idle_snapshot() {
+    let ((_machine, mut writer, _), mut random) = (filled(), Rng::with_seed(1));
+    let _snapshot = writer.current.snapshot();
+    for step in 0..400 {
+        if step < 200 {
+            writer.ingest(&mut [numbered(step)].into_iter()).unwrap();
+        } else {
+            overwrite(&mut writer, &mut random);
+        }
+        assert!(writer.current.runs().len() <= 30, "{} at {step}", writer.current.runs().len());
+    }
+}

@@ -13,20 +13,31 @@ use super::span::Span;
 use crate::store::engine::EngineRows;
 use crate::store::rows::StoreError;
 
+/// Each further run that a scan must open counts as this many skipped tombstones.
+const SKIPS_PER_RUN: u64 = 16;
+
+/// What the readers of an engine and of its snapshots tell the writer.
+#[derive(Default)]
+pub(super) struct Readers {
+    /// How often scans have skipped a tombstone.
+    pub skips: AtomicU64,
+    /// The highest number of a table that any snapshot has had.
+    snapshot_table_max: AtomicU64,
+}
+
 /// The rows of the engine, or of a snapshot of it.
 pub struct Version {
     /// Oldest first. The lock is never held during a read from the disk.
     runs: RwLock<Arc<[Run]>>,
     /// How often `runs` has been replaced.
     replacements: AtomicU64,
-    /// How often scans have skipped a tombstone.
-    pub skips: Arc<AtomicU64>,
+    pub(super) readers: Arc<Readers>,
 }
 
 impl Version {
     pub(super) fn new(runs: Arc<[Run]>) -> Version {
-        let (replacements, skips) = Default::default();
-        Version { runs: RwLock::new(runs), replacements, skips }
+        let (replacements, readers) = Default::default();
+        Version { runs: RwLock::new(runs), replacements, readers }
     }
 
     pub(super) fn runs(&self) -> Arc<[Run]> {
@@ -39,7 +50,16 @@ impl Version {
     }
 
     pub fn snapshot(&self) -> Version {
-        Version { skips: self.skips.clone(), ..Version::new(self.runs()) }
+        let runs = self.runs();
+        let newest = tables_of(&runs).map(|table| table.info.number).max();
+        self.readers.snapshot_table_max.fetch_max(newest.unwrap_or(0), Relaxed);
+        Version { readers: self.readers.clone(), ..Version::new(runs) }
+    }
+
+    /// Returns whether a snapshot may keep any table of these runs from being removed.
+    pub(super) fn may_be_in_snapshot(&self, runs: &[Run]) -> bool {
+        let newest = self.readers.snapshot_table_max.load(Relaxed);
+        tables_of(runs).any(|table| table.info.number <= newest)
     }
 }
 
@@ -65,12 +85,14 @@ impl EngineRows for Version {
         let mut span = Span { first, end, reverse };
         let mut replacements = self.replacements.load(Relaxed);
         let mut cursor = Cursor::new(&self.runs(), span.clone())?;
+        let further_runs = self.runs.read().len().saturating_sub(1) as u64;
+        self.readers.skips.fetch_add(SKIPS_PER_RUN * further_runs, Relaxed);
         while cursor.row().is_some() {
             let (row, value) = cursor.change()?;
             match value {
                 Some(value) if !visit(row, Bytes::copy_from_slice(value)) => break,
                 Some(_) => {}
-                None => _ = self.skips.fetch_add(1, Relaxed),
+                None => _ = self.readers.skips.fetch_add(1, Relaxed),
             }
             if reverse || replacements == self.replacements.load(Relaxed) {
                 cursor.advance()?;

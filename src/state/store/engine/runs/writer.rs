@@ -30,9 +30,11 @@ use crate::store::small_file::is_full_disk;
 const DEBT_PER_BYTE: u64 = 12;
 /// New batches wait for the merges once they are ahead by the store's size divided by this.
 const LEAD_DIVISOR: u64 = 32;
+/// They also wait with more runs than this, because every read checks each run.
+const RUNS_MAX: usize = 24;
 /// Large merges wait while readers keep replaced tables of the store's size divided by this.
 const HELD_DIVISOR: u64 = 16;
-/// Both of those limits are at least as large as this many of the smallest tables.
+/// Both shares of the store are at least as large as this many of the smallest tables.
 const SLACK_TABLES_MIN: u64 = 16;
 /// One step of a merge reads the smallest table's size divided by this.
 const STEP_DIVISOR: u64 = 8;
@@ -56,7 +58,7 @@ pub struct Writer {
     /// The tables that the manifest does not list, and that readers may still use.
     unlisted: Vec<Arc<Table>>,
     /// The last row of the newest run, if a batch above it may extend that run, as in a rebuild.
-    extensible_after: Option<Bytes>,
+    extensible_after: Option<Vec<u8>>,
     /// It is unknown which manifest is durable, so nothing may be changed.
     is_in_doubt: bool,
 }
@@ -104,7 +106,9 @@ impl Writer {
         let mut members = Vec::new();
         let added = self.add_run(changes, &mut members);
         self.unlisted.extend(members.into_iter().map(|member| member.table));
-        added.and(self.remove_unlisted().map(drop))
+        // A full disk must not be reported for a batch that is committed.
+        let removed = self.remove_unlisted().map_err(|error| StoreError::Engine(error.to_string()));
+        added.and(removed.map(drop))
     }
 
     /// Leaves the tables in `members` if it fails before their commit.
@@ -134,6 +138,7 @@ impl Writer {
                 unpaid_bytes += change_bytes(&change) as u64;
             }
             if unpaid_bytes * DEBT_PER_BYTE >= self.step_bytes() {
+                self.limit.free_bytes = self.limit.free_bytes.saturating_sub(unpaid_bytes);
                 self.add_debt(std::mem::take(&mut unpaid_bytes))?;
             }
             first.get_or_insert_with(|| row.clone());
@@ -151,7 +156,7 @@ impl Writer {
         }
         runs.push(Run(std::mem::take(members).into()));
         self.commit(runs)?;
-        self.extensible_after = last.filter(|_| is_large);
+        self.extensible_after = last.filter(|_| is_large).map(|row| row.to_vec());
         Ok(())
     }
 
@@ -219,8 +224,11 @@ impl Writer {
     /// Counts new bytes against the unfinished merges, and advances those if they are far behind.
     fn add_debt(&mut self, bytes: u64) -> Result<(), StoreError> {
         let debt_bytes_max = DEBT_PER_BYTE * self.slack_bytes(LEAD_DIVISOR);
-        self.debt_bytes += DEBT_PER_BYTE * bytes;
-        while self.debt_bytes > debt_bytes_max && self.work()? {}
+        // The limit can fall at any time, and a batch must pay only for itself.
+        let before = self.debt_bytes.min(debt_bytes_max);
+        let allowed = if self.current.runs().len() > RUNS_MAX { before } else { debt_bytes_max };
+        self.debt_bytes = before + DEBT_PER_BYTE * bytes;
+        while self.debt_bytes > allowed && self.work()? {}
         self.set_debt(self.debt_bytes.min(debt_bytes_max));
         Ok(())
     }
@@ -243,7 +251,10 @@ impl Writer {
             first_free: self.merges.last().map_or(0, |merge| merge.inputs.end),
             small_bytes,
             has_excess_garbage: garbage_bytes > self.limit.garbage_bytes_max.max(small_bytes),
-            skips: self.current.skips.load(Relaxed),
+            skips: self.current.readers.skips.load(Relaxed),
+            tombstones: tables_of(&runs[runs.len().min(1)..])
+                .map(|table| table.info.tombstones)
+                .sum(),
         };
         // An interrupted merge may have left a single run with rows that it had already copied.
         let is_clipped = matches!(&*runs, [run] if run.0.iter().any(|member| member.is_clipped));
@@ -258,12 +269,17 @@ impl Writer {
     /// Does one bounded step of merging. Returns `false` if nothing can be done now.
     pub fn work(&mut self) -> Result<bool, StoreError> {
         self.plan_merge();
+        let before = self.totals.lock().space.files_bytes;
         let worked = match self.advance_merge() {
             // The table is begun again once there is space.
             Err(StoreError::Io(error)) if is_full_disk(&error) => false,
             advanced => advanced?,
         };
-        Ok(self.remove_unlisted()? || worked)
+        let has_removed = self.remove_unlisted()?;
+        // No new limit arrives during a batch.
+        let after = self.totals.lock().space.files_bytes;
+        self.limit.free_bytes = self.limit.free_bytes.saturating_add(before).saturating_sub(after);
+        Ok(has_removed || worked)
     }
 
     fn advance_merge(&mut self) -> Result<bool, StoreError> {
@@ -276,9 +292,22 @@ impl Writer {
                     self.end_merge();
                     return Ok(true);
                 };
-                let Some(bytes) = self.output_bytes(&runs[inputs.clone()])? else {
+                let input_bytes = runs[inputs.clone()].iter().map(Run::file_bytes).sum::<u64>();
+                if self.unlisted_bytes().min(input_bytes) > self.slack_bytes(HELD_DIVISOR)
+                    && self.current.may_be_in_snapshot(&runs[inputs.clone()])
+                {
                     return Ok(false);
-                };
+                }
+                let free_bytes = self.files.disk.bytes_free(&self.files.directory)?;
+                let bytes = self
+                    .files
+                    .table_bytes(input_bytes)
+                    .min(free_bytes.min(self.limit.free_bytes) / 2);
+                if bytes < self.step_bytes() {
+                    // The next merge includes the newer runs, whose tombstones may free space.
+                    self.abandon_merges();
+                    return Ok(false);
+                }
                 let table = self.create_table();
                 Output::new(&runs, inputs.clone(), low, table, bytes)?
             }
@@ -298,18 +327,6 @@ impl Writer {
         Ok(true)
     }
 
-    /// Returns the planned size of a merge's next table, or `None` if the merge must wait for space
-    /// or for readers.
-    fn output_bytes(&self, inputs: &[Run]) -> Result<Option<u64>, StoreError> {
-        let input_bytes = inputs.iter().map(Run::file_bytes).sum::<u64>();
-        let free_bytes = self.files.disk.bytes_free(&self.files.directory)?;
-        let bytes = self.files.table_bytes(input_bytes);
-        let bytes = bytes.min(free_bytes.min(self.limit.free_bytes) / 2);
-        let waits_for_readers =
-            self.unlisted_bytes().min(input_bytes) > self.slack_bytes(HELD_DIVISOR);
-        Ok((bytes >= self.step_bytes() && !waits_for_readers).then_some(bytes))
-    }
-
     /// Drops the runs that the last merge has emptied.
     fn end_merge(&mut self) {
         let Some(Merge { inputs, .. }) = self.merges.pop() else { return };
@@ -318,7 +335,7 @@ impl Writer {
         // The manifest has no empty runs.
         self.current.replace(runs);
         if inputs.start == 0 {
-            self.current.skips.store(0, Relaxed);
+            self.current.readers.skips.store(0, Relaxed);
         }
         tracing::debug!(first = inputs.start, runs = inputs.len(), "runs merged");
         self.plan_merge();
@@ -340,6 +357,8 @@ impl Writer {
 
     fn abandon_merges(&mut self) {
         self.merges.clear();
+        let runs = self.current.runs();
+        self.current.replace(runs.iter().filter(|run| !run.0.is_empty()).cloned().collect());
         self.extensible_after = None;
         self.set_debt(0);
     }
