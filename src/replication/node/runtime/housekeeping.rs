@@ -118,7 +118,7 @@ impl Housekeeper {
         // In this order, a snapshot that ends meanwhile is not counted twice, and the rows of a
         // flush that ends meanwhile are not missed.
         let writing_bytes = snapshots.writing_bytes();
-        let unflushed_bytes = store.unflushed().changes_bytes as u64;
+        let memtables = store.unflushed();
         let (space, listed) = (StoreSpace::of(store), snapshots.list());
         let (index, snapshot) =
             listed.last().map(|newest| (newest.name.index, newest.size)).unwrap_or_default();
@@ -127,7 +127,11 @@ impl Housekeeper {
             && (listed.len() > 1 || log_writer.can_compact(&self.log, index.next()));
         Ok(Account {
             reserve_bytes: self.directory.reserve_bytes,
-            data: DataSize { rows_bytes: space.rows_bytes, unflushed_bytes },
+            data: DataSize {
+                rows_bytes: space.rows_bytes,
+                unflushed_bytes: memtables.changes_bytes as u64,
+            },
+            flushing_bytes: memtables.releasing_bytes as u64,
             store_bytes: space.files_bytes,
             merge_step_bytes: space.working_bytes,
             snapshot,

@@ -35,6 +35,8 @@ const GARBAGE_AT_REST: (u64, u64) = (12, 16 * MIB);
 const GARBAGE_MIN: (u64, u64) = (50, MIB);
 /// While a snapshot is written, the directory should stay within this percentage of large data.
 const PEAK_PERCENT: u64 = 385;
+/// Three standard errors of the store's estimate of its rows, divided by the root of that estimate.
+const ERROR_PER_ROOT_BYTE: u64 = 3 * 512;
 /// The space in the log's files that holds no needed entry, with segments of the default size.
 const LOG_OVERHEAD_BYTES: u64 = 128 * MIB;
 /// However little space there is, the log may grow by the size of a snapshot divided by this number
@@ -66,6 +68,8 @@ pub(super) struct Account {
     pub free_bytes: u64,
     pub reserve_bytes: u64,
     pub data: DataSize,
+    /// The part of the unflushed changes that a flush in progress has already written.
+    pub flushing_bytes: u64,
     /// The size of the engine's files.
     pub store_bytes: u64,
     /// The free space that one step of a merge needs.
@@ -87,18 +91,27 @@ pub(super) struct Account {
 }
 
 impl Account {
-    /// Estimates the file of the next snapshot. Rows beyond those of the last one may not compress.
+    /// Estimates the file of the next snapshot. Rows that are not in the last one may not compress.
     pub fn next_snapshot_bytes(&self) -> u64 {
         let SnapshotSize { file_bytes, state_bytes } = self.snapshot;
-        let rows_bytes = self.data.bytes_max();
-        match rows_bytes.checked_sub(state_bytes) {
-            Some(grown_bytes) => file_bytes + grown_bytes,
-            None => (file_bytes as f64 * rows_bytes as f64 / state_bytes as f64) as u64,
-        }
+        let rows_bytes = self.data.rows_bytes + self.unwritten_changes_bytes();
+        let old_bytes = rows_bytes.min(state_bytes);
+        let kept_bytes =
+            (file_bytes as f64 * (old_bytes as f64 / state_bytes.max(1) as f64)) as u64;
+        (kept_bytes + rows_bytes - old_bytes).max(rows_bytes.min(kept_bytes + self.log_bytes))
     }
 
+    fn unwritten_changes_bytes(&self) -> u64 {
+        self.data.unflushed_bytes.saturating_sub(self.flushing_bytes)
+    }
+
+    /// Returns the space for the rest of the next snapshot. It must fit even if the size of the rows
+    /// is underestimated, and a quarter of the reserve is available for that.
     fn unwritten_snapshot_bytes(&self) -> u64 {
-        self.next_snapshot_bytes().saturating_sub(self.writing_bytes.unwrap_or(0))
+        let bytes = self.next_snapshot_bytes();
+        let error_bytes = bytes.isqrt() * ERROR_PER_ROOT_BYTE;
+        let bytes = bytes + error_bytes.saturating_sub(self.reserve_bytes / 4);
+        bytes.saturating_sub(self.writing_bytes.unwrap_or(0))
     }
 
     /// Returns the free space that writes need. A snapshot or a merge may use half of the reserve.
@@ -109,7 +122,7 @@ impl Account {
             Some(bytes) => snapshot_bytes.max(half_bytes.saturating_sub(bytes)),
             None => snapshot_bytes.max(half_bytes).max(self.merge_step_bytes),
         };
-        (half_bytes + work_bytes).saturating_add(self.data.unflushed_bytes)
+        (half_bytes + work_bytes).saturating_add(self.unwritten_changes_bytes())
     }
 
     /// Returns the free space with which a nearly full disk accepts writes again at once.
@@ -209,7 +222,7 @@ impl Account {
     /// Returns whether a snapshot that began with `free_before_bytes` must be cancelled to free its
     /// space; see [`Account::floor_bytes`].
     pub fn is_too_full_for_snapshot(&self, free_before_bytes: u64) -> bool {
-        let left_bytes = self.kept_free_bytes() + self.data.unflushed_bytes;
+        let left_bytes = self.kept_free_bytes() + self.unwritten_changes_bytes();
         self.free_bytes < left_bytes.min(free_before_bytes / 2)
     }
 
@@ -224,7 +237,7 @@ impl Account {
         };
         let needed_bytes =
             if before.is_short() { self.resuming_bytes() } else { self.needed_bytes() };
-        if self.lacks_segment || self.free_bytes < last_bytes + self.data.unflushed_bytes {
+        if self.lacks_segment || self.free_bytes < last_bytes + self.unwritten_changes_bytes() {
             DiskSpace::Exhausted
         } else if self.free_bytes < needed_bytes {
             DiskSpace::NearlyFull
@@ -316,7 +329,7 @@ mod tests {
     #[test]
     fn writes_need_room_for_a_segment_a_snapshot_and_a_merge() {
         assert_eq!(Account { lacks_segment: true, ..account(0, 999) }.space(Enough), Exhausted);
-        assert_eq!([839, 840].map(|mib| account(800, mib).space(Enough)), [NearlyFull, Enough]);
+        assert_eq!([862, 863].map(|mib| account(800, mib).space(Enough)), [NearlyFull, Enough]);
         let merging = |mib| Account { merge_step_bytes: 100 * MIB, ..account(0, mib) };
         assert_eq!([139, 140].map(|mib| merging(mib).space(Enough)), [NearlyFull, Enough]);
     }
@@ -333,9 +346,23 @@ mod tests {
     }
 
     #[test]
+    fn the_end_of_a_flush_does_not_use_up_the_headroom() {
+        let data = DataSize { rows_bytes: 100 * MIB, unflushed_bytes: 100 * MIB };
+        let ending = Account { data, flushing_bytes: 100 * MIB, ..account(0, 400) };
+        assert_eq!(ending.headroom_bytes(), unflushed(100, 500).headroom_bytes());
+    }
+
+    #[test]
+    fn overwrites_may_compress_less_than_the_snapshot() {
+        let snapshot = SnapshotSize { file_bytes: 10 * MIB, state_bytes: 100 * MIB };
+        let logged = |mib| Account { snapshot, log_bytes: mib * MIB, ..account(100, 0) };
+        assert_eq!([0, 30, 500].map(|mib| logged(mib).next_snapshot_bytes() / MIB), [10, 40, 100]);
+    }
+
+    #[test]
     fn everything_is_given_back_before_writes_are_refused() {
         let logged = |free_mib| Account { log_bytes: 100 * MIB, ..account(1000, free_mib) };
-        let (ample, last) = (logged(9000), logged(1060));
+        let (ample, last) = (logged(9000), logged(1080));
         assert_eq!(last.space(Enough), Enough);
         for holds in [Account::is_scarce, Account::is_tight, Account::wants_snapshot] {
             assert_eq!([holds(&ample), holds(&last)], [false, true]);
