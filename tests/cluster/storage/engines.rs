@@ -2,7 +2,6 @@
 
 use std::process::Command;
 
-use resp::Reply;
 use tempfile::TempDir;
 use test_support::{Cluster, eventually, program, run};
 

@@ -194,7 +194,7 @@ fn no_damaged_byte_changes_a_row_or_ends_the_process() {
 
 /// The table has several partitions of its filter.
 #[test]
-fn only_the_tombstones_of_stored_rows_are_kept() {
+fn only_the_tombstones_of_stored_rows_are_kept_and_many_cause_a_merge() {
     let directory = tempfile::tempdir().expect("a directory");
     let fjall = open(directory.path());
     let mut stored = (0..10_000).map(|number| (key(2 * number + 1), Some(Bytes::new())));
@@ -202,6 +202,8 @@ fn only_the_tombstones_of_stored_rows_are_kept() {
     put(&fjall, 0..30_000, None);
     assert!((10_000..10_500).contains(&fjall.deleted_rows()), "{}", fjall.deleted_rows());
     assert_eq!(rows(&fjall, (b"", None), false, 1), []);
+    merge(&fjall).expect("merges");
+    assert_eq!(fjall.deleted_rows(), 0);
 }
 
 #[test]
