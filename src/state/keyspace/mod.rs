@@ -111,7 +111,9 @@ mod view;
 mod writer;
 
 pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks, needs_buffers};
-pub use cluster::{CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6};
+pub use cluster::{
+    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6, V7,
+};
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
 pub use collections::layouts::score_of;
