@@ -41,6 +41,12 @@ pub enum Fault {
     RemovedElementStaysInOrder,
     /// A reply that waits for a debt is not sent when that is repaid.
     RepaidReplyStaysHeld,
+    /// The log is written beyond the limit that its summary states.
+    LogWrittenBeyondLimit,
+    /// The background check leaves out the snapshot.
+    SnapshotNotChecked,
+    /// A damaged log segment is removed before a snapshot covers it.
+    DamagedLogDroppedEarly,
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,
     /// The master sends its time to consistent replicas before its own sessions have it.

@@ -25,6 +25,7 @@ mod absent_range;
 mod cache_watch;
 mod capacity;
 mod change;
+mod check;
 mod control_file;
 mod disk_budget;
 mod engine;

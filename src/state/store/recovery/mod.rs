@@ -98,6 +98,17 @@ impl Store {
         options: StoreOptions,
         place: StoreLocation,
     ) -> Result<(Store, Opened), StoreError> {
+        Store::open_guarded(options, place, &mut |_| Ok(()))
+    }
+
+    /// Like [`Store::open`], but calls `before_delete` before the engine's files are deleted. If that
+    /// fails, the files and the control file stay as they were.
+    #[doc(hidden)]
+    pub fn open_guarded(
+        options: StoreOptions,
+        place: StoreLocation,
+        before_delete: &mut dyn FnMut(&RebuildReason) -> Result<(), StoreError>,
+    ) -> Result<(Store, Opened), StoreError> {
         assert!(options.flush_batch_rows > 0, "the batch size must be positive");
         let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
         let (now_ms, budget) = (boot_clock_ms(), DiskBudget::default());
@@ -144,6 +155,12 @@ impl Store {
             (Some((engine, flusher, applied)), ..) => (running, engine, flusher, applied),
             (None, Some((engine, control)), _) => (control, engine, Flusher::default(), 0),
             (None, None, rebuild_reason) => {
+                if let Err(error) = rebuild_reason.iter().try_for_each(before_delete) {
+                    if found != ControlState::default() {
+                        found.write(&*control_file)?;
+                    }
+                    return Err(error);
+                }
                 let reason =
                     rebuild_reason.as_ref().map(RebuildReason::to_string).unwrap_or_default();
                 let marked = ControlState { mark: reason, ..running.clone() };
