@@ -9,9 +9,13 @@ mod paths_0_4_0;
 #[allow(unused_imports, reason = "an import that compiles is the test")]
 mod paths_0_5_0;
 #[allow(unused_imports, reason = "an import that compiles is the test")]
+mod paths_0_6_0;
+#[allow(unused_imports, reason = "an import that compiles is the test")]
 mod paths_before_0_3_0;
 #[allow(warnings, clippy::all, reason = "the code is generated, and is only compiled")]
 mod shapes_0_5_0;
+#[allow(warnings, clippy::all, reason = "the code is generated, and is only compiled")]
+mod shapes_0_6_0;
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;

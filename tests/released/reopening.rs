@@ -23,6 +23,12 @@ pub trait Expected: Sized {
         contents.check(cluster);
         contents.change(cluster);
         contents.check(cluster);
+        assert!(cluster.stop(0).success());
+        let rebuilds = |cluster: &Cluster| cluster.log(0).matches("rebuilding the store").count();
+        let before = rebuilds(cluster);
+        cluster.start_node(0);
+        contents.check(cluster);
+        assert_eq!(rebuilds(cluster), before, "the new store opens as it is");
         cluster.kill(0);
         remove_store(cluster.dir(0));
         cluster.start_node(0);
@@ -34,12 +40,12 @@ pub fn remove_store(node: &Path) {
     std::fs::remove_dir_all(node.join("store")).expect("remove the store");
 }
 
-/// Starts the fixture's node, and asserts that it uses the fixture's store.
-pub fn open_without_rebuild(fixture: &str, engine: &'static str) -> Cluster {
+/// Starts the fixture's node, and asserts that it rebuilds the store because of its format.
+pub fn open_and_rebuild(fixture: &str, engine: &'static str) -> Cluster {
     let cluster = open(fixture, engine);
     cluster.wait_for_log(0, "ready for");
     let log = cluster.log(0);
-    assert!(!log.contains("rebuil"), "{log}");
+    assert!(log.contains(&format!("the previous run used the engine {engine}")), "{log}");
     cluster
 }
 

@@ -5,17 +5,25 @@
 //! - `cluster-version-6-sled` and `-fjall` have the first paragraph of `cluster-version-6.txt` in their
 //!   store and in a snapshot, and the second only in the log.
 //! - `cluster-version-6-from-5` continues the fixture of that version with the raise and the third paragraph.
+//!
+//! Those are from a build shortly before the release. `make-release-0.6.0` has made `release-0.6.0-sled` and
+//! `-fjall` with the release a6e22a35 itself, from the first two paragraphs. sled's rows are in a run there.
+//! All have a Bloom filter with buffers, and the subscription table.
 
 use test_support::Cluster;
 
 use crate::common::{files, open, start, unpack_node};
 use crate::reopening::{
-    Expected, assert_reply, check_replay, open_without_rebuild, remove_store, words,
+    Expected, assert_reply, check_replay, open_and_rebuild, remove_store, words,
 };
 use crate::rows::{rows, values};
 
-const FIXTURES: [(&str, &str); 2] =
-    [("cluster-version-6-sled", "sled"), ("cluster-version-6-fjall", "fjall")];
+const FIXTURES: [(&str, &str); 4] = [
+    ("release-0.6.0-sled", "sled"),
+    ("release-0.6.0-fjall", "fjall"),
+    ("cluster-version-6-sled", "sled"),
+    ("cluster-version-6-fjall", "fjall"),
+];
 
 /// Returns the names in the hash and the set, in the order of their insertion.
 fn names() -> String {
@@ -60,9 +68,9 @@ impl Expected for Contents {
 }
 
 #[test]
-fn the_store_of_each_engine_opens_and_gets_the_unflushed_entries() {
+fn the_store_of_each_engine_is_rebuilt_and_gets_the_unflushed_entries() {
     for (fixture, engine) in FIXTURES {
-        let mut cluster = open_without_rebuild(fixture, engine);
+        let mut cluster = open_and_rebuild(fixture, engine);
         check_replay(&cluster, fixture);
         Contents::check_and_continue(&mut cluster);
     }
@@ -81,6 +89,7 @@ fn the_snapshot_has_the_new_rows_and_rebuilds_the_same_state() {
     }
     assert_eq!(values(&rows, false, b"Kjobs")[0][0] & 0x1f, 0x16, "the version for WATCH");
     assert!(values(&rows, false, b"Khash")[0].len() < 1000, "a hash in several leaves");
+    assert!(node.join("store/runs/1").exists());
     remove_store(&node);
     check_replay(&start(dir, engine, ""), fixture);
 }

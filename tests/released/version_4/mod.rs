@@ -18,7 +18,7 @@ use self::contents::Contents;
 use crate::common::keys::{KEYS, write_keys};
 use crate::common::{ask, extract, files, lose, open, start, unpack_node};
 use crate::raising::raise_and_convert;
-use crate::reopening::{Expected, open_without_rebuild, remove_store, snapshot_hash};
+use crate::reopening::{Expected, open_and_rebuild, remove_store, snapshot_hash};
 use crate::tool::succeeds;
 
 const FIXTURES: [(&str, &str); 2] =
@@ -30,9 +30,9 @@ const BACKUPS: [(&str, Option<&str>, &str); 2] =
     [("backup", None, ""), ("encrypted", Some(KEYS[0].0), " --decrypt-with key0.txt")];
 
 #[test]
-fn the_store_of_each_engine_opens_as_it_is() {
+fn the_store_of_each_engine_is_rebuilt_once() {
     for (fixture, engine) in FIXTURES {
-        let mut cluster = open_without_rebuild(fixture, engine);
+        let mut cluster = open_and_rebuild(fixture, engine);
         Contents::check_and_continue(&mut cluster);
     }
 }

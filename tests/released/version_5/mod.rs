@@ -15,15 +15,15 @@ mod forms;
 
 use self::contents::Contents;
 use crate::common::{ask, open, start, unpack_node};
-use crate::reopening::{Expected, check_replay, open_without_rebuild, remove_store};
+use crate::reopening::{Expected, check_replay, open_and_rebuild, remove_store};
 
 const FIXTURES: [(&str, &str); 2] =
     [("cluster-version-5-sled", "sled"), ("cluster-version-5-fjall", "fjall")];
 
 #[test]
-fn the_store_of_each_engine_opens_and_gets_the_unflushed_entries() {
+fn the_store_of_each_engine_is_rebuilt_and_gets_the_unflushed_entries() {
     for (fixture, engine) in FIXTURES {
-        let mut cluster = open_without_rebuild(fixture, engine);
+        let mut cluster = open_and_rebuild(fixture, engine);
         check_replay(&cluster, fixture);
         Contents::check_and_continue(&mut cluster);
     }
