@@ -308,6 +308,14 @@ impl Replica {
         // The node may have crashed after a change of the voters was chosen, but before it saved the
         // resulting state.
         replica.apply_chosen_after(Index(0));
+        // A node promises its own ballot only once its grants to others have ended, and its own lease
+        // has ended with its process. The only voter has no rival to leave time for either.
+        let Ballot { node, incarnation, .. } = replica.restart_ballot;
+        if (node, incarnation) == (replica.settings.node, replica.settings.incarnation)
+            && replica.members().voters().iter().eq([node])
+        {
+            (replica.restart_wait_until_us, replica.election_at_us) = (now_us, now_us);
+        }
         replica.begin_bootstrap();
         replica.check_invariants();
         replica
