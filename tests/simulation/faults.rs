@@ -387,8 +387,15 @@ impl World {
         let generation = machine.generation;
         let damaged = machine.damaged;
         match machine.start(&self.plan, fresh, seed, self.now_us) {
+            // Further faults may strike the other copy, so `repair.rs` tests the repair by itself.
+            Ok(()) if damaged && machine.check_finds_damaged_log() => {
+                machine.process = None;
+                machine.wipe();
+                self.note(node, "found corrupt log", (0, 0));
+                self.after(1_000, Event::Start { node, generation });
+            }
             Ok(()) if damaged => {
-                let what = format!("n{} started although its synced log is corrupt", node + 1);
+                let what = format!("n{} has not noticed that its synced log is corrupt", node + 1);
                 self.violate("corruption is detected", what);
             }
             Ok(()) => self.started(node, generation),
@@ -511,7 +518,7 @@ impl World {
 /// Returns the offset at which the records of a log segment end, and the highest offset that any
 /// record marks as synced; see `docs/internals/formats.md`. In a recycled file, stale records of an older
 /// segment may follow that end.
-fn records_of(segment: &[u8]) -> (u64, u64) {
+pub fn records_of(segment: &[u8]) -> (u64, u64) {
     let number = |at: usize, length: usize| {
         let bytes = segment.get(at..at + length)?;
         Some(bytes.iter().rev().fold(0u64, |number, byte| number << 8 | u64::from(*byte)))

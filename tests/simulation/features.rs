@@ -44,13 +44,14 @@ pub enum Feature {
     FullDisks,
     Divergence,
     Dispute,
+    Repair,
     Outage,
     /// Kept libraries, the schedule of CLAIM, and large deletions of texts with their debts.
     DeferredWork,
 }
 
 impl Feature {
-    pub const ALL: [Feature; 26] = [
+    pub const ALL: [Feature; 27] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -75,6 +76,7 @@ impl Feature {
         Feature::FullDisks,
         Feature::Divergence,
         Feature::Dispute,
+        Feature::Repair,
         Feature::Outage,
         Feature::DeferredWork,
     ];
@@ -123,7 +125,7 @@ impl Feature {
                 !is_data && !matches!(other, Feature::Clients | Feature::Users | Feature::Import)
             }
             // A divergence is damage on purpose.
-            Feature::Divergence | Feature::Dispute => other != Feature::Clients,
+            Feature::Divergence | Feature::Dispute | Feature::Repair => other != Feature::Clients,
             // It checks the clock against real time, which other faults move.
             Feature::Outage => other != Feature::Clients,
             // It expects the newest version, and that no other client removes its data.
@@ -163,6 +165,7 @@ impl Feature {
             Feature::FullDisks => Box::new(Script(World::run_full_disks)),
             Feature::Divergence => Box::new(Script(World::run_divergence)),
             Feature::Dispute => Box::new(Script(World::run_dispute)),
+            Feature::Repair => Box::new(Script(World::run_repairs)),
             Feature::Outage => Box::new(Script(World::run_outages)),
         }
     }

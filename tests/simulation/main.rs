@@ -40,6 +40,7 @@ mod planted_faults;
 mod planted_search;
 mod proxy;
 mod publish;
+mod repair;
 mod replica_reads;
 mod rolling_restart;
 mod runner;

@@ -99,7 +99,7 @@ fn features_work_together() {
 
 #[test]
 fn exactly_the_allowed_pairs_of_features_occur() {
-    let scenarios: [fn(u64) -> Plan; 16] = [
+    let scenarios: [fn(u64) -> Plan; 17] = [
         Plan::new,
         plan,
         crate::operated::plan,
@@ -116,6 +116,7 @@ fn exactly_the_allowed_pairs_of_features_occur() {
         crate::divergence::plan_of_dispute,
         crate::outages::plan,
         crate::deferred_work::plan,
+        crate::repair::plan,
     ];
     let mut pairs = BTreeSet::new();
     for Plan { features, .. } in scenarios.into_iter().flat_map(|plan| (0..200).map(plan)) {

@@ -8,7 +8,7 @@ use arakoon::node::snapshot::SnapshotFileError;
 use arakoon::node::{Input, NodeMessage, SnapshotId};
 use arakoon::paxos::{Entry, Index, Message, Save};
 use arakoon::store::StoreError;
-use arakoon::transaction_log::LogError;
+use arakoon_replication::node::check::read_entries;
 
 use crate::machine::{ApplyWork, PendingSave, SnapshotWork};
 use crate::world::{Event, World};
@@ -43,7 +43,7 @@ impl World {
     }
 
     /// Appends the queued writes to the log. Returns false if that fails or the node is down.
-    fn write_queued(&mut self, node: usize) -> bool {
+    pub fn write_queued(&mut self, node: usize) -> bool {
         let Some(process) = self.process(node) else { return false };
         let queued = std::mem::take(&mut process.queued);
         if queued.is_empty() {
@@ -172,15 +172,12 @@ impl World {
     }
 
     pub fn read_log(&mut self, node: usize, purpose: ReadPurpose) {
-        let (from, to) = match purpose {
-            ReadPurpose::Replica(request) => (request.from, request.to),
-            ReadPurpose::Apply { from, to } => (from, to),
-        };
+        let (from, _) = purpose.range();
         let bytes_max = self.plan.chunk_bytes;
         let Some(process) = self.process(node) else { return };
-        let entries = match process.log.reader().read(from, to, bytes_max) {
+        let entries = match read_entries(&process.log.reader(), &process.store, purpose, bytes_max)
+        {
             Ok(entries) => entries,
-            Err(LogError::Gone { .. }) => Vec::new(),
             Err(error) => {
                 self.fail(node, error.to_string());
                 return self.end_if_failed(node);

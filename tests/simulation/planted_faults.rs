@@ -29,6 +29,8 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::SlowClockNotDoubted, crate::outages::plan),
     (Fault::ClockBehindLogCounts, crate::outages::plan),
     (Fault::DoubtNotPassedOn, crate::outages::plan),
+    (Fault::SnapshotNotChecked, crate::repair::plan),
+    (Fault::DamagedLogDroppedEarly, crate::repair::plan),
 ];
 
 /// A row of either table.

@@ -11,6 +11,7 @@
 //! | [`apply`] | Applies chosen entries to the store and replies to clients. |
 //! | `eviction` | Chooses the keys that `maxmemory` evicts. |
 //! | [`snapshot`] | Writes, schedules, serves and fetches snapshots. |
+//! | [`check`] | Searches the files for damage, and replaces a damaged snapshot or log. |
 //! | [`clock`] | Provides the boot clock, the wall clock and the replicated clock. |
 //! | [`runtime`] | Runs the threads of a real node. |
 //! | [`timings`] | Measures the stages of a write. |
@@ -21,6 +22,7 @@
 
 pub mod apply;
 pub mod backup;
+pub mod check;
 pub mod clock;
 mod condition;
 pub mod disaster_recovery;
@@ -35,6 +37,7 @@ pub mod members_row;
 mod message;
 pub mod panics;
 mod peer_message;
+mod progress;
 mod read_index;
 mod refusal;
 mod reply_slot;

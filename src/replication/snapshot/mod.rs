@@ -21,6 +21,7 @@ mod lookup;
 mod reader;
 #[cfg(test)]
 mod tests;
+mod verified;
 mod writer;
 
 use std::io;
@@ -29,6 +30,7 @@ pub use format::VERSION;
 pub use incoming::IncomingSnapshot;
 pub use lookup::SnapshotLookup;
 pub use reader::{ReadAt, SnapshotReader, SnapshotRows};
+pub(crate) use verified::VerifiedFile;
 pub use writer::{SnapshotSummary, SnapshotWriter};
 
 /// The maximum size of a row's key and value together: what the format's 32-bit lengths can hold,

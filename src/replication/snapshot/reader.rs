@@ -50,7 +50,11 @@ impl ReadAt for Vec<u8> {
     }
 }
 
-fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), SnapshotError> {
+pub(super) fn read_exact(
+    file: &impl ReadAt,
+    buffer: &mut [u8],
+    offset: u64,
+) -> Result<(), SnapshotError> {
     let mut done = 0;
     while done < buffer.len() {
         match file.read_at(&mut buffer[done..], offset + done as u64) {
@@ -66,7 +70,7 @@ fn read_exact(file: &impl ReadAt, buffer: &mut [u8], offset: u64) -> Result<(), 
 /// An open snapshot with a verified footer. Its blocks are verified as they are read.
 #[derive(Debug)]
 pub struct SnapshotReader<F> {
-    file: F,
+    pub(super) file: F,
     footer: SnapshotFooter,
 }
 

@@ -2,11 +2,14 @@
 //! operation in turn, and at random operations. The recovered log is compared with a simple model:
 //! it must hold everything that was synced, and no partial update.
 
+use std::sync::Arc;
+
 use super::tests::{
     DIRECTORY, ballot, create, identity, open, options, position, read_all, save, state, try_open,
+    try_resume,
 };
-use super::{LogError, Recovered, SegmentPreparer, TransactionLog};
-use crate::disk::SimulatedDisk;
+use super::{LogError, PartialLog, Recovered, SegmentPreparer, TransactionLog};
+use crate::disk::{Disk, SimulatedDisk};
 use crate::paxos::{DurableState, Entry, Index, Position, Save};
 
 /// A simple model of a log's contents.
@@ -118,7 +121,8 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
                 }
                 log.append_all(&saves)
             }
-            7..=9 => log.sync().map(|()| run.synced = run.states.len() - 1),
+            7 => log.record_end().map(|()| run.synced = run.states.len() - 1),
+            8..=9 => log.sync().map(|()| run.synced = run.states.len() - 1),
             10 => match rng.u8(..3) {
                 0 => preparer.prepare_if_needed(),
                 1 => prepare_when_idle(&preparer),
@@ -147,9 +151,19 @@ fn run(disk: &SimulatedDisk, log: &mut TransactionLog, from: Model, seed: u64, s
     run
 }
 
+/// Opens the log, mostly from its summary.
+fn reopen(disk: &SimulatedDisk) -> Result<(TransactionLog, Recovered), LogError> {
+    if disk.changes().is_multiple_of(4) { try_open(disk) } else { try_resume(disk) }
+}
+
 /// Reopens the log after a crash and checks that it holds the last synced state or a later one.
 fn check(disk: &SimulatedDisk, run: &Run, context: &str) -> (TransactionLog, Model) {
-    let (log, recovered) = try_open(disk).unwrap_or_else(|error| panic!("{context}: {error}"));
+    let (log, recovered) = reopen(disk).unwrap_or_else(|error| panic!("{context}: {error}"));
+    // A reader of all records, which changes no file, must find the same log and no torn tail.
+    let shared: Arc<dyn Disk> = Arc::new(disk.clone());
+    let view = Arc::new(PartialLog::suffixes(&shared, DIRECTORY.as_ref()).pop().unwrap());
+    let whole = TransactionLog::open(view, DIRECTORY.as_ref(), &options(), "demo", "n1");
+    assert_eq!(whole.expect(context).1, log.recovered(), "{context}");
     let entries = read_all(&log);
     let found = run.states[run.synced..]
         .iter()
@@ -182,7 +196,7 @@ fn a_crash_at_any_step_keeps_synced_saves_and_no_partial_one() {
                 let disk = SimulatedDisk::new(seed * 1000 + step);
                 disk.fail_from_change(step);
                 let created = TransactionLog::create(
-                    std::sync::Arc::new(disk.clone()),
+                    Arc::new(disk.clone()),
                     DIRECTORY.as_ref(),
                     &options(),
                     identity(),
@@ -232,12 +246,45 @@ fn repeated_crashes_keep_all_synced_saves() {
             // Recovery itself may crash, even repeatedly.
             while rng.bool() {
                 disk.fail_from_change(disk.changes() + rng.u64(..5));
-                match try_open(&disk) {
+                match reopen(&disk) {
                     Ok(_) | Err(LogError::Io { .. }) => disk.crash(rng.bool()),
                     Err(error) => panic!("{context}: {error}"),
                 }
             }
             (log, model) = check(&disk, &done, &context);
+        }
+    }
+}
+
+#[cfg(feature = "planted-bugs")]
+#[test]
+#[should_panic(expected = "torn_tail: Some")]
+fn the_crashes_find_a_write_beyond_the_limit_of_the_summary() {
+    crate::planted::plant_fault(Some(crate::planted::Fault::LogWrittenBeyondLimit));
+    repeated_crashes_keep_all_synced_saves();
+}
+
+#[test]
+fn joined_spans_give_the_same_entries_from_any_index() {
+    for seed in 0..4 {
+        let (disk, mut rng) = (SimulatedDisk::new(seed), fastrand::Rng::with_seed(seed));
+        let (mut log, mut model) = (create(&disk), Model::default());
+        for round in 1..3000 {
+            let first =
+                (model.last().0 + 1).saturating_sub(rng.u64(..40).saturating_sub(30)).max(1);
+            let truncate_from = Some(Index(first)).filter(|first| *first <= model.last());
+            let made = Save { truncate_from, ..save(first, first + rng.u64(..6) - 1, round, 50) };
+            log.append(&made).unwrap();
+            model.apply(&made);
+        }
+        let reader = try_resume(&disk).unwrap().0.reader();
+        let mut at = 0;
+        for _ in 0..3000 {
+            at = if rng.u8(..8) == 0 { rng.usize(..) } else { at } % model.entries.len();
+            let from = model.entries[at].index;
+            let read = reader.read(from, Index(from.0 + rng.u64(..20)), rng.usize(..2000)).unwrap();
+            assert!(!read.is_empty() && model.entries[at..].starts_with(&read), "seed {seed}");
+            at += read.len();
         }
     }
 }

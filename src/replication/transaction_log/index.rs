@@ -1,15 +1,25 @@
 //! The in-memory index from log entries to the on-disk records that hold them, with all truncations
 //! applied.
 //!
-//! It takes 24 bytes per record that holds entries. Truncated entries stay in their record on disk,
-//! but readers ignore every entry at or after the next record's first log index.
+//! The index lists *spans* of adjacent records. A new record is a span of its own, and spans are
+//! joined as they age. That leaves about 2,000 spans, and one for each segment and each truncation.
+//! Truncated entries stay in their record on disk, but readers ignore every entry at or after the
+//! next span's first log index.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use crate::disk::DiskFile;
 use crate::paxos::{Ballot, Entry, Index, Position};
+
+/// Spans are joined while they are smaller than the log behind them divided by this number. That
+/// bounds what a reader must skip, in proportion to what it has left to read.
+const SPAN_DIVISOR: u64 = 64;
+/// Spans are joined each time that this many have been added.
+const JOIN_EVERY_SPANS: usize = 512;
 
 /// A segment that is part of the log.
 #[derive(Clone)]
@@ -23,15 +33,22 @@ pub(super) struct Segment {
     pub end: u64,
 }
 
-/// The location of an on-disk record. The record holds the log entries from `first` up to, but
-/// excluding, the next record's `first`.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct IndexedRecord {
+/// Adjacent records of one segment, with ascending entries. They hold the log entries from `first` up
+/// to, but excluding, the next span's `first`.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) struct Span {
     pub first: Index,
     pub segment: u64,
     pub offset: u32,
-    /// The record's length, including its header.
     pub length: u32,
+    /// Whether truncated entries may follow the span's own, so that it cannot join the next span.
+    is_cut: bool,
+}
+
+impl Span {
+    pub fn end(&self) -> u64 {
+        u64::from(self.offset) + u64::from(self.length)
+    }
 }
 
 /// The effect of one record on the index. The fields are applied in order.
@@ -66,14 +83,18 @@ pub(super) fn runs_of(entries: &[Entry]) -> Vec<(Index, Ballot)> {
     runs
 }
 
-/// The in-memory index of the log entries that have not been compacted. `records` and `runs` (the
-/// run-length encoded ballots) are ordered by log index, and `records` also by segment.
+/// The in-memory index of the log entries that have not been compacted. `spans` and `runs` (the
+/// run-length encoded ballots) are ordered by log index, and `spans` also by segment.
+#[derive(Serialize, Deserialize)]
 pub(super) struct LogIndex {
     pub base: Position,
     pub last: Index,
+    #[serde(skip)]
     pub segments: BTreeMap<u64, Segment>,
-    records: VecDeque<IndexedRecord>,
+    spans: VecDeque<Span>,
     runs: VecDeque<(Index, Ballot)>,
+    /// The number of spans that were added since spans were last joined.
+    added: usize,
 }
 
 impl LogIndex {
@@ -82,8 +103,9 @@ impl LogIndex {
             base,
             last: base.index,
             segments: BTreeMap::new(),
-            records: VecDeque::new(),
+            spans: VecDeque::new(),
             runs: VecDeque::new(),
+            added: 0,
         }
     }
 
@@ -130,14 +152,19 @@ impl LogIndex {
             ));
         }
         if change.count > 0 {
-            self.records.push_back(IndexedRecord {
+            self.spans.push_back(Span {
                 first: last.index.next(),
                 segment: change.segment,
                 offset: u32::try_from(change.offset)
                     .map_err(|_| "the record's offset exceeds 4 GiB")?,
                 length: u32::try_from(change.length)
                     .map_err(|_| "the record is longer than 4 GiB")?,
+                is_cut: false,
             });
+            self.added += 1;
+            if self.added >= JOIN_EVERY_SPANS {
+                self.join_spans();
+            }
             for (first, ballot) in &change.runs {
                 if self.runs.back().is_none_or(|(_, last)| last != ballot) {
                     self.runs.push_back((*first, *ballot));
@@ -148,8 +175,29 @@ impl LogIndex {
         Ok(())
     }
 
+    fn join_spans(&mut self) {
+        let mut joined = VecDeque::<Span>::with_capacity(self.spans.len());
+        let mut later_bytes = 0;
+        for span in self.spans.iter().rev() {
+            let start = u64::from(span.offset);
+            match joined.front_mut() {
+                Some(next)
+                    if next.segment == span.segment
+                        && !span.is_cut
+                        && next.end() - start <= later_bytes / SPAN_DIVISOR =>
+                {
+                    let length = (next.end() - start) as u32;
+                    *next = Span { length, is_cut: next.is_cut, ..*span };
+                }
+                _ => joined.push_front(*span),
+            }
+            later_bytes += u64::from(span.length);
+        }
+        (self.spans, self.added) = (joined, 0);
+    }
+
     fn reset(&mut self, base: Position) {
-        self.records.clear();
+        self.spans.clear();
         self.runs.clear();
         self.base = base;
         self.last = base.index;
@@ -159,35 +207,38 @@ impl LogIndex {
         if from > self.last {
             return;
         }
-        while self.records.back().is_some_and(|location| location.first >= from) {
-            self.records.pop_back();
+        while self.spans.back().is_some_and(|span| span.first >= from) {
+            self.spans.pop_back();
         }
         while self.runs.back().is_some_and(|(first, _)| *first >= from) {
             self.runs.pop_back();
         }
+        if let Some(span) = self.spans.back_mut() {
+            span.is_cut = true;
+        }
         self.last = from.previous();
     }
 
-    /// Returns the records that hold the entries `from..=to`, until their total size reaches
-    /// `bytes_max`. Each record is paired with the index of its last entry that was not truncated.
-    /// Returns at least one record if the log contains `from`.
-    pub fn records(&self, from: Index, to: Index, bytes_max: usize) -> Vec<(IndexedRecord, Index)> {
+    /// Returns the spans that hold the entries `from..=to`, until their total size reaches
+    /// `bytes_max`. Each span is paired with the index of its last entry that was not truncated.
+    /// Returns at least one span if the log contains `from`.
+    pub fn spans(&self, from: Index, to: Index, bytes_max: usize) -> Vec<(Span, Index)> {
         let mut found = Vec::new();
         let mut bytes = 0;
         if from <= self.base.index || from > self.last {
             return found;
         }
-        let start = self.records.partition_point(|location| location.first <= from) - 1;
-        for at in start..self.records.len() {
-            let location = self.records[at];
-            if location.first > to || (bytes >= bytes_max && !found.is_empty()) {
+        let start = self.spans.partition_point(|span| span.first <= from) - 1;
+        for at in start..self.spans.len() {
+            let span = self.spans[at];
+            if span.first > to || (bytes >= bytes_max && !found.is_empty()) {
                 break;
             }
-            let last = self.records.get(at + 1).map_or(self.last, |next| next.first.previous());
-            // The first record may mostly hold entries before `from`. Its size then does not count
-            // toward `bytes_max`, so that the next record is returned too.
-            bytes += if location.first < from { 0 } else { location.length as usize };
-            found.push((location, last));
+            let last = self.spans.get(at + 1).map_or(self.last, |next| next.first.previous());
+            // The first span may mostly hold entries before `from`. Its size then does not count
+            // toward `bytes_max`, so that the next span is returned too.
+            bytes += if span.first < from { 0 } else { span.length as usize };
+            found.push((span, last));
         }
         found
     }
@@ -196,11 +247,11 @@ impl LogIndex {
     /// newest segment is never included.
     pub fn droppable(&self, below: Index) -> Vec<u64> {
         let newest = self.segments.keys().next_back().copied().unwrap_or(0);
-        let at = self.records.partition_point(|location| location.first <= below).saturating_sub(1);
+        let at = self.spans.partition_point(|span| span.first <= below).saturating_sub(1);
         let keep_from = if below > self.last {
             newest
         } else {
-            self.records.get(at).map_or(newest, |location| location.segment)
+            self.spans.get(at).map_or(newest, |span| span.segment)
         };
         self.segments.range(..keep_from.min(newest)).map(|(id, _)| *id).collect()
     }
@@ -211,10 +262,22 @@ impl LogIndex {
         let oldest = self.segments.keys().next().copied();
         assert!(oldest == Some(id), "cannot drop segment {id}; the oldest is {oldest:?}");
         let segment = self.segments.remove(&id).expect("the oldest segment exists");
-        while self.records.front().is_some_and(|location| location.segment == id) {
-            self.records.pop_front();
+        self.forget_through(id);
+        segment
+    }
+
+    /// Returns the last entry that lies in the segment `id` or before it.
+    pub fn last_through(&self, id: u64) -> Index {
+        let later = self.spans.partition_point(|span| span.segment <= id);
+        self.spans.get(later).map_or(self.last, |span| span.first.previous())
+    }
+
+    /// Removes the entries of the segments up to `id`.
+    pub fn forget_through(&mut self, id: u64) {
+        let base = self.last_through(id);
+        while self.spans.front().is_some_and(|span| span.segment <= id) {
+            self.spans.pop_front();
         }
-        let base = self.records.front().map_or(self.last, |location| location.first.previous());
         self.base = self.position_at(base).expect("the base moves within the log");
         while self.runs.get(1).is_some_and(|(first, _)| *first <= base.next()) {
             self.runs.pop_front();
@@ -224,7 +287,6 @@ impl LogIndex {
             Some((first, _)) => *first = (*first).max(base.next()),
             None => {}
         }
-        segment
     }
 
     /// Returns the total size of the segment files.
@@ -232,12 +294,11 @@ impl LogIndex {
         self.segments.values().map(|segment| segment.length_bytes).sum()
     }
 
-    /// Returns the total size of the record that holds entry `index` and of all later records.
+    /// Returns the total size of the span that holds entry `index` and of all later records.
     pub fn bytes_since(&self, index: Index) -> u64 {
-        let at = self.records.partition_point(|location| location.first <= index).saturating_sub(1);
-        let Some(location) = self.records.get(at).filter(|_| index <= self.last) else { return 0 };
-        let ends: u64 =
-            self.segments.range(location.segment..).map(|(_, segment)| segment.end).sum();
-        ends - u64::from(location.offset)
+        let at = self.spans.partition_point(|span| span.first <= index).saturating_sub(1);
+        let Some(span) = self.spans.get(at).filter(|_| index <= self.last) else { return 0 };
+        let ends: u64 = self.segments.range(span.segment..).map(|(_, segment)| segment.end).sum();
+        ends - u64::from(span.offset)
     }
 }

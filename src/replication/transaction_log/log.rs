@@ -3,8 +3,6 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use parking_lot::RwLock;
-
 use super::blocks::BlockBuffer;
 use super::encoding::{
     Checkpoint, RECORD_HEADER_BYTES, RecordKind, RecordLocation, encode_checkpoint, encode_save,
@@ -14,18 +12,22 @@ use super::index::{Change, LogIndex, Segment, runs_of};
 use super::prepare::{Preparing, SegmentPreparer};
 use super::recovery::{self, Active, Found};
 use super::segment::{
-    SEGMENT_HEADER_BYTES, SegmentHeader, remove_unfinished, segment_ids, segment_path,
+    SEGMENT_HEADER_BYTES, SegmentHeader, check_length, remove_unfinished, segment_ids, segment_path,
 };
+use super::summary::{Summary, SummaryFiles};
 use super::{Identity, LogError, Options, Reader, Recovered};
 use crate::disk::{BLOCK_BYTES, Disk};
 use crate::paxos::{DurableState, Index, Position, Save, Value};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, Fault, has_fault, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
-/// The size of the log segment that a cluster version upgrade starts. It is small, because client
+/// The size of the log segment that an upgrade or a repair starts. It is small, because client
 /// writes must wait while the new file is filled with zeros.
-const RAISE_SEGMENT_BYTES: u64 = 2 << 20;
+const SMALL_SEGMENT_BYTES: u64 = 2 << 20;
+/// The log appends this much, or a quarter of a smaller segment, between two summaries. Each costs a
+/// sync, and a start after a crash reads this much of the log.
+const SUMMARY_EVERY_BYTES: u64 = 4 << 20;
 /// A write buffer larger than this is freed after use.
 const BUFFER_BYTES_KEPT: usize = 4 << 20;
 /// An upper bound on the size of a segment's first record, which repeats the Paxos state: 256
@@ -40,7 +42,10 @@ pub struct TransactionLog {
     directory: PathBuf,
     identity: Identity,
     preparer: SegmentPreparer,
-    index: Arc<RwLock<LogIndex>>,
+    reader: Reader,
+    summaries: SummaryFiles,
+    /// A record may end beyond this offset in the active segment only after a new summary.
+    limit: u64,
     active: Active,
     /// The durable Paxos state, including updates that are encoded but not yet written.
     state: DurableState,
@@ -85,6 +90,8 @@ impl TransactionLog {
             return Err(LogError::NotEmpty(directory.to_owned()));
         }
         remove_unfinished(&*disk, directory)?;
+        let mut summaries = SummaryFiles::default();
+        summaries.remove(&*disk, directory)?;
         let segment_bytes = clamp_segment_bytes(options.segment_bytes);
         let first_bytes = clamp_segment_bytes(options.first_segment_bytes).min(segment_bytes);
         let preparer = SegmentPreparer::new(disk.clone(), directory, segment_bytes);
@@ -105,7 +112,9 @@ impl TransactionLog {
             directory: directory.to_owned(),
             identity,
             preparer,
-            index: Arc::new(RwLock::new(index)),
+            reader: Reader::new(index),
+            summaries,
+            limit: 0,
             active,
             state: checkpoint.state,
             chosen: checkpoint.chosen,
@@ -129,6 +138,27 @@ impl TransactionLog {
         cluster_id: &str,
         node_name: &str,
     ) -> Result<(Self, Recovered), LogError> {
+        Self::open_with(disk, directory, options, (cluster_id, node_name), Default::default())
+    }
+
+    /// Like [`TransactionLog::open`], but reads only the records after the log's summary, if it has one.
+    pub(crate) fn resume(
+        disk: Arc<dyn Disk>,
+        directory: &Path,
+        options: &Options,
+        owner: (&str, &str),
+    ) -> Result<(Self, Recovered), LogError> {
+        let summary = SummaryFiles::open(&*disk, directory)?;
+        Self::open_with(disk, directory, options, owner, summary)
+    }
+
+    fn open_with(
+        disk: Arc<dyn Disk>,
+        directory: &Path,
+        options: &Options,
+        (cluster_id, node_name): (&str, &str),
+        (mut summaries, summary): (SummaryFiles, Option<Summary>),
+    ) -> Result<(Self, Recovered), LogError> {
         let identity = recovery::read_identity(&*disk, directory)?
             .ok_or_else(|| LogError::Empty(directory.to_owned()))?;
         if identity.cluster_id != cluster_id || identity.node_name != node_name {
@@ -141,8 +171,11 @@ impl TransactionLog {
             });
         }
         remove_unfinished(&*disk, directory)?;
-        let found = recovery::recover(&*disk, directory, &identity)?;
-        let Found { index, active, state, chosen, torn_tail } = found;
+        let found = recovery::recover(&*disk, directory, &identity, summary)?;
+        let Found { index, active, state, chosen, torn_tail, has_used_summary } = found;
+        if !has_used_summary {
+            summaries.remove(&*disk, directory)?;
+        }
         let chosen = chosen.min(index.last).max(index.base.index);
         let segment_bytes = clamp_segment_bytes(options.segment_bytes);
         let preparer = SegmentPreparer::new(disk.clone(), directory, segment_bytes);
@@ -153,7 +186,9 @@ impl TransactionLog {
             identity,
             preparer,
             last: index.last_position(),
-            index: Arc::new(RwLock::new(index)),
+            reader: Reader::new(index),
+            summaries,
+            limit: 0,
             active,
             state,
             chosen,
@@ -168,7 +203,7 @@ impl TransactionLog {
     /// Returns the state that reopening the log would recover, assuming that all appends are
     /// durable.
     pub fn recovered(&self) -> Recovered {
-        let index = self.index.read();
+        let index = self.reader.index.read();
         Recovered {
             identity: self.identity.clone(),
             state: self.state.clone(),
@@ -184,6 +219,7 @@ impl TransactionLog {
     /// cluster membership yet, because any other log holds Paxos promises. An interrupted wipe can
     /// be repeated.
     pub fn wipe(disk: &dyn Disk, directory: &Path) -> Result<(), LogError> {
+        SummaryFiles::default().remove(disk, directory)?;
         for id in segment_ids(disk, directory)? {
             remove_durably(disk, directory, id)?;
         }
@@ -197,7 +233,7 @@ impl TransactionLog {
 
     /// Returns a reader that can be used on any thread.
     pub fn reader(&self) -> Reader {
-        Reader::new(self.index.clone())
+        self.reader.clone()
     }
 
     /// Returns a handle for preallocating segments, which can be used on any thread.
@@ -267,14 +303,22 @@ impl TransactionLog {
     /// See [`TransactionLog::sync`].
     pub fn compact(&mut self, below: Index) -> Result<(), LogError> {
         self.guarded(|log| {
-            let ids = log.index.read().droppable(below);
+            let ids = log.reader.index.read().droppable(below);
             if ids.is_empty() {
                 return Ok(());
             }
             log.sync_active()?;
             for id in ids {
-                let segment = log.index.write().drop_oldest(id);
-                log.preparer.retire(id, segment)?;
+                let segment = log.reader.index.write().drop_oldest(id);
+                // Only a file that is whole may become a segment again.
+                if log.reader.findings.lock().segments.contains_key(&id)
+                    || check_length(&*segment.file, &segment.path, segment.length_bytes).is_err()
+                {
+                    remove_durably(&*log.disk, &log.directory, id)?;
+                    tracing::warn!(file = %segment.path.display(), "removed a damaged log segment, which a snapshot has replaced");
+                } else {
+                    log.preparer.retire(id, segment)?;
+                }
             }
             Ok(())
         })
@@ -293,14 +337,33 @@ impl TransactionLog {
         }
         self.guarded(|log| {
             log.active.cluster_version = version;
-            let bytes = log.active.segment.length_bytes.min(RAISE_SEGMENT_BYTES);
-            log.begin_segment(bytes.max(log.segment_bytes_for(0)))
+            log.begin_small_segment()
         })
+    }
+
+    /// Starts a new segment if the active one is damaged, so that a compaction can remove that. While
+    /// the disk has no room for a segment, this does nothing.
+    #[doc(hidden)]
+    pub fn leave_damaged_segment(&mut self) -> Result<(), LogError> {
+        let has_room = || {
+            let free_bytes = self.disk.bytes_free(&self.directory).unwrap_or(0);
+            free_bytes >= 2 * self.preparer.next_bytes()
+        };
+        if self.reader.damage().is_some_and(|damage| damage.is_active) && has_room() {
+            self.guarded(Self::begin_small_segment)?;
+        }
+        Ok(())
+    }
+
+    /// Syncs the log and records where it ends, so that the next start reads none of its records.
+    #[doc(hidden)]
+    pub fn record_end(&mut self) -> Result<(), LogError> {
+        self.guarded(|log| log.summarize(log.active.end))
     }
 
     /// Returns the position before the first entry.
     pub fn base(&self) -> Position {
-        self.index.read().base
+        self.reader.index.read().base
     }
 
     /// Returns the position of the last entry or, if the log is empty, the position that the first
@@ -316,12 +379,12 @@ impl TransactionLog {
 
     /// Returns the total size of the log's files, including preallocated ones.
     pub fn bytes_on_disk(&self) -> u64 {
-        self.index.read().bytes_on_disk() + self.preparer.bytes_on_disk()
+        self.reader.index.read().bytes_on_disk() + self.preparer.bytes_on_disk()
     }
 
     /// Returns the approximate size of the records that hold the entries from `index` on.
     pub fn bytes_since(&self, index: Index) -> u64 {
-        self.index.read().bytes_since(index)
+        self.reader.index.read().bytes_since(index)
     }
 
     fn guarded(
@@ -355,10 +418,10 @@ impl TransactionLog {
         let mut start = pending.bytes.len();
         encode_save(&mut pending.bytes, save, after);
         let length = (pending.bytes.len() - start) as u64;
-        if self.active.end + start as u64 + length > self.active.segment.length_bytes {
+        if self.active.end + start as u64 + length > self.limit {
             let record = pending.bytes.split_off(start);
             self.write(pending)?;
-            self.next_segment(length)?;
+            self.make_room(length)?;
             pending.bytes = record;
             start = 0;
         }
@@ -388,7 +451,7 @@ impl TransactionLog {
 
     /// Returns the log's last position once the reset and truncation in `save` are applied.
     fn after_truncation(&self, save: &Save) -> Position {
-        let index = self.index.read();
+        let index = self.reader.index.read();
         let (base, last) = match save.reset_to {
             Some(position) => (position, position),
             None => (index.base, self.last),
@@ -419,7 +482,7 @@ impl TransactionLog {
         self.active.end = end;
         pending.bytes.clear();
         self.preparer.note_active(self.active.end, segment.length_bytes);
-        let mut index = self.index.write();
+        let mut index = self.reader.index.write();
         for change in pending.changes.drain(..) {
             if let Err(reason) = index.apply(&change) {
                 panic!("a written record does not continue the log: {reason}");
@@ -444,6 +507,38 @@ impl TransactionLog {
         Ok(())
     }
 
+    /// Raises the limit for a record of `record_bytes`, in a new segment if necessary.
+    fn make_room(&mut self, record_bytes: u64) -> Result<(), LogError> {
+        if self.active.end + record_bytes > self.active.segment.length_bytes {
+            self.next_segment(record_bytes)?;
+        }
+        let length_bytes = self.active.segment.length_bytes;
+        let limit = self.active.end + record_bytes + SUMMARY_EVERY_BYTES.min(length_bytes / 4);
+        self.summarize(limit.next_multiple_of(BLOCK_BYTES).min(length_bytes))
+    }
+
+    /// Writes a summary that allows records up to the offset `limit`. No record may be pending.
+    fn summarize(&mut self, limit: u64) -> Result<(), LogError> {
+        self.sync_active()?;
+        let stated = if has_fault(Fault::LogWrittenBeyondLimit) { self.active.end } else { limit };
+        let (incarnation, checkpoint) = (self.identity.incarnation, self.checkpoint());
+        let summary = Summary::encode(incarnation, stated, &checkpoint, &self.reader.index.read());
+        self.summaries.write(&*self.disk, &self.directory, &summary)?;
+        self.limit = limit;
+        Ok(())
+    }
+
+    fn checkpoint(&self) -> Checkpoint {
+        let (previous_end, state) = (self.active.end, self.state.clone());
+        Checkpoint { last: self.last, chosen: self.chosen, previous_end, state }
+    }
+
+    fn begin_small_segment(&mut self) -> Result<(), LogError> {
+        let bytes = self.active.segment.length_bytes.min(SMALL_SEGMENT_BYTES);
+        self.begin_segment(bytes.max(self.segment_bytes_for(0)))?;
+        self.make_room(0)
+    }
+
     /// Rolls over to a new segment that is large enough for a record of `record_bytes`.
     fn next_segment(&mut self, record_bytes: u64) -> Result<(), LogError> {
         self.begin_segment(self.segment_bytes_for(record_bytes).max(self.preparer.next_bytes()))?;
@@ -461,12 +556,7 @@ impl TransactionLog {
     /// Rolls over to a new segment of at least `wanted` bytes.
     fn begin_segment(&mut self, wanted: u64) -> Result<(), LogError> {
         self.sync_active()?;
-        let checkpoint = Checkpoint {
-            last: self.last,
-            chosen: self.chosen,
-            previous_end: self.active.end,
-            state: self.state.clone(),
-        };
+        let checkpoint = self.checkpoint();
         self.active = self.preparer.take(wanted, |preparing| {
             start_segment(
                 &*self.disk,
@@ -479,7 +569,7 @@ impl TransactionLog {
             )
         })?;
         self.preparer.note_active(self.active.end, self.active.segment.length_bytes);
-        self.index.write().segments.insert(self.active.id, self.active.segment.clone());
+        self.reader.index.write().segments.insert(self.active.id, self.active.segment.clone());
         Ok(())
     }
 }

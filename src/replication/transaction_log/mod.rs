@@ -15,6 +15,9 @@
 //!   Corruption before the highest such offset may affect acknowledged data, so opening fails.
 //!   Corruption from that offset on is treated as a torn write that was never acknowledged, and is
 //!   overwritten with zeros.
+//! - The summary describes only synced records, and no record ends beyond the limit that it states.
+//!   A start therefore reads only what lies between the two.
+//! - Every read verifies the records that it returns.
 //! - After a failed write or sync, all further calls fail. A failed sync is never retried.
 //! - Truncation is logical and written bytes never change, so readers hold no lock during I/O. The
 //!   last partial block is rewritten with identical contents when more records are appended.
@@ -23,6 +26,7 @@
 //! files. The caller also manages the reserve of disk space and decides how far to compact.
 
 mod blocks;
+mod damage;
 mod encoding;
 mod error;
 mod index;
@@ -32,14 +36,19 @@ mod prepare;
 mod reader;
 mod recovery;
 mod segment;
+mod summary;
+mod window;
 
 #[cfg(test)]
 mod crash_tests;
 #[cfg(test)]
 mod damage_tests;
 #[cfg(test)]
+mod summary_tests;
+#[cfg(test)]
 mod tests;
 
+pub(crate) use damage::CheckPosition;
 pub use error::LogError;
 pub use log::TransactionLog;
 pub use partial::PartialLog;

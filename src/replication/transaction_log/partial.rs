@@ -71,6 +71,8 @@ impl Disk for PartialLog {
         if !self.holds(path) {
             return self.disk.open(path, how);
         }
+        // A new summary is only written, so a segment that ignores writes can stand in for it.
+        let path = if how == Open::CreateNew { &self.directory.join(&self.names[0]) } else { path };
         let end = self.cut.as_ref().filter(|(file, _)| file == path).map(|(_, offset)| *offset);
         Ok(Arc::new(PartialSegment { file: self.disk.open(path, Open::Read)?, end }))
     }

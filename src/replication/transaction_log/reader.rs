@@ -1,27 +1,60 @@
 //! Reads entries from the log, concurrently with the writer.
 
-use std::path::Path;
+use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
 use super::LogError;
-use super::encoding::{
-    RECORD_HEADER_BYTES, RecordHeader, RecordKind, RecordLocation, decode_save, entry_at,
-};
-use super::index::{IndexedRecord, LogIndex, Segment};
+use super::damage::{Findings, bad_record};
+use super::encoding::{RECORD_ALIGNMENT, RECORD_HEADER_BYTES, decode_save, entry_at};
+use super::index::{LogIndex, Segment, Span};
+use super::window::Window;
 use crate::paxos::{Entry, Index, Position};
+
+/// The number of sequential readers, such as followers and backups, that never search a span twice.
+const BOOKMARKS_MAX: usize = 32;
 
 /// A reader of the log. It sees all appended entries, synced or not, and is cheap to clone.
 #[derive(Clone)]
 pub struct Reader {
-    index: Arc<RwLock<LogIndex>>,
+    pub(super) index: Arc<RwLock<LogIndex>>,
+    pub(super) findings: Arc<Mutex<Findings>>,
+    /// The newest is last.
+    bookmarks: Arc<Mutex<VecDeque<Bookmark>>>,
+}
+
+/// The record at which a read has ended. The earlier records of its span end before the entry `next`.
+#[derive(Clone, Copy)]
+struct Bookmark {
+    segment: u64,
+    offset: u64,
+    next: Index,
+}
+
+/// The entries of a read in progress.
+struct Collected {
+    entries: Vec<Entry>,
+    next: Index,
+    bytes_left: usize,
+    is_full: bool,
+}
+
+impl Collected {
+    fn add(&mut self, entry: Entry) {
+        let left = self.bytes_left.checked_sub(entry.value.size_bytes());
+        (self.bytes_left, self.is_full) = (left.unwrap_or(0), left.is_none());
+        if !self.is_full || self.entries.is_empty() {
+            self.next = entry.index.next();
+            self.entries.push(entry);
+        }
+    }
 }
 
 impl Reader {
-    pub(super) fn new(index: Arc<RwLock<LogIndex>>) -> Self {
-        Reader { index }
+    pub(super) fn new(index: LogIndex) -> Self {
+        let (findings, bookmarks) = Default::default();
+        Reader { index: Arc::new(RwLock::new(index)), findings, bookmarks }
     }
 
     /// Returns the position (index and ballot) that precedes the first entry still in the log.
@@ -61,67 +94,88 @@ impl Reader {
     ///
     /// # Errors
     /// [`LogError::Gone`] if `from` was compacted. [`LogError::Damaged`] if the data on disk is
-    /// corrupt, in which case the node must stop.
+    /// corrupt. The log remembers that, so that the node can replace the segment.
     pub fn read(&self, from: Index, to: Index, bytes_max: usize) -> Result<Vec<Entry>, LogError> {
-        let records: Vec<(IndexedRecord, Index, Segment)> = {
+        let spans: Vec<(Span, Index, Segment)> = {
             let index = self.index.read();
             if from <= index.base.index {
                 return Err(LogError::Gone { base: index.base });
             }
-            let with_segment = |(location, last): (IndexedRecord, Index)| {
-                (location, last, index.segments[&location.segment].clone())
-            };
-            index.records(from, to, bytes_max).into_iter().map(with_segment).collect()
+            let with_segment =
+                |(span, last): (Span, Index)| (span, last, index.segments[&span.segment].clone());
+            index.spans(from, to, bytes_max).into_iter().map(with_segment).collect()
         };
-        let mut entries: Vec<Entry> = Vec::new();
-        let mut bytes = 0;
-        for (location, last, segment) in records {
-            let body = read_body(&segment, location)?;
-            let mut full = false;
-            let save = decode_save(&body, |index, ballot, value| {
-                if full || index < from || index > to || index > last {
-                    return;
-                }
-                let entry = entry_at(&body, index, ballot, &value);
-                bytes += entry.value.size_bytes();
-                full = bytes > bytes_max && !entries.is_empty();
-                if !full {
-                    entries.push(entry);
-                }
-            });
-            if save.is_none() {
-                return Err(bad_record(&segment.path, location));
-            }
-            if full {
+        let mut collected =
+            Collected { entries: Vec::new(), next: from, bytes_left: bytes_max, is_full: false };
+        for (span, last, segment) in spans {
+            self.read_span(&segment, span, last, to, &mut collected)
+                .map_err(|error| self.note_failure(span.segment, collected.next, error))?;
+            if collected.is_full {
                 break;
             }
         }
-        Ok(entries)
+        Ok(collected.entries)
     }
-}
 
-fn read_body(segment: &Segment, location: IndexedRecord) -> Result<Bytes, LogError> {
-    let mut record = vec![0; location.length as usize];
-    let count = segment
-        .file
-        .read_at(&mut record, u64::from(location.offset))
-        .map_err(|e| LogError::io("read", &segment.path, e))?;
-    let record = Bytes::from(record);
-    if count < record.len() {
-        return Err(bad_record(&segment.path, location));
+    /// Collects the entries up to `to` from a span that ends with the entry `last`.
+    fn read_span(
+        &self,
+        segment: &Segment,
+        span: Span,
+        last: Index,
+        to: Index,
+        collected: &mut Collected,
+    ) -> Result<(), LogError> {
+        let mut window = Window::new(segment, span.segment, span.end());
+        let (mut offset, to) = (self.start_in(span, collected.next), to.min(last));
+        let mut damaged_at = None;
+        while collected.next <= to && !collected.is_full {
+            let lost = move || bad_record(segment, damaged_at.unwrap_or(offset));
+            let Some((_, body)) = window.record(offset)? else {
+                if offset >= span.end() {
+                    return Err(lost());
+                }
+                // Damage in the records before the wanted ones must not hide those.
+                damaged_at.get_or_insert(offset);
+                offset += RECORD_ALIGNMENT as u64;
+                continue;
+            };
+            let mut has_more = false;
+            let save = decode_save(&body, |index, ballot, value| {
+                if index == collected.next && index <= to && !collected.is_full {
+                    collected.add(entry_at(&body, index, ballot, &value));
+                }
+                has_more = index >= collected.next;
+            });
+            if save.is_none_or(|save| save.after.index >= collected.next) {
+                return Err(lost());
+            }
+            if !has_more {
+                offset += (RECORD_HEADER_BYTES + body.len()) as u64;
+            }
+        }
+        if collected.next <= last {
+            let mut bookmarks = self.bookmarks.lock();
+            if bookmarks.len() == BOOKMARKS_MAX {
+                bookmarks.pop_front();
+            }
+            bookmarks.push_back(Bookmark { segment: span.segment, offset, next: collected.next });
+        }
+        Ok(())
     }
-    let at = RecordLocation {
-        segment: location.segment,
-        seed: segment.seed,
-        offset: u64::from(location.offset),
-    };
-    let body = record.slice(RECORD_HEADER_BYTES..);
-    RecordHeader::decode(&record[..RECORD_HEADER_BYTES], at)
-        .filter(|header| header.kind == RecordKind::Save && header.matches(&body))
-        .map(|_| body)
-        .ok_or_else(|| bad_record(&segment.path, location))
-}
 
-fn bad_record(path: &Path, location: IndexedRecord) -> LogError {
-    LogError::damaged(path, u64::from(location.offset), "a record changed after it was written")
+    /// Returns the offset from which to search `span` for the entry `wanted`, and uses its bookmark up.
+    fn start_in(&self, span: Span, wanted: Index) -> u64 {
+        let (mut bookmarks, offsets) = (self.bookmarks.lock(), span.offset.into()..span.end());
+        let usable = bookmarks.iter().enumerate().filter(|(_, mark)| {
+            mark.segment == span.segment && offsets.contains(&mark.offset) && mark.next <= wanted
+        });
+        let Some((at, &nearest)) = usable.max_by_key(|(_, mark)| mark.next) else {
+            return offsets.start;
+        };
+        if nearest.next == wanted {
+            bookmarks.remove(at);
+        }
+        nearest.offset
+    }
 }

@@ -1,5 +1,5 @@
-//! Recovers the log from disk: verifies every record, rebuilds the in-memory index and discards a
-//! torn tail.
+//! Recovers the log from disk: verifies every record that the summary does not cover, completes the
+//! in-memory index and discards a torn tail.
 //!
 //! All segments except the last were fully synced, so any error in them is corruption. Each record
 //! stores the offset up to which its segment had been synced. In the last segment, damage before
@@ -8,6 +8,7 @@
 //!
 //! Files are read in bounded windows, and a length is used only after its checksum is verified.
 
+use std::ops::Range;
 use std::path::Path;
 
 use super::encoding::{
@@ -15,13 +16,16 @@ use super::encoding::{
     decode_checkpoint, decode_save,
 };
 use super::index::{Change, LogIndex, Segment, extend_runs};
-use super::segment::{SEGMENT_HEADER_BYTES, SegmentHeader, segment_ids, segment_path};
+use super::segment::{
+    SEGMENT_HEADER_BYTES, SegmentHeader, check_length, segment_ids, segment_path,
+};
+use super::summary::Summary;
+use super::window::{WINDOW_BYTES, Window};
 use super::{Identity, LogError, TornTail};
 use crate::disk::{Disk, DiskFile, Open, write_zeros};
 use crate::paxos::{DurableState, Index};
 use crate::planted::{Bug, plants};
 
-const WINDOW_BYTES: usize = 1 << 20;
 const RECORD_HEADER: u64 = RECORD_HEADER_BYTES as u64;
 const RECORDS_START: u64 = SEGMENT_HEADER_BYTES as u64;
 
@@ -32,17 +36,73 @@ pub(super) struct Found {
     pub state: DurableState,
     pub chosen: Index,
     pub torn_tail: Option<TornTail>,
+    pub has_used_summary: bool,
 }
 
 pub(super) fn read_identity(
     disk: &dyn Disk,
     directory: &Path,
 ) -> Result<Option<Identity>, LogError> {
-    let Some(id) = segment_ids(disk, directory)?.first().copied() else { return Ok(None) };
+    let ids = segment_ids(disk, directory)?;
+    let Some((first, last)) = ids.first().zip(ids.last()) else { return Ok(None) };
+    // A start may not need the first segment.
+    let (header, _) = read_header(disk, directory, *first)
+        .or_else(|error| read_header(disk, directory, *last).map_err(|_| error))?;
+    Ok(Some(header.identity))
+}
+
+fn read_header(
+    disk: &dyn Disk,
+    directory: &Path,
+    id: u64,
+) -> Result<(SegmentHeader, u32), LogError> {
     let path = segment_path(directory, id);
     let file = disk.open(&path, Open::Read).map_err(|e| LogError::io("open", &path, e))?;
-    let (header, _) = SegmentHeader::read(&*file, &path)?;
-    Ok(Some(header.identity))
+    SegmentHeader::read(&*file, &path)
+}
+
+fn missing_segment(directory: &Path, id: u64) -> LogError {
+    LogError::damaged(&segment_path(directory, id), 0, "this segment is missing")
+}
+
+/// The part of a segment that can hold records which are still to be replayed.
+#[derive(Clone, Copy)]
+struct Unread {
+    segment: u64,
+    start: u64,
+    limit: u64,
+}
+
+/// Returns the state that `summary` describes and where it ends, unless it does not belong to the
+/// segments `ids`. The segments before its last one are opened but not read.
+fn resume(
+    disk: &dyn Disk,
+    directory: &Path,
+    ids: &[u64],
+    summary: Summary,
+) -> Result<Option<(Replay, Unread)>, LogError> {
+    let oldest = ids.first().filter(|id| summary.segments.contains_key(id));
+    let (Some(&oldest), Some((&newest, &(seed, _, start))), Some(checkpoint)) =
+        (oldest, summary.segments.last_key_value(), summary.checkpoint())
+    else {
+        return Ok(None);
+    };
+    if !ids.contains(&newest) {
+        return Err(missing_segment(directory, newest));
+    }
+    if read_header(disk, directory, newest)?.1 != seed {
+        return Ok(None);
+    }
+    let mut index = summary.index;
+    index.forget_through(oldest - 1);
+    for (&id, &(seed, length_bytes, end)) in summary.segments.range(oldest..newest) {
+        let path = segment_path(directory, id);
+        let file = disk.open(&path, Open::Read).map_err(|e| LogError::io("open", &path, e))?;
+        index.segments.insert(id, Segment { file, path, seed, length_bytes, end });
+    }
+    let replay =
+        Replay { index, state: checkpoint.state, chosen: checkpoint.chosen, previous_end: None };
+    Ok(Some((replay, Unread { segment: newest, start, limit: summary.limit })))
 }
 
 /// Recovers the log in `directory`, which must contain at least one segment.
@@ -50,24 +110,32 @@ pub(super) fn recover(
     disk: &dyn Disk,
     directory: &Path,
     identity: &Identity,
+    summary: Option<Summary>,
 ) -> Result<Found, LogError> {
     // The previous run may have renamed a segment without syncing the directory.
     disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))?;
     let ids = segment_ids(disk, directory)?;
-    let mut replay = Replay {
+    if let Some(pair) = ids.windows(2).find(|pair| pair[0] + 1 != pair[1]) {
+        return Err(missing_segment(directory, pair[0] + 1));
+    }
+    let summary = summary.filter(|summary| summary.incarnation == identity.incarnation);
+    let resumed = summary.map_or(Ok(None), |summary| resume(disk, directory, &ids, summary))?;
+    let (replay, resumed_at) = resumed.unzip();
+    let mut replay = replay.unwrap_or_else(|| Replay {
         index: LogIndex::new(Default::default()),
         state: DurableState::default(),
         chosen: Index(0),
         previous_end: None,
-    };
+    });
     let mut tail = None;
     let mut cluster_version = 1;
     for (at, id) in ids.iter().copied().enumerate() {
         let path = segment_path(directory, id);
-        if at > 0 && ids[at - 1] + 1 != id {
-            let missing = segment_path(directory, ids[at - 1] + 1);
-            return Err(LogError::damaged(&missing, 0, "this segment is missing"));
-        }
+        let unread = match resumed_at {
+            Some(unread) if id < unread.segment => continue,
+            Some(unread) if id == unread.segment => unread,
+            _ => Unread { segment: id, start: RECORDS_START, limit: u64::MAX },
+        };
         let is_last = at + 1 == ids.len();
         let how = if is_last { Open::Write } else { Open::Read };
         let file = disk.open(&path, how).map_err(|e| LogError::io("open", &path, e))?;
@@ -77,12 +145,15 @@ pub(super) fn recover(
         cluster_version = header.cluster_version;
         let mut segment = Segment { file, path, seed, length_bytes, end: 0 };
         let mut scan = Scan::new(&segment, id);
-        let end = scan.replay_records(&mut replay)?;
+        let end = scan.replay_records(unread.start, &mut replay)?;
+        // In a copy of a running node's directory, the summary can be older than the segment.
+        let tail_end =
+            if end <= unread.limit { unread.limit.min(length_bytes) } else { length_bytes };
         // A file that was reused from an older segment has stale data after its records, so
         // non-zero bytes there do not indicate damage. A missing record is detected later instead:
         // the next segment's first record stores where this segment ended.
         let remainder = match is_last || header.is_zeroed {
-            true => scan.examine_tail(end, header.is_zeroed)?,
+            true => scan.examine_tail(end, tail_end, header.is_zeroed)?,
             false => Tail::NONE,
         };
         let synced = scan.synced;
@@ -96,13 +167,18 @@ pub(super) fn recover(
         segment.end = end;
         replay.previous_end = Some(end);
         if is_last {
-            tail = Some((id, segment.clone(), synced.min(end), remainder.damaged_to));
+            tail = Some((
+                id,
+                segment.clone(),
+                synced.clamp(unread.start, end)..tail_end,
+                remainder.damaged_to,
+            ));
         }
         replay.index.segments.insert(id, segment);
     }
-    let (id, segment, synced, damaged_to) =
+    let (id, segment, unsynced, damaged_to) =
         tail.ok_or_else(|| LogError::Empty(directory.to_owned()))?;
-    let torn_tail = make_durable(&segment, synced, damaged_to)?;
+    let torn_tail = make_durable(&segment, unsynced, damaged_to)?;
     let end = segment.end;
     Ok(Found {
         index: replay.index,
@@ -110,6 +186,7 @@ pub(super) fn recover(
         state: replay.state,
         chosen: replay.chosen,
         torn_tail,
+        has_used_summary: resumed_at.is_some(),
     })
 }
 
@@ -129,15 +206,10 @@ fn check_header(
             format!("the header has the identity {:?} instead of {identity:?}", header.identity);
         return Err(LogError::damaged(path, 32, reason));
     }
-    let length = file.length().map_err(|e| LogError::io("read the length of", path, e))?;
-    if length < header.length_bytes {
-        let reason = format!("the file is truncated; it should have {} bytes", header.length_bytes);
-        return Err(LogError::damaged(path, length, reason));
-    }
-    Ok(())
+    check_length(file, path, header.length_bytes)
 }
 
-/// Rewrites the possibly unsynced records, overwrites the rest of the segment with zeros, and
+/// Rewrites the records in `unsynced`, overwrites the rest of that range with zeros, and
 /// syncs.
 ///
 /// A sync alone is not enough. If a sync failed before the restart, the kernel may consider the
@@ -146,12 +218,12 @@ fn check_header(
 /// cache, while the disk still holds the old tail.
 fn make_durable(
     segment: &Segment,
-    synced: u64,
+    unsynced: Range<u64>,
     damaged_to: Option<u64>,
 ) -> Result<Option<TornTail>, LogError> {
     let Segment { file, path, end, .. } = segment;
     let failed = |action| move |e| LogError::io(action, path, e);
-    let mut at = synced.max(RECORDS_START);
+    let mut at = unsynced.start;
     let mut buffer = vec![0; WINDOW_BYTES.min((end - at.min(*end)) as usize)];
     while at < *end {
         let count = buffer.len().min((end - at) as usize);
@@ -162,7 +234,7 @@ fn make_durable(
         file.write_at(&buffer[..count], at).map_err(failed("write"))?;
         at += count as u64;
     }
-    let rest_bytes = segment.length_bytes - *end;
+    let rest_bytes = unsynced.end - *end;
     write_zeros(&|zeros, at| file.write_at(zeros, at), *end, rest_bytes)
         .map_err(failed("write"))?;
     file.sync().map_err(failed("sync"))?;
@@ -248,69 +320,29 @@ struct Scan<'a> {
     /// Each record stores how far the segment was synced when it was written. This is the highest
     /// such offset seen so far.
     synced: u64,
-    window: Vec<u8>,
-    window_start: u64,
+    window: Window<'a>,
 }
 
 impl<'a> Scan<'a> {
     fn new(segment: &'a Segment, id: u64) -> Self {
-        Scan { segment, id, synced: 0, window: Vec::new(), window_start: 0 }
+        Scan { segment, id, synced: 0, window: Window::new(segment, id, segment.length_bytes) }
     }
 
-    /// Returns `length` bytes at `offset`, or `None` if they extend past the end of the segment.
-    fn get(&mut self, offset: u64, length: usize) -> Result<Option<&[u8]>, LogError> {
-        let Segment { file, path, length_bytes, .. } = self.segment;
-        if offset + length as u64 > *length_bytes {
-            return Ok(None);
-        }
-        let window_end = self.window_start + self.window.len() as u64;
-        if offset < self.window_start || offset + length as u64 > window_end {
-            let wanted = length.max(WINDOW_BYTES).min((length_bytes - offset) as usize);
-            self.window.resize(wanted, 0);
-            self.window_start = offset;
-            let count = file
-                .read_at(&mut self.window, offset)
-                .map_err(|e| LogError::io("read", path, e))?;
-            if count < wanted {
-                return Err(LogError::damaged(
-                    path,
-                    offset + count as u64,
-                    "the file is truncated",
-                ));
-            }
-        }
-        let at = (offset - self.window_start) as usize;
-        Ok(Some(&self.window[at..at + length]))
-    }
-
-    fn location(&self, offset: u64) -> RecordLocation {
-        RecordLocation { segment: self.id, seed: self.segment.seed, offset }
-    }
-
-    /// Replays the records up to the first invalid one, and returns their end offset.
-    fn replay_records(&mut self, replay: &mut Replay) -> Result<u64, LogError> {
+    /// Replays the records from `offset` up to the first invalid one, and returns their end offset.
+    fn replay_records(&mut self, mut offset: u64, replay: &mut Replay) -> Result<u64, LogError> {
         let (id, path) = (self.id, &self.segment.path);
-        let mut offset = RECORDS_START;
-        loop {
-            let location = self.location(offset);
-            let Some(bytes) = self.get(offset, RECORD_HEADER_BYTES)? else { break };
-            let Some(header) = RecordHeader::decode(bytes, location) else { break };
+        while let Some((header, body)) = self.window.record(offset)? {
             self.synced = self.synced.max(header.synced_offset);
-            let body_start = offset + RECORD_HEADER;
-            let Some(body) = self.get(body_start, header.body_bytes)? else { break };
-            if !header.matches(body) {
-                break;
-            }
             // The checksum is valid, so the record was written completely. If its contents are
             // inconsistent, that is corruption rather than a torn write.
             let is_first = offset == RECORDS_START;
             let taken = match header.kind {
-                RecordKind::Checkpoint if is_first => replay.checkpoint(body),
-                RecordKind::Save if !is_first => replay.save(body, id, offset),
+                RecordKind::Checkpoint if is_first => replay.checkpoint(&body),
+                RecordKind::Save if !is_first => replay.save(&body, id, offset),
                 _ => Err("a segment must start with a checkpoint and contain no other".to_owned()),
             };
             taken.map_err(|reason| LogError::damaged(path, offset, reason))?;
-            offset = body_start + header.body_bytes as u64;
+            offset += RECORD_HEADER + header.body_bytes as u64;
         }
         if offset == RECORDS_START {
             // The first record was synced before the file was renamed to a segment, so it cannot be
@@ -323,16 +355,16 @@ impl<'a> Scan<'a> {
     /// Examines the bytes after the last valid record, to tell a torn write from corruption. Finds
     /// where the non-zero data ends, and checks the synced offset stored in any record found there.
     /// A reused file also holds records of an older segment there.
-    fn examine_tail(&mut self, end: u64, is_zeroed: bool) -> Result<Tail, LogError> {
+    fn examine_tail(&mut self, end: u64, limit: u64, is_zeroed: bool) -> Result<Tail, LogError> {
         let length_bytes = self.segment.length_bytes;
         let mut damaged_to = None;
         let mut first_byte = None;
         let mut offset = end;
-        while offset < length_bytes {
-            let count = (WINDOW_BYTES - RECORD_HEADER_BYTES).min((length_bytes - offset) as usize);
+        while offset < limit {
+            let count = (WINDOW_BYTES - RECORD_HEADER_BYTES).min((limit - offset) as usize);
             let overlap = RECORD_HEADER_BYTES.min((length_bytes - offset) as usize - count);
-            let location = self.location(offset);
-            let Some(bytes) = self.get(offset, count + overlap)? else { break };
+            let location = self.window.location(offset);
+            let Some(bytes) = self.window.get(offset, count + overlap)? else { break };
             let mut highest_synced = 0;
             if let Some(last) = bytes[..count].iter().rposition(|byte| *byte != 0) {
                 if is_zeroed {

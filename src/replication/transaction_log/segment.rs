@@ -13,6 +13,9 @@ pub(super) const PREPARING_NAME: &str = "next.preparing";
 /// The file name suffix of spare files, which are kept for reuse as log segments. The name is a
 /// sequence number followed by this suffix.
 const SPARE_SUFFIX: &str = ".spare";
+/// The two files of the summary. Releases before 0.7.0 take them for spares, and delete them before
+/// they write. So a summary never outlives a writer that ignores its limit.
+pub(super) const SUMMARY_NAMES: [&str; 2] = ["summary.0.spare", "summary.1.spare"];
 
 const MAGIC: [u8; 8] = *b"arakolog";
 /// The highest cluster version whose log segments this program can read. Cluster version `n` has
@@ -66,7 +69,9 @@ pub(super) fn segment_ids(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>,
 pub(super) fn remove_unfinished(disk: &dyn Disk, directory: &Path) -> Result<(), LogError> {
     let names = disk.list(directory).map_err(|e| LogError::io("list", directory, e))?;
     for name in names {
-        if name != PREPARING_NAME && !name.ends_with(SPARE_SUFFIX) {
+        if name != PREPARING_NAME && !name.ends_with(SPARE_SUFFIX)
+            || SUMMARY_NAMES.contains(&&*name)
+        {
             continue;
         }
         let path = directory.join(name);
@@ -146,6 +151,20 @@ impl SegmentHeader {
         };
         Ok((header, crc))
     }
+}
+
+/// Fails if `file` is shorter than `length_bytes`.
+pub(super) fn check_length(
+    file: &dyn DiskFile,
+    path: &Path,
+    length_bytes: u64,
+) -> Result<(), LogError> {
+    let length = file.length().map_err(|e| LogError::io("read the length of", path, e))?;
+    if length < length_bytes {
+        let reason = format!("the file is truncated; it should have {length_bytes} bytes");
+        return Err(LogError::damaged(path, length, reason));
+    }
+    Ok(())
 }
 
 fn u32_at(block: &[u8], at: usize) -> u32 {

@@ -36,6 +36,10 @@ pub(super) fn try_open(disk: &SimulatedDisk) -> Result<(TransactionLog, Recovere
     TransactionLog::open(disk, Path::new(DIRECTORY), &options(), "demo", "n1")
 }
 
+pub(super) fn try_resume(disk: &SimulatedDisk) -> Result<(TransactionLog, Recovered), LogError> {
+    TransactionLog::resume(Arc::new(disk.clone()), Path::new(DIRECTORY), &options(), ("demo", "n1"))
+}
+
 pub(super) fn open(disk: &SimulatedDisk) -> (TransactionLog, Recovered) {
     try_open(disk).unwrap()
 }
@@ -304,7 +308,12 @@ fn old_segments_are_recycled() {
     let disk = SimulatedDisk::new(1);
     let next = log_in_recycled_segments(&disk);
     let names = || disk.list(Path::new(DIRECTORY)).unwrap();
-    let spares = || names().iter().filter(|name| name.ends_with(".spare")).count();
+    let spares = || {
+        names()
+            .iter()
+            .filter(|name| name.ends_with(".spare") && !name.starts_with("summary"))
+            .count()
+    };
     assert_eq!((names().len(), spares()), (6, 2), "no new file was created");
     // The reused segment file still has old records after the last new one. They must not be
     // mistaken for a torn write.

@@ -28,6 +28,7 @@ use super::tls::NodeTls;
 use super::users::{Knowledge, Users};
 use crate::keyspace::ClusterRecord;
 use crate::node::Eviction;
+use crate::node::snapshot::SnapshotDirectory;
 use crate::proxy;
 use crate::server::threads::relay::Relay;
 use crate::status::exposure::UnauthenticatedPorts;
@@ -47,6 +48,8 @@ pub struct Shared {
     pub blocked: Arc<Blocked>,
     /// The node's state for `maxmemory`, once the node runs.
     pub eviction: OnceLock<Arc<Eviction>>,
+    /// The snapshots of the running node, which also have the status of its background check.
+    pub(super) snapshots: OnceLock<SnapshotDirectory>,
     /// The settings that CONFIG SET changes.
     pub parameters: Parameters,
     /// The thread that does client-related work on behalf of the consensus thread, so that
@@ -88,6 +91,7 @@ impl Shared {
             pubsub: Broker::new(seed),
             blocked: Arc::default(),
             eviction: OnceLock::new(),
+            snapshots: OnceLock::new(),
             parameters: Parameters::default(),
             relay: Relay::default(),
             tls: NodeTls::default(),

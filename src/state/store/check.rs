@@ -25,7 +25,9 @@ impl Store {
             return Err(StoreError::Replaced);
         }
         self.shared.record_corruption(checked.map_err(|error| match error {
-            StoreError::Io(error) if is_unreadable(&error) => StoreError::Damaged(error.to_string()),
+            StoreError::Io(error) if is_unreadable(&error) => {
+                StoreError::Damaged(error.to_string())
+            }
             other => other,
         }))
     }

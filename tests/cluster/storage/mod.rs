@@ -6,4 +6,5 @@ mod engines;
 pub mod full_disk;
 mod full_nodes;
 mod panics;
+mod repair;
 mod small_volumes;

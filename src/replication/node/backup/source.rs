@@ -18,9 +18,8 @@ use super::protocol::{
     self, CHUNK_BYTES, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
 };
 use super::records;
-use crate::disk::DiskFile;
 use crate::node::clock::wall_ms;
-use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
+use crate::node::snapshot::{OpenSnapshot, SnapshotDirectory, SnapshotInfo};
 use crate::node::{Handle, SnapshotId, Status};
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::planted::{Bug, plants};
@@ -48,7 +47,7 @@ pub struct Source {
     log: Reader,
     snapshots: SnapshotDirectory,
     /// The snapshots that backups are reading, the least recently read first.
-    open: Mutex<Vec<OpenSnapshot>>,
+    open: Mutex<Vec<Transfer>>,
     /// See [`BackupReport::saved_ms`].
     saved_ms: Mutex<u64>,
     /// The damaged backups with the times of their last reports, the oldest report first.
@@ -67,10 +66,8 @@ pub struct BackupReport {
     pub is_damaged: bool,
 }
 
-#[derive(Clone)]
-struct OpenSnapshot {
-    name: SnapshotId,
-    file: Arc<dyn DiskFile>,
+struct Transfer {
+    file: OpenSnapshot,
     read_at_us: u64,
 }
 
@@ -166,9 +163,9 @@ impl Source {
     /// Closes the snapshot files of backups that have stopped reading. Call it periodically.
     pub fn close_idle_files(&self) {
         let now_us = self.handle.boot_us();
-        let is_idle = |it: &mut OpenSnapshot| now_us > it.read_at_us + IDLE_US_MAX;
+        let is_idle = |it: &mut Transfer| now_us > it.read_at_us + IDLE_US_MAX;
         // Closing a removed file can be slow, so the files are dropped after the lock is released.
-        let idle: Vec<OpenSnapshot> = self.open.lock().extract_if(.., is_idle).collect();
+        let idle: Vec<Transfer> = self.open.lock().extract_if(.., is_idle).collect();
         drop(idle);
     }
 
@@ -269,29 +266,28 @@ impl Source {
 
     fn read(&self, index: Index, hash: &str, offset_bytes: u64) -> io::Result<Reply> {
         let is_wanted = |name: &SnapshotId| name.index == index && hash_text(&name.hash) == hash;
-        let held = self.open.lock().extract_if(.., |it| is_wanted(&it.name)).last();
+        let held = self.open.lock().extract_if(.., |it| is_wanted(&it.file.name)).last();
         let listed = || self.snapshots.list().into_iter().map(|it| it.name).find(is_wanted);
         let (name, file) = match (held, listed()) {
-            (Some(held), _) => (held.name, held.file),
+            (Some(held), _) => (held.file.name, Ok(held.file)),
             (None, None) => return Ok(Reply::Null),
-            (None, Some(name)) => match self.snapshots.open_file(name) {
-                // A newer snapshot has just replaced the file.
-                Err(_) if listed().is_none() => return Ok(Reply::Null),
-                file => (name, file?),
-            },
+            (None, Some(name)) => (name, self.snapshots.open_verified(name)),
         };
-        let left = file.length()?.saturating_sub(offset_bytes);
-        let mut bytes = vec![0; left.min(CHUNK_BYTES as u64) as usize];
-        let count = if left == 0 { 0 } else { file.read_at(&mut bytes, offset_bytes)? };
-        bytes.truncate(count);
-        if (count as u64) < left {
+        let read = file.and_then(|mut file| Ok((file.read(offset_bytes, CHUNK_BYTES)?, file)));
+        let (bytes, file) =
+            match read.inspect_err(|error| _ = self.snapshots.note_failure(name, error)) {
+                // The snapshot was damaged or has just been replaced, so the client asks for another.
+                Err(_) if listed().is_none() => return Ok(Reply::Null),
+                read => read.map_err(io::Error::other)?,
+            };
+        if offset_bytes + (bytes.len() as u64) < file.length() {
             let mut open = self.open.lock();
-            open.push(OpenSnapshot { name, file, read_at_us: self.handle.boot_us() });
+            open.push(Transfer { file, read_at_us: self.handle.boot_us() });
             if open.len() > OPEN_FILES_MAX {
                 open.remove(0);
             }
         }
-        Ok(Reply::Bulk(bytes.into()))
+        Ok(Reply::Bulk(bytes))
     }
 
     fn entries(&self, status: &Status, after: Index) -> io::Result<Reply> {

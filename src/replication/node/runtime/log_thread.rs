@@ -26,6 +26,7 @@ enum Job {
     Save(Vec<Save>),
     Compact(Index),
     Mark(u16),
+    DropDamaged(Index),
 }
 
 /// The transaction log of a running node, and its job queue.
@@ -134,6 +135,11 @@ impl LogWriter {
         self.jobs.push(Job::Mark(cluster_version));
     }
 
+    /// Queues a [`Repair::DropLog`](crate::node::check::Repair::DropLog).
+    pub fn drop_damaged(&self, below: Index) {
+        self.jobs.push(Job::DropDamaged(below));
+    }
+
     /// Repeats the last compaction request. Call it after the store has synced more entries, since
     /// the log no longer needs to keep those.
     pub fn retry_compaction(&self) {
@@ -156,22 +162,31 @@ impl LogWriter {
                 return (self.fatal)(&format!("the transaction log failed: {error}"));
             }
         }
+        if let Err(error) = self.log.lock().record_end() {
+            tracing::warn!(%error, "the log was not closed cleanly; the next start checks its end");
+        }
     }
 
     fn work(&self, jobs: impl Iterator<Item = Job>, store: Option<&Store>) -> Result<(), LogError> {
         let mut saves = Vec::new();
-        let mut compact = None;
+        let (mut compact, mut damaged) = (None, None);
         let mut cluster_version = 0;
         for job in jobs {
             match job {
                 Job::Save(more) => saves.extend(more),
                 Job::Compact(below) => compact = compact.max(Some(below)),
+                Job::DropDamaged(below) => damaged = Some(below),
                 Job::Mark(version) => cluster_version = version,
             }
         }
         let mut log = self.log.lock();
         log.require_cluster_version(cluster_version)?;
         self.append(&mut log, saves, store.map(DiskBudget::of))?;
+        if let Some(below) = damaged {
+            log.leave_damaged_segment()?;
+            log.compact(below)?;
+            self.inbox.push(Input::Compacted(log.base().index));
+        }
         compact.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
     }
 

@@ -10,6 +10,7 @@
 //! | snapshot | writes snapshots | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine, and merges sled's runs | a timer | |
 //! | housekeeping | prepares log segments and keeps the account of disk space | a timer | `DiskSpace`, `LogFull` |
+//! | check | searches the files for damage | a timer | `SnapshotDamaged`, `WriteOwnSnapshot`, `Compacted` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
 //! Background work yields to the log by the one rule of the [`DiskBudget`].
@@ -18,6 +19,7 @@
 
 mod apply_thread;
 mod backup_hold;
+mod check_thread;
 mod engine_watch;
 mod flush;
 mod housekeeping;
@@ -57,6 +59,7 @@ use crate::command::users::Seed;
 use crate::disk::Disk;
 use crate::keyspace::EventClasses;
 use crate::node::apply::ClusterListener;
+use crate::node::check::Check;
 use crate::node::clock;
 use crate::node::clock::{DisruptionMarker, PauseDetector};
 use crate::node::driver::Driver;
@@ -204,6 +207,11 @@ impl Node {
         spawn("log", Box::new(move || shared.log_writer.run(has_store.then_some(&shared.store))))?;
         let shared = context.clone();
         spawn("apply", Box::new(move || apply_thread::run(applier, &shared)))?;
+        let (shared, node) = (context.clone(), handle.clone());
+        let (snapshots, store) = (shared.snapshots.clone(), shared.store.clone());
+        let DataDirectory { disk, directory, .. } = data_directory.clone();
+        let check = Check::open(disk, &directory, reader.clone(), snapshots, store);
+        spawn("check", Box::new(move || check_thread::run(check, &node, &shared)))?;
         let (shared, outbox) = (context.clone(), outbox_mutex.clone());
         spawn("read", Box::new(move || read_thread::run(&reader, &shared, &outbox)))?;
         for _ in 0..LOAD_THREADS {
@@ -283,6 +291,7 @@ impl Node {
         self.context.snapshot_work.close();
         self.context.store.stop_loading();
         for worker in self.workers {
+            worker.thread().unpark();
             worker.join().expect("a panic ends the process");
         }
         // The log thread has finished all its jobs, so every applied entry is durable in the log.

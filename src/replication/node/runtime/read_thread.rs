@@ -4,11 +4,12 @@ use std::time::Instant;
 
 use super::outbox::Outbox;
 use super::shared::{ReadJob, ThreadContext};
+use crate::node::check::read_entries;
 use crate::node::environment::{Input, ReadPurpose};
 use crate::node::message::{NodeMessage, SnapshotChunk};
 use crate::node::snapshot::SnapshotFileError;
 use crate::store::DiskBudget;
-use crate::transaction_log::{LogError, Reader};
+use crate::transaction_log::Reader;
 
 /// The approximate number of bytes that one read of the log returns.
 const READ_BYTES: usize = 1 << 20;
@@ -53,13 +54,8 @@ fn read(
 ) -> Result<(), String> {
     match job {
         ReadJob::Log(purpose) => {
-            let (from, to) = purpose.range();
-            let entries = match reader.read(from, to, READ_BYTES) {
-                Ok(entries) => entries,
-                // The entries were compacted meanwhile. The replica asks again or sends a snapshot.
-                Err(LogError::Gone { .. }) => Vec::new(),
-                Err(error) => return Err(format!("the transaction log cannot be read: {error}")),
-            };
+            let entries = read_entries(reader, &context.store, purpose, READ_BYTES)
+                .map_err(|error| format!("the transaction log cannot be read: {error}"))?;
             context.inbox.push(Input::Read(purpose, entries));
         }
         ReadJob::Serve { to, partial, offset_bytes } => {

@@ -112,7 +112,9 @@ fn pace(
 fn keep_newest(context: &ThreadContext) -> Result<(), SnapshotFileError> {
     let Some(newest) = context.snapshots.newest() else { return Ok(()) };
     let pace = pace(context, |_| Ok(DiskBudget::AWAITED));
-    if context.snapshots.verify_paced(newest.name, pace).is_ok() {
+    if let Err(error) = context.snapshots.verify_paced(newest.name, pace) {
+        context.snapshots.note_failure(newest.name, &error);
+    } else {
         context.snapshots.keep_only(newest.name)?;
         context.inbox.push(Input::NewestSnapshotKept);
     }

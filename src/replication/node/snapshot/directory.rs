@@ -13,13 +13,16 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
+use super::damage::OpenSnapshot;
 use super::divergence::{COPIED, DISPUTED_PREFIX, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::{FileSink, FileSource, PacedSource, append};
 use crate::disk::{Disk, DiskFile, Open};
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Meta, NewerVersion};
+use crate::node::check::Findings;
 use crate::node::members_row::{member_list, members};
 use crate::node::message::{SnapshotChunk, SnapshotId};
+use crate::node::progress::Progress;
 use crate::paxos::{Ballot, Incarnation, Index, MemberList, NodeId, Position};
 use crate::planted::{Bug, plants};
 use crate::snapshot::{
@@ -113,9 +116,7 @@ pub struct SnapshotDirectory {
     saved: Arc<AtomicU64>,
     /// The snapshot that each other node is fetching.
     pub(super) served: Arc<Mutex<BTreeMap<NodeId, Served>>>,
-    /// For each other node, the last snapshot that was sent to it completely. If the node requests
-    /// the same snapshot again, the file may be damaged, so it is verified before it is resent.
-    pub(super) sent_whole: Arc<Mutex<BTreeMap<NodeId, SnapshotId>>>,
+    pub(in crate::node) findings: Arc<Mutex<Findings>>,
 }
 
 impl SnapshotDirectory {
@@ -149,7 +150,7 @@ impl SnapshotDirectory {
             successes: Arc::default(),
             saved: Arc::default(),
             served: Arc::default(),
-            sent_whole: Arc::default(),
+            findings: Arc::default(),
         };
         let mut snapshots = Vec::new();
         for name in this.disk.list(directory).map_err(at)? {
@@ -165,7 +166,8 @@ impl SnapshotDirectory {
                 Ok(info) => snapshots.push(info),
                 Err(error @ SnapshotFileError::Foreign { .. }) => return Err(error),
                 Err(error) => {
-                    tracing::error!(%error, "ignoring an unreadable snapshot; check the disk")
+                    tracing::error!(%error, "ignoring an unreadable snapshot; check the disk");
+                    this.findings.lock().add_unreadable(directory.join(&name));
                 }
             }
         }
@@ -497,6 +499,7 @@ impl SnapshotDirectory {
                 reader.rows_from(last).map_err(snapshot_at(&path))?
             }
         };
+        let mut progress = Progress::new("store rebuild in progress", "rows", reader.footer().rows);
         for row in rows {
             let (row, value) = row.map_err(snapshot_at(&path))?;
             if loaded.as_ref() == Some(&row) {
@@ -507,12 +510,8 @@ impl SnapshotDirectory {
                 rebuild.stop()?;
                 return Err(SnapshotFileError::Stopped);
             }
-            if rebuild.rows() % 1_000_000 == 0 {
-                tracing::info!(
-                    rows = rebuild.rows(),
-                    of = reader.footer().rows,
-                    "store rebuild in progress"
-                );
+            if rebuild.rows() % ROWS_PER_STOP_CHECK == 0 {
+                progress.report(rebuild.rows());
             }
         }
         rebuild.finish(name.index.0)?;
@@ -595,5 +594,5 @@ fn verify_file(
 /// A snapshot that one node is fetching.
 pub(super) struct Served {
     pub snapshot: SnapshotInfo,
-    pub file: Arc<dyn DiskFile>,
+    pub file: OpenSnapshot,
 }

@@ -4,6 +4,7 @@
 //! is in `driver/catch_up.rs` (receiver) and `driver/log_pins.rs` (sender).
 
 mod comparison;
+mod damage;
 mod directory;
 mod divergence;
 mod error;
@@ -17,6 +18,7 @@ mod state;
 mod tests;
 
 pub(super) use comparison::SnapshotComparison;
+pub(super) use damage::OpenSnapshot;
 pub use directory::position_of;
 pub use directory::{FrozenState, SnapshotDirectory, SnapshotInfo, SnapshotSize};
 pub use error::SnapshotFileError;

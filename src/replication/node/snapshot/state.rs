@@ -7,11 +7,16 @@ use bytes::Bytes;
 use super::directory::SnapshotDirectory;
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::FileSource;
+use crate::node::message::SnapshotId;
 use crate::snapshot::{SnapshotError, SnapshotLookup, SnapshotReader};
 use crate::store::{Rows, StoreError};
 
 /// The state in one snapshot. The file stays readable even after newer snapshots have replaced it.
-pub struct SnapshotState(SnapshotLookup<FileSource>);
+pub struct SnapshotState {
+    lookup: SnapshotLookup<FileSource>,
+    name: SnapshotId,
+    directory: SnapshotDirectory,
+}
 
 impl SnapshotDirectory {
     /// Opens the newest snapshot, if it includes the log entry at `index`.
@@ -19,20 +24,23 @@ impl SnapshotDirectory {
         let Some(newest) = self.newest().filter(|it| it.name.index.0 >= index) else {
             return Ok(None);
         };
-        let path = self.path(newest.name.index);
-        let file = self.open_file(newest.name).map_err(io_at(&path))?;
-        let lookup = SnapshotReader::open(FileSource(file)).and_then(SnapshotLookup::new);
-        Ok(Some(SnapshotState(lookup.map_err(snapshot_at(&path))?)))
+        let (name, path) = (newest.name, self.path(newest.name.index));
+        let lookup = self.open_file(name).map_err(io_at(&path)).and_then(|file| {
+            let reader = SnapshotReader::open(FileSource(file));
+            reader.and_then(SnapshotLookup::new).map_err(snapshot_at(&path))
+        });
+        let lookup = lookup.inspect_err(|error| _ = self.note_failure(name, error))?;
+        Ok(Some(SnapshotState { lookup, name, directory: self.clone() }))
     }
 }
 
 impl Rows for SnapshotState {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.0.get(row).map_err(store_error)
+        self.lookup.get(row).map_err(|error| self.failed(error))
     }
 
     fn index(&self) -> Option<u64> {
-        Some(self.0.footer().meta.index)
+        Some(self.lookup.footer().meta.index)
     }
 
     fn scan(
@@ -42,22 +50,24 @@ impl Rows for SnapshotState {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        self.0.scan(first, end, reverse, visit).map_err(store_error)
-    }
-}
-
-fn store_error(error: SnapshotError) -> StoreError {
-    match error {
-        SnapshotError::Io(error) => StoreError::Io(error),
-        error => StoreError::Damaged(error.to_string()),
+        self.lookup.scan(first, end, reverse, visit).map_err(|error| self.failed(error))
     }
 }
 
 impl SnapshotState {
+    fn failed(&self, error: SnapshotError) -> StoreError {
+        let error = snapshot_at(&self.directory.path(self.name.index))(error);
+        self.directory.note_failure(self.name, &error);
+        match error {
+            SnapshotFileError::Io { error, .. } => StoreError::Io(error),
+            error => StoreError::Damaged(error.to_string()),
+        }
+    }
+
     /// Returns the bytes that the rows of each space take in the file, to the nearest block.
     pub fn bytes_by_space(&self) -> BTreeMap<u32, u64> {
         let mut spaces = BTreeMap::new();
-        for (row, bytes) in self.0.blocks() {
+        for (row, bytes) in self.lookup.blocks() {
             *spaces
                 .entry(row.first_chunk().map_or(0, |it| u32::from_be_bytes(*it)))
                 .or_default() += bytes;

@@ -178,8 +178,7 @@ fn the_sender_finds_damage_anywhere_in_a_snapshot() {
             0 => assert!(disk.truncate(&path, offset)),
             _ => assert!(disk.flip_bit(&path, offset, 0)),
         }
-        let second = fetch(&snapshots, || ()).and_then(|_| fetch(&snapshots, || ()));
-        assert_eq!(second, Err(DamagedSnapshot(info.name)), "byte {offset}");
+        assert_eq!(fetch(&snapshots, || ()), Err(DamagedSnapshot(info.name)), "byte {offset}");
         assert!(snapshots.list().is_empty() && disk.contents(&path).is_none());
     }
 }

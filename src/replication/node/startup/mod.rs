@@ -1,19 +1,22 @@
 //! Opens a node: reads its log, snapshots and store, checks them against each other, and repairs
 //! what can be repaired.
 //!
-//! - The log is authoritative, and holds the node's identity. Damage in it stops the startup.
+//! - The log is authoritative, and holds the node's identity. Damage in the entries that the store
+//!   lacks stops the startup. The other entries are left to the background check.
 //! - If a snapshot is ahead of the log, the log is reset to it, because a snapshot holds only
 //!   chosen entries. This happens after a crash in the middle of installing a snapshot.
 //! - A store that cannot be trusted, or does not match the log, is rebuilt from the newest intact
-//!   snapshot, and the log is replayed. The store of another engine is kept if that is impossible.
+//!   snapshot, and the log is replayed. The store is kept if that is impossible.
 
 mod early_stop;
 mod error;
+mod rebuild;
 pub mod switch;
 
 use std::path::Path;
 use std::sync::Arc;
 
+use self::rebuild::{Rebuilder, verify_log};
 use crate::command::users::UserTable;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, NewerVersion, index_once_ids};
@@ -21,14 +24,14 @@ use crate::node::apply::{Applier, UsersNeeded};
 use crate::node::driver::{DriverSetup, ServingSettings};
 use crate::node::environment::Applied;
 use crate::node::members_row::{member_list, members};
-use crate::node::snapshot::{SnapshotDirectory, SnapshotFileError, SnapshotInfo};
+use crate::node::snapshot::{SnapshotDirectory, SnapshotInfo};
 use crate::node::version_gate::VersionSettings;
 use crate::paxos::{
     DurableState, Incarnation, Index, MemberList, Membership, Recovered, Save, Settings,
 };
 use crate::planted::{Bug, plants};
 use crate::store::{Opened, RebuildReason, Store, StoreError, StoreLocation, StoreOptions};
-use crate::transaction_log::{self, Identity, TransactionLog};
+use crate::transaction_log::{self, Identity, LogError, TransactionLog};
 
 pub use self::early_stop::EarlyStop;
 pub use self::error::StartError;
@@ -141,9 +144,8 @@ pub fn open(
             reset_log(&mut log, &mut found, snapshot, incarnation, &settings.paxos)?;
         }
     }
-    check_engine_change(&place, &snapshots, found.base.index, directory)?;
-    let store_options = settings.store.clone();
-    let (store, mut opened) = Store::open(store_options, place)?;
+    let mut rebuilder = Rebuilder::new(log.reader(), &snapshots, directory, &settings.early_stop);
+    let (store, mut opened) = rebuilder.open_store(&**disk, settings.store.clone(), place)?;
     if opened.rebuild_reason.is_none() && is_of_other_cluster(&store, &found.state) {
         let reason = "the store has other members than the log".to_owned();
         opened.rebuild_reason = Some(RebuildReason::Marked(reason));
@@ -158,8 +160,18 @@ pub fn open(
         _ if settings.membership.own().is_witness() => {
             store.reset_to_rows(0, std::iter::empty()).map(|_| 0)?
         }
-        true => opened.applied,
-        false => rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?,
+        true => match verify_log(&log.reader(), Index(opened.applied)) {
+            // The snapshot may be beyond the damage. If it is not, the rebuild refuses.
+            Err(LogError::Damaged { .. })
+                if newest.as_ref().is_some_and(|newest| newest.name.index.0 > opened.applied) =>
+            {
+                let reason = "the log after the store's last entry is damaged".to_owned();
+                opened.rebuild_reason = Some(RebuildReason::Marked(reason));
+                rebuilder.rebuild(&store, &opened)?
+            }
+            verified => verified.map(|()| opened.applied)?,
+        },
+        false => rebuilder.rebuild(&store, &opened)?,
     };
     // Check the version before reading any other row, because a row of a newer version might look
     // damaged. Real damage is handled below.
@@ -171,10 +183,10 @@ pub fn open(
         match read_state(&store, applied) {
             Ok(state) => state,
             Err(StoreError::Damaged(reason)) => {
+                let reason = format!("the start found damage: {reason}");
                 let opened =
                     Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
-                let applied =
-                    rebuild(&store, &opened, &snapshots, &found, directory, &settings.early_stop)?;
+                let applied = rebuilder.rebuild(&store, &opened)?;
                 read_state(&store, applied)?
             }
             Err(error) => return Err(error.into()),
@@ -248,8 +260,12 @@ fn open_log(
         (settings.membership.cluster_name(), &settings.membership.own().name);
     let known = TransactionLog::read_identity(&**disk, directory)?;
     if let Some(identity) = known {
-        let (log, found) =
-            TransactionLog::open(disk.clone(), directory, &settings.log, cluster_id, node_name)?;
+        let (log, found) = TransactionLog::resume(
+            disk.clone(),
+            directory,
+            &settings.log,
+            (cluster_id, node_name),
+        )?;
         // A node that has never been a voter since this log was created has made no Paxos promises,
         // so the log can be discarded.
         let outlived = identity.incarnation <= above && !found.state.voting;
@@ -365,24 +381,6 @@ fn merge_members(
     state.voting |= incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);
 }
 
-/// Refuses to replace the store of another engine unless it can be rebuilt, because it may then be
-/// the only copy of the data. `base` is the index before the log's first entry.
-fn check_engine_change(
-    place: &StoreLocation,
-    snapshots: &SnapshotDirectory,
-    base: Index,
-    directory: &Path,
-) -> Result<(), StartError> {
-    let Some(before) = place.replaced_engine()? else { return Ok(()) };
-    let is_usable = |snapshot: &SnapshotInfo| {
-        snapshot.position.index >= base && snapshots.verify(snapshot.name).is_ok()
-    };
-    if base == Index(0) || snapshots.list().iter().rev().any(is_usable) {
-        return Ok(());
-    }
-    Err(StartError::NoSnapshotForEngine { directory: directory.to_path_buf(), before })
-}
-
 /// Returns whether the store and the log share no incarnation, as after a copy of another cluster's files.
 fn is_of_other_cluster(store: &Store, state: &DurableState) -> bool {
     let in_store = members(&store.read()).unwrap_or_default();
@@ -396,51 +394,6 @@ fn matches_log(opened: &Opened, found: &transaction_log::Recovered) -> bool {
     opened.rebuild_reason.is_none()
         && opened.applied >= found.base.index.0
         && opened.applied <= found.last.0
-}
-
-fn rebuild(
-    store: &Store,
-    opened: &Opened,
-    snapshots: &SnapshotDirectory,
-    found: &transaction_log::Recovered,
-    directory: &Path,
-    early_stop: &EarlyStop,
-) -> Result<u64, StartError> {
-    let reason = match &opened.rebuild_reason {
-        Some(reason) => reason.to_string(),
-        None => format!("the store is at entry {}, which is outside the log", opened.applied),
-    };
-    // If the newest snapshot is damaged, the older one is used.
-    for snapshot in
-        snapshots.list().iter().rev().filter(|snapshot| snapshot.position.index >= found.base.index)
-    {
-        match snapshots.verify(snapshot.name) {
-            Ok(()) => {
-                tracing::warn!(reason, snapshot = %snapshot.position.index, "rebuilding the store from a snapshot");
-                let stops = || early_stop.is_requested();
-                let load = || snapshots.load_unless_stopped(snapshot.name, store, &stops);
-                return match early_stop.run_resumable(load) {
-                    Err(SnapshotFileError::Stopped) => Err(StartError::Stopped),
-                    Ok(()) if early_stop.is_requested() => Err(StartError::Stopped),
-                    loaded => Ok(loaded.map(|()| snapshot.position.index.0)?),
-                };
-            }
-            Err(error) => {
-                tracing::error!(%error, "cannot rebuild the store from a damaged snapshot; check the disk")
-            }
-        }
-    }
-    if found.base.index > Index(0) {
-        return Err(StartError::NoSnapshot {
-            directory: directory.to_path_buf(),
-            base: found.base.index,
-        });
-    }
-    if opened.applied > 0 || (opened.rebuild_reason.is_some() && found.last > Index(0)) {
-        tracing::warn!(reason, "rebuilding the store from the whole log");
-    }
-    store.reset_to_rows(0, std::iter::empty())?;
-    Ok(0)
 }
 
 /// Records the admissions and member lists after `chosen` in `recovered`. Earlier ones are already in

@@ -10,6 +10,7 @@ use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet, prometheus_text
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 
+use crate::node::check::CheckStatus;
 use crate::node::timings::Timing;
 use crate::paxos::MemberRole;
 use crate::proxy;
@@ -73,6 +74,7 @@ pub(super) fn text(node: &Reporter, elections: u64) -> Option<String> {
     metrics.add_commands(&node.shared);
     metrics.add_clients(&info, &node.shared);
     metrics.add_storage(&info, node);
+    metrics.add_check(node.shared.snapshots.get().map(CheckStatus::of).unwrap_or_default());
     metrics.add_backlogs(&info);
     metrics.add_causes(&info, node);
     metrics.add_process(&info);
@@ -297,6 +299,25 @@ impl Metrics {
         self.add("login_failures", "Failed logins.", count(stats.acl_log().total(None)));
         self.add("client_received_bytes", "Bytes received from clients.", count(received));
         self.add("client_sent_bytes", "Bytes sent to clients.", count(sent));
+    }
+
+    fn add_check(&mut self, check: CheckStatus) {
+        self.add(
+            "check_bytes",
+            "What the background check has verified.",
+            count(check.checked_bytes),
+        );
+        self.add("check_passes", "Its passes over all files.", count(check.passes));
+        self.add_by(
+            ("damage_found", "part"),
+            "Damaged log segments, snapshots and stores.",
+            check.findings().map(|(part, found)| (part, count(found))),
+        );
+        self.add(
+            "repair_pending",
+            "Whether a damaged snapshot or log is still to be replaced.",
+            flag(check.is_repairing),
+        );
     }
 
     fn add_storage(&mut self, info: &NodeInfo, node: &Reporter) {

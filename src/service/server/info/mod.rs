@@ -12,6 +12,7 @@ use bytes::Bytes;
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
 use crate::keyspace::{ImportRecord, Meta, ReadError, View, mean_ttl_ms, script_count};
+use crate::node::check::CheckStatus;
 use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
@@ -440,6 +441,16 @@ fn arakoon(facts: &Facts, add: Add) {
         ..facts.node.clone()
     };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
+    if let Some(check) = facts.shared.snapshots.get().map(CheckStatus::of) {
+        add("check_part", &check.part.unwrap_or("none"));
+        add("check_bytes", &check.checked_bytes);
+        add("check_passes", &check.passes);
+        add(
+            "damage_found",
+            &check.findings().map(|(part, count)| format!("{part}={count}")).join(","),
+        );
+        add("repair_pending", &u8::from(check.is_repairing));
+    }
     if let Some(import) = facts.databases.and_then(|databases| databases.import.as_ref()) {
         add("import_name", &shown(&import.name));
         add("import_sources", &import.sources.len());

@@ -186,6 +186,7 @@ impl Server {
 
         let closing = Arc::new(AtomicBool::new(false));
         let read_failed = callbacks::fatal_unless_closing(host, &closing);
+        shared.snapshots.get_or_init(|| snapshots.clone());
         let backups = Source::new(node.handle().clone(), log, snapshots.clone());
         let services = start_services(node.handle(), snapshots, backups, &peers, &threads);
         let backend = NodeBackend::new(

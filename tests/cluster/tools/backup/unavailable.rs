@@ -104,15 +104,16 @@ fn an_export_fails_with_the_cause_if_no_snapshot_can_be_written() {
 }
 
 #[test]
-fn another_node_stands_in_for_one_with_a_damaged_snapshot() {
+fn a_node_sends_no_damaged_snapshot_to_a_backup() {
     let cluster = Cluster::start_with(LONG_LEASE);
     damage_snapshot(&cluster);
     cluster.wait_until_healthy();
-    arakoon(&cluster, &from(&cluster, 0)).succeeds_with(&["is damaged", "complete and verified"]);
+    arakoon(&cluster, &from(&cluster, 0)).succeeds_with(&["complete and verified"]);
+    cluster.wait_for_log(0, "a snapshot is damaged");
 }
 
 #[test]
-fn a_backup_fails_with_the_cause_if_the_only_snapshot_is_damaged_or_missing() {
+fn a_backup_gets_a_new_snapshot_if_the_only_snapshot_is_damaged_or_missing() {
     // A restored node has no log before its snapshot.
     let mut cluster = Cluster::single_node();
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
@@ -122,12 +123,12 @@ fn a_backup_fails_with_the_cause_if_the_only_snapshot_is_damaged_or_missing() {
     ask(&cluster, &["SAVE"]);
     let snapshots = files(&cluster.dir(0).join("heads"), "head");
     snapshots.iter().for_each(|path| flip_bit(path));
-    arakoon(&cluster, BACK_UP).fails_with(&["no node can provide a snapshot", "BGSAVE"]);
-    std::fs::remove_file(snapshots.last().expect("a snapshot")).expect("remove the snapshot");
-    arakoon(&cluster, BACK_UP).fails_with(&["no node can provide a snapshot", "cannot be read"]);
-    arakoon(&cluster, "backup --list backup").fails_with(&["no complete backup"]);
-    ask(&cluster, &["BGSAVE"]);
-    eventually("a backup succeeds", || arakoon(&cluster, BACK_UP).succeeded.then_some(()));
+    arakoon(&cluster, BACK_UP).succeeds_with(&["complete and verified"]);
+    cluster.wait_for_log(0, "a snapshot is damaged");
+    std::fs::remove_dir_all(cluster.file().with_file_name("backup")).expect("remove the backup");
+    let snapshots = files(&cluster.dir(0).join("heads"), "head");
+    snapshots.iter().for_each(|path| std::fs::remove_file(path).expect("remove the snapshot"));
+    arakoon(&cluster, BACK_UP).succeeds_with(&["complete and verified"]);
 }
 
 #[test]

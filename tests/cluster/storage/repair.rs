@@ -1,0 +1,158 @@
+//! A start reads little of the data. The background check finds the damage in the rest, and a single
+//! node repairs it from its other copy.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use resp::Reply;
+use tempfile::TempDir;
+use test_support::{Cluster, eventually};
+
+use super::full_disk::SmallDisk;
+
+const KEYS: u64 = 60;
+
+fn value(key: u64) -> String {
+    let mut rng = fastrand::Rng::with_seed(key);
+    (0..50_000).map(|_| rng.alphanumeric()).collect()
+}
+
+/// Returns a stopped node with half of its keys in the snapshot, and the others in the log after it.
+fn stopped_node(engine: &'static str, keys: u64) -> Cluster {
+    stopped_node_in(TempDir::new().expect("create a directory"), engine, keys)
+}
+
+fn stopped_node_in(dir: TempDir, engine: &'static str, keys: u64) -> Cluster {
+    let settings =
+        "lease = \"5s\"\nlog_segment = \"1MiB\"\nlog_keep = \"0B\"\ndisk_reserve = \"16MiB\"";
+    let mut cluster = Cluster::start_custom(dir, 1, settings, |_| engine, "test");
+    for key in 0..keys {
+        write(&cluster, &["SET", &key.to_string(), &value(key)]);
+        if key == keys / 2 {
+            write(&cluster, &["SAVE"]);
+        }
+    }
+    assert!(cluster.stop(0).success());
+    cluster
+}
+
+fn write(cluster: &Cluster, command: &[&str]) {
+    eventually("the node writes", || (cluster.call(0, command).ok()? == Reply::OK).then_some(()));
+}
+
+fn assert_has_all_keys(cluster: &Cluster) {
+    write(cluster, &["SET", "probe", "1"]);
+    for key in 0..KEYS {
+        let reply = cluster.call(0, &["GET", &key.to_string()]).expect("a reply");
+        assert!(reply == Reply::bulk(value(key)), "key {key}");
+    }
+}
+
+/// Changes the value of `key` wherever it lies below `path`, and returns those files.
+fn damage(path: &Path, key: u64) -> Vec<PathBuf> {
+    if let Ok(entries) = std::fs::read_dir(path) {
+        return entries.flatten().flat_map(|entry| damage(&entry.path(), key)).collect();
+    }
+    let (bytes, value) = (std::fs::read(path).expect("read the file"), value(key));
+    let found = bytes.windows(16).position(|bytes| *bytes == value.as_bytes()[100..116]);
+    let Some(offset) = found else { return Vec::new() };
+    let file = File::options().write(true).open(path);
+    file.and_then(|file| file.write_all_at(b"!", offset as u64)).expect("write the file");
+    vec![path.to_owned()]
+}
+
+fn wait_for_repair(cluster: &Cluster, found: &str) {
+    eventually(found, || {
+        cluster.report(0).filter(|report| {
+            report.text("damage_found") == found
+                && report.number("check_passes") > Some(0)
+                && report.number("repair_pending") == Some(0)
+        })
+    });
+}
+
+#[test]
+fn a_start_reads_a_small_part_of_the_data() {
+    for engine in ["sled", "fjall"] {
+        let mut cluster = stopped_node(engine, 400);
+        for end in ["stop", "kill"] {
+            cluster.start_node(0);
+            write(&cluster, &["SET", "probe", "1"]);
+            let io = std::fs::read_to_string(format!("/proc/{}/io", cluster.pid(0))).expect("read");
+            let read: u64 = io.split_whitespace().nth(1).expect("rchar").parse().expect("a number");
+            // On a busy machine, the check has begun by now.
+            let checked = eventually("a report", || cluster.report(0)?.number("check_bytes"));
+            assert!(read < 2 * checked + (3 << 20), "{engine} read {read} bytes after a {end}");
+            cluster.kill(0);
+        }
+    }
+}
+
+#[test]
+fn the_store_replaces_a_damaged_snapshot_or_log() {
+    for (part, key, found) in [
+        ("heads", 10, "log=0,snapshot=1,store=0"),
+        ("log", 35, "log=1,snapshot=0,store=0"),
+        ("log", KEYS - 1, "log=1,snapshot=0,store=0"),
+    ] {
+        let mut cluster = stopped_node("sled", KEYS);
+        let damaged = damage(&cluster.dir(0).join(part), key);
+        cluster.start_node(0);
+        wait_for_repair(&cluster, found);
+        assert!(!damaged[0].exists(), "{damaged:?}");
+        assert!(cluster.stop(0).success());
+        std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("remove the store");
+        cluster.start_node(0);
+        assert_has_all_keys(&cluster);
+    }
+}
+
+#[test]
+fn a_damaged_store_is_rebuilt_but_only_from_an_intact_copy() {
+    for engine in ["sled", "fjall"] {
+        let mut cluster = stopped_node(engine, KEYS);
+        let table = damage(&cluster.dir(0).join("store"), 20).remove(0);
+        cluster.start_node(0);
+        assert_eq!(cluster.wait_for_exit(0).code(), Some(3), "{}", cluster.log(0));
+        cluster.wait_for_log(0, "the background check failed");
+
+        let segment = damage(&cluster.dir(0).join("log"), 50).remove(0);
+        let (_, output) = cluster.refuses_to_start(0);
+        assert!(output.contains("its files are kept") && table.exists(), "{output}");
+
+        let (mut bytes, value) = (std::fs::read(&segment).expect("read"), value(50).into_bytes());
+        let start = bytes.windows(100).position(|bytes| *bytes == value[..100]).expect("the value");
+        bytes[start + 100] = value[100];
+        std::fs::write(segment, bytes).expect("undo the damage");
+        cluster.start_node(0);
+        assert_has_all_keys(&cluster);
+        wait_for_repair(&cluster, "log=0,snapshot=0,store=1");
+    }
+}
+
+#[test]
+fn a_store_of_another_format_is_kept_until_the_new_one_fits() {
+    let Some(disk) = SmallDisk::mount(128) else { return };
+    let dir = TempDir::new_in(disk.path()).expect("create a directory");
+    let mut cluster = stopped_node_in(dir, "sled", KEYS);
+    let with_sled = std::fs::read_to_string(cluster.file()).expect("read the config");
+    let config = cluster.file().to_owned();
+    let configure = |engine| std::fs::write(&config, with_sled.replace("sled", engine));
+    configure("fjall").expect("write the config");
+    let ballast = disk.path().join("ballast");
+    let mut file = File::create(&ballast).expect("create the ballast");
+    std::io::copy(&mut std::io::repeat(1), &mut file).expect_err("the disk fills up");
+    file.set_len(file.metadata().expect("a length").len() - (64 << 10)).expect("free a little");
+    let (_, output) = cluster.refuses_to_start(0);
+    assert!(output.contains("nothing was changed. Free "), "{output}");
+
+    file.set_len(0).expect("free the space");
+    for engine in ["sled", "fjall"] {
+        configure(engine).expect("write the config");
+        cluster.start_node(0);
+        assert_has_all_keys(&cluster);
+        assert_eq!(cluster.log(0).contains("rebuilding the store"), engine == "fjall");
+        cluster.kill(0);
+    }
+}
