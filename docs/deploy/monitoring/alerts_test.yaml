@@ -176,6 +176,19 @@ tests:
               description: Check the disk and its other users.
   - interval: 1m
     input_series:
+      - series: arakoon_damage_found_total{job="arakoon", instance="a", part="log"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - {alertname: ArakoonFilesDamaged, eval_time: 10m}
+      - alertname: ArakoonFilesDamaged
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a has found damaged files since its start.
+              description: The node repairs them. Check its log and its disk.
+  - interval: 1m
+    input_series:
       - series: arakoon_snapshot_failures_total{job="arakoon", instance="a"}
         values: 0x10 1x10
     alert_rule_test:

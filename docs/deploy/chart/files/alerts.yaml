@@ -124,6 +124,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not write a snapshot."
           description: Check its log and its free disk space.
+      - alert: ArakoonFilesDamaged
+        expr: sum without (part) (arakoon_damage_found_total) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has found damaged files since its start."
+          description: The node repairs them. Check its log and its disk.
       - alert: ArakoonMemoryExceeded
         expr: arakoon_memory_used_bytes > arakoon_memory_limit_bytes
         for: 10m
