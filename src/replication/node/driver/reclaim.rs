@@ -73,8 +73,14 @@ impl Driver {
             && (hurries || has_paused)
             && let Some(position) = self.replica.position_at(index)
         {
-            (self.reclaim.attempted, self.reclaim.began_us) = (index, Some(self.now_us));
             tracing::info!(%index, "writing a snapshot to free disk space");
+            self.reclaim.attempted = index;
+            if !is_short && self.serves() {
+                // A snapshot of all nodes also takes the place of the next scheduled one.
+                self.reclaim.unhurried_due_us = self.now_us + LONG_PAUSE_US;
+                return self.snapshots.want(true);
+            }
+            self.reclaim.began_us = Some(self.now_us);
             self.snapshots.writes_alone(index);
             environment.snapshot(SnapshotJob::Write(position));
         }

@@ -22,6 +22,9 @@ const MIB: u64 = 1 << 20;
 /// A disk at its limit must not change state with every write. The state therefore improves only
 /// with a margin of an eighth of the reserve, or once the space has sufficed for this long.
 const MARGIN_LASTS: Duration = Duration::from_secs(10);
+/// A merge or a dump can borrow the space of the next snapshot. Writes then stall instead of failing,
+/// for this long and for an eighth of the reserve in the log, which leaves that snapshot its room.
+const STALL_MAX: Duration = Duration::from_secs(10);
 /// A disk is exhausted once half of the reserve is used, and less than this is free.
 const EXHAUSTED_BYTES_MAX: u64 = 8 << 30;
 /// Background jobs leave half of the reserve to writes, but no more than this.
@@ -176,8 +179,10 @@ impl Account {
 
     /// Returns the free space that merges may use. A snapshot in progress goes first.
     pub fn merge_bytes_max(&self) -> u64 {
-        let snapshot_bytes = self.writing_bytes.map_or(0, |_| self.unwritten_snapshot_bytes());
-        (self.free_bytes - self.floor_bytes()).saturating_sub(snapshot_bytes)
+        match self.writing_bytes {
+            Some(_) => self.headroom_bytes(),
+            None => self.free_bytes - self.floor_bytes(),
+        }
     }
 
     /// Returns the limit on the obsolete rows in the store.
@@ -226,6 +231,12 @@ impl Account {
         self.free_bytes < left_bytes.min(free_before_bytes / 2)
     }
 
+    /// Returns whether the reserve is free, apart from what a snapshot in progress has taken.
+    fn has_reserve(&self) -> bool {
+        let bytes = self.free_bytes.saturating_add(self.writing_bytes.unwrap_or(0));
+        bytes.saturating_sub(self.unwritten_changes_bytes()) >= self.reserve_bytes
+    }
+
     /// Classifies the free space. It needs a margin to improve on `before`.
     fn space(&self, before: DiskSpace) -> DiskSpace {
         let half_bytes = (self.reserve_bytes / 2).min(EXHAUSTED_BYTES_MAX);
@@ -253,6 +264,8 @@ struct Latest {
     space: DiskSpace,
     /// When the need was last not met.
     lacked_at: Option<Instant>,
+    /// The time and the [`Account::log_bytes`] at which the stall ends; see [`STALL_MAX`].
+    stall_ends: Option<(Instant, u64)>,
 }
 
 /// The latest account, and its assessment. Clones share them.
@@ -268,12 +281,28 @@ impl SpaceAccount {
         }
         let has_lacked = latest.lacked_at.is_some_and(|at| now < at + MARGIN_LASTS);
         let space = if has_lacked { account.space(latest.space) } else { DiskSpace::Enough };
+        // A restart must not grant another stall.
+        let had_room = latest.space == DiskSpace::Enough && latest.account.free_bytes > 0;
+        let (end, log_bytes_max) = latest.stall_ends.unwrap_or((now + STALL_MAX, u64::MAX));
+        let log_bytes_max = log_bytes_max.min(account.log_bytes + account.reserve_bytes / 8);
+        let stalls = space == DiskSpace::NearlyFull
+            && had_room
+            && account.has_reserve()
+            && now < end
+            && account.log_bytes < log_bytes_max;
+        latest.stall_ends = stalls.then_some((end, log_bytes_max));
+        let space = if stalls { DiskSpace::Enough } else { space };
         latest.account = account;
         (std::mem::replace(&mut latest.space, space) != space).then_some(space)
     }
 
     pub fn latest(&self) -> Account {
         self.0.lock().account
+    }
+
+    /// Returns whether writes must stall, because the space that they need is missing for now.
+    pub fn stalls_writes(&self) -> bool {
+        self.0.lock().stall_ends.is_some()
     }
 
     /// Returns whether the node accepts no writes as the master.
@@ -324,6 +353,19 @@ mod tests {
         assert_eq!(space.update(account(0, 79), now), Some(NearlyFull));
         assert_eq!(space.update(account(0, 80), now + MARGIN_LASTS / 2), None);
         assert_eq!(space.update(account(0, 80), now + MARGIN_LASTS), Some(Enough));
+    }
+
+    #[test]
+    fn a_brief_lack_of_room_for_a_snapshot_only_stalls_writes() {
+        for (log_mib, waited) in [(10, Duration::ZERO), (0, STALL_MAX)] {
+            let (space, now) = (SpaceAccount::default(), Instant::now());
+            for (free_mib, stalls) in [(900, false), (500, true), (900, false), (500, true)] {
+                assert_eq!(space.update(account(800, free_mib), now), None);
+                assert_eq!(space.stalls_writes(), stalls);
+            }
+            let later = Account { log_bytes: log_mib * MIB, ..account(800, 500) };
+            assert_eq!(space.update(later, now + waited), Some(NearlyFull));
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use super::MembersListener;
-use super::flush::write_delay;
+use super::flush::{stall_delay, write_delay};
 use super::outbox::Outbox;
 use super::shared::{ReadJob, SnapshotWork, StoreJob, ThreadContext};
 use crate::node::clock;
@@ -68,6 +68,9 @@ impl ThreadEnvironment {
 
     /// Returns the least time between two entries with writes, for the sake of memory or disk space.
     fn write_delay_us(&self, memtables: &MemtableUsage) -> u64 {
+        if self.context.space.stalls_writes() {
+            return stall_delay(1.0).as_micros() as u64;
+        }
         let on_disk = self.context.space.latest().unflushed_bytes_max();
         let memory_bytes_max = (memtables.memory_bytes_max as u64).min(on_disk) as usize;
         let delay = write_delay(&MemtableUsage { memory_bytes_max, ..*memtables });

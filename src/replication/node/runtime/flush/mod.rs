@@ -75,7 +75,9 @@ impl Flusher<'_> {
             log_bytes,
             work: Duration::from_micros(applying_us.load(Ordering::Relaxed)),
             changes_bytes_max: account.unflushed_bytes_max(),
-            holds_space: space.is_nearly_full() || account.is_scarce() && holds_log(),
+            holds_space: space.is_nearly_full()
+                || space.stalls_writes()
+                || account.is_scarce() && holds_log(),
             frozen_memtables: store.frozen_memtables(),
             memtables: store.unflushed(),
         }
