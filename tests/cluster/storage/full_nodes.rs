@@ -226,7 +226,7 @@ fn a_restart_does_not_forget_that_the_data_has_shrunk() {
     let deleted = eventually("the node reports the deletion", || {
         nodes.number("applied_index").filter(|it| Some(*it) > before)
     });
-    eventually("a snapshot is written", || nodes.number("head_index").filter(|it| *it >= deleted));
+    eventually("it is flushed", || nodes.number("drained_index").filter(|it| *it >= deleted));
     nodes.cluster.stop_all();
     nodes.cluster.start_all();
     nodes.await_writes();

@@ -62,7 +62,7 @@ fn an_empty_node_works_on_128_mib_and_refuses_a_write_that_does_not_fit() {
         node.fill(0..4);
         node.disk.leave_free(33);
         node.fill(0..1);
-        let refusal = node.set(&[0], 16 << 20);
+        let refusal = node.set(&[0], 16_700_000);
         assert!(
             matches!(&refusal, Some(Reply::Error(text)) if text.starts_with("MISCONF")),
             "{refusal:?}"
