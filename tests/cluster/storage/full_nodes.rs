@@ -332,7 +332,8 @@ fn a_damaged_snapshot_does_not_replace_the_log() {
     nodes.cluster.stop_all();
     let file = File::options().write(true).open(nodes.disks[0].path().join(name));
     file.and_then(|it| it.write_all_at(&[0; 64], 12 << 20)).expect("damage the snapshot");
-    nodes.take_space(0, EXHAUSTED_MIB);
+    // The next snapshot must not fit even after the damaged one has been removed.
+    nodes.take_space(0, 3);
     nodes.cluster.start_all();
     eventually("the next snapshot fails", || {
         nodes.cluster.log(0).contains("not enough disk space for a snapshot").then_some(())
