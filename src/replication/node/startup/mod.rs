@@ -202,7 +202,13 @@ pub fn open(
         runs: found.ballots,
         ..Recovered::default()
     };
-    note_changes_of_voters(&log, found.chosen, &mut recovered)?;
+    match note_changes_of_voters(&log, found.chosen, &mut recovered) {
+        // The changes in the applied entries have just been merged from the store.
+        Err(StartError::Log(LogError::Damaged { .. })) => {
+            note_changes_of_voters(&log, chosen, &mut recovered)?;
+        }
+        noted => noted?,
+    }
     let applier = Applier::new(store.clone(), applied, Arc::new(users));
     let start = DriverSetup {
         eviction: applier.counts().eviction().clone(),
