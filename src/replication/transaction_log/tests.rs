@@ -303,17 +303,18 @@ pub(super) fn log_in_recycled_segments(disk: &SimulatedDisk) -> u64 {
     next
 }
 
+fn segments_and_spares(disk: &SimulatedDisk) -> Vec<String> {
+    let mut names = disk.list(Path::new(DIRECTORY)).unwrap();
+    names.retain(|name| !name.starts_with("summary"));
+    names
+}
+
 #[test]
 fn old_segments_are_recycled() {
     let disk = SimulatedDisk::new(1);
     let next = log_in_recycled_segments(&disk);
-    let names = || disk.list(Path::new(DIRECTORY)).unwrap();
-    let spares = || {
-        names()
-            .iter()
-            .filter(|name| name.ends_with(".spare") && !name.starts_with("summary"))
-            .count()
-    };
+    let names = || segments_and_spares(&disk);
+    let spares = || names().iter().filter(|name| name.ends_with(".spare")).count();
     assert_eq!((names().len(), spares()), (6, 2), "no new file was created");
     // The reused segment file still has old records after the last new one. They must not be
     // mistaken for a torn write.
@@ -337,7 +338,7 @@ fn segments_are_prepared_while_the_log_is_idle() {
     let mut log =
         TransactionLog::create(disks, Path::new(DIRECTORY), &options, identity()).unwrap();
     let preparer = log.preparer();
-    let files = || disk.list(Path::new(DIRECTORY)).unwrap().len();
+    let files = || segments_and_spares(&disk).len();
     let prepare = |is_idle: bool| while preparer.prepare_step(is_idle).unwrap() {};
     prepare(true);
     assert_eq!(files(), 1, "a nearly empty log prepares no file");

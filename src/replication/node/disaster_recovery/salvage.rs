@@ -16,7 +16,7 @@ pub struct Salvaged {
     /// The log segment and offset of the damage at which the usable log ends, or `None` if the
     /// log's end was not cut off.
     pub ends_at: Option<(PathBuf, u64)>,
-    /// Whether the log has any damage, which keeps the node from starting.
+    /// Whether the log has any damage, which may keep the node from starting.
     pub is_damaged: bool,
 }
 

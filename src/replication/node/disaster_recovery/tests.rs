@@ -253,7 +253,7 @@ fn the_entries_before_damage_in_the_log_are_recovered() {
         let mut bytes = machine.disk.contents(&file).unwrap();
         bytes[offset] ^= 1;
         machine.disk.put(&file, bytes.clone());
-        assert!(machine.open().is_err());
+        assert_eq!(machine.open().is_ok(), offset == 20, "a start needs only the records");
 
         let salvaged = salvage(&machine.disk(), directory(), "demo", "n1").unwrap();
         assert_eq!(salvaged.ends_at.as_ref().map(|(file, _)| file), Some(&file));
@@ -289,7 +289,7 @@ fn damage_in_a_segment_that_the_snapshot_covers_loses_nothing() {
     let mut bytes = machine.disk.contents(&file).unwrap();
     bytes[5000] ^= 1;
     machine.disk.put(&file, bytes);
-    assert!(machine.open().is_err());
+    assert_eq!(machine.open().unwrap().start.applied.index, Index(25), "a start uses the snapshot");
 
     let salvaged = salvage(&machine.disk(), directory(), "demo", "n1").unwrap();
     assert_eq!(salvaged.ends_at, None);
