@@ -131,6 +131,8 @@ class Syntax:
                 return f"impl {self.bounds(it)}"
             case "dyn_trait":
                 parts = [self.binder(bound) + self.path(bound["trait"]) for bound in it["traits"]]
+                if parts == ["_"]:  # The trait has no public path.
+                    return "_"
                 return "dyn " + " + ".join(parts + ([self.lifetime(it["lifetime"])] if it["lifetime"] else []))
             case "function_pointer":
                 inputs = [argument for _, argument in it["sig"]["inputs"]]
