@@ -6,7 +6,7 @@ use arakoon::disk::Disk;
 use arakoon::node::startup::StartError;
 use arakoon::node::{DiskSpace, HandOverRequest, Input, NodeMessage};
 use arakoon::paxos::{Incarnation, Message, NodeId};
-use arakoon::store::{MemoryEngine, MemoryFile};
+use arakoon::store::MemoryEngine;
 use arakoon::transaction_log::LogError;
 
 use crate::machine::directory;

@@ -241,7 +241,7 @@ pub struct World {
 impl World {
     pub fn new(plan: Plan) -> World {
         let mut rng = Rng::with_seed(plan.seed);
-        let mut machines: Vec<Machine> =
+        let machines: Vec<Machine> =
             (0..plan.member_count).map(|node| Machine::new(node, &plan, &mut rng)).collect();
         let usual_clients = plan.clients + plan.stale_clients + plan.caching_clients;
         let role = |client| match client {
