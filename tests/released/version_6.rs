@@ -6,7 +6,7 @@
 //!   store and in a snapshot, and the second only in the log.
 //! - `cluster-version-6-from-5` continues the fixture of that version with the raise and the third paragraph.
 //!
-//! Those are from a build shortly before the release. `make-release-0.6.0` has made `release-0.6.0-sled` and
+//! Those are from a build shortly before the release. `make-release-6` has made `release-0.6.0-sled` and
 //! `-fjall` with the release a6e22a35 itself, from the first two paragraphs. sled's rows are in a run there.
 //! All have a Bloom filter with buffers, and the subscription table.
 
