@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use arakoon::keyspace::{
     Database, Feed, FeedPosition, Header, KeyRange, Meta, ReadError, ReadStream, StreamId, Type,
@@ -20,6 +21,7 @@ use super::{Checked, Violation, violation};
 /// Only the feeds whose streams begin with this are replayed. Clients must not write to those streams,
 /// and no key that such a feed covers may become the stream of another feed.
 pub const AUDITED_FEEDS: &str = "feed";
+const SHARED_SNAPSHOT_WITHIN: Duration = Duration::from_secs(10);
 /// The length of a row key's space and tag.
 const PREFIX_BYTES: usize = 5;
 
@@ -73,11 +75,20 @@ pub fn check_states(states: &[(String, State)]) -> Checked<()> {
 /// caller must first make the nodes write one, for example with BGSAVE, and must leave out witnesses.
 /// The nodes may be running.
 pub fn check_snapshots(directories: &[PathBuf]) -> Checked<u64> {
-    let mut nodes: Vec<_> = directories.iter().map(|it| open_snapshots(it)).collect();
-    let mut indexes = nodes.first().into_iter().flat_map(BTreeMap::keys).copied();
-    let Some(index) = indexes.rfind(|index| nodes.iter().all(|it| it.contains_key(index))) else {
-        let held: Vec<Vec<_>> = nodes.iter().map(|it| it.keys().collect()).collect();
-        return violation("equal stores", format!("the nodes share no snapshot: {held:?}"));
+    // A node keeps one snapshot, so none is shared while only some nodes have finished the next.
+    let deadline = Instant::now() + SHARED_SNAPSHOT_WITHIN;
+    let (index, mut nodes) = loop {
+        let nodes: Vec<_> = directories.iter().map(|it| open_snapshots(it)).collect();
+        let indexes = nodes.first().into_iter().flat_map(BTreeMap::keys).copied();
+        let shared = indexes.filter(|index| nodes.iter().all(|it| it.contains_key(index))).max();
+        if let Some(index) = shared {
+            break (index, nodes);
+        }
+        if Instant::now() >= deadline || nodes.iter().all(BTreeMap::is_empty) {
+            let held: Vec<Vec<_>> = nodes.iter().map(|it| it.keys().collect()).collect();
+            return violation("equal stores", format!("the nodes share no snapshot: {held:?}"));
+        }
+        std::thread::sleep(Duration::from_millis(20));
     };
     let (mut states, mut hashes) = (Vec::new(), BTreeSet::new());
     for (directory, snapshots) in directories.iter().zip(&mut nodes) {
