@@ -45,7 +45,7 @@ impl Check {
             if damage.is_active {
                 drop_below = Some(Index(0));
             } else if damage.last <= covered {
-                drop_below = Some(damage.last.next());
+                drop_below = Some(damage.last.next()).filter(|_| self.has_copy_of(damage.last));
             } else if damage.last <= settled {
                 needed = damage.last;
             }
@@ -61,6 +61,16 @@ impl Check {
         }
         let inputs = inputs.into_iter().map(|input| Repair::Tell(Box::new(input)));
         inputs.chain(drop_below.map(Repair::DropLog)).collect()
+    }
+
+    /// Returns whether the entries up to `last`, which the snapshot covers, survive a crash without
+    /// the log. The snapshot may not have been read since the start.
+    fn has_copy_of(&self, last: Index) -> bool {
+        last.0 <= self.store.synced()
+            || self.snapshots.newest().is_some_and(|newest| {
+                let verified = self.snapshots.verify(newest.name);
+                verified.map_err(|error| self.snapshots.note_failure(newest.name, &error)).is_ok()
+            })
     }
 }
 

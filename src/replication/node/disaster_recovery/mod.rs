@@ -29,7 +29,7 @@ use crate::node::backup::protocol::real_ms;
 use crate::node::environment::{Applied, ApplyJob};
 use crate::node::members_row::forget_members;
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
-use crate::node::startup::{OpenedNode, StartError, finish_switch, switch};
+use crate::node::startup::{OpenedNode, StartError, finish_switch, switch, verify_log};
 use crate::paxos::{
     Ballot, DurableState, Entry, Incarnation, Index, MemberList, NodeId, Position, Rank, Save,
     Value,
@@ -327,7 +327,9 @@ fn replay(
     let can_rebuild = LazyCell::new(|| {
         let base = reader.base().index;
         let newest = snapshots.newest().filter(|snapshot| snapshot.position.index >= base);
-        base == Index(0) || newest.is_some_and(|snapshot| snapshots.verify(snapshot.name).is_ok())
+        let intact = newest.filter(|snapshot| snapshots.verify(snapshot.name).is_ok());
+        let saved = intact.map_or(Index(0), |snapshot| snapshot.position.index);
+        saved >= base && verify_log(&reader, saved).is_ok()
     });
     while applier.applied().index < last {
         for mut entry in reader.read(applier.applied().index.next(), last, READ_BYTES)? {

@@ -64,13 +64,16 @@ impl SnapshotDirectory {
         tracing::error!(%error, "a snapshot is damaged; removing it and writing a new one");
         self.findings.lock().status.damaged_snapshots += 1;
         self.served.lock().retain(|_, served| served.snapshot.name != name);
-        if let Err(error) = self.remove_if_there(&self.path(name.index)) {
+        if matches!(error, SnapshotFileError::Io { .. }) {
+            // A read error may pass, so the only copy stays until another has replaced it.
+            self.findings.lock().unreadable.push(self.path(name.index));
+        } else if let Err(error) = self.remove_if_there(&self.path(name.index)) {
             tracing::warn!(%error, "cannot remove a damaged snapshot; check the disk and move the file away");
         }
         true
     }
 
-    /// Removes the files that were unreadable at the start, once a snapshot has replaced them.
+    /// Removes the files that were unreadable, once a snapshot has replaced them.
     pub(in crate::node) fn remove_unreadable(&self) {
         let Some(newest) = self.newest().map(|newest| self.path(newest.name.index)) else { return };
         let replaced: Vec<PathBuf> =

@@ -16,7 +16,8 @@ pub mod switch;
 use std::path::Path;
 use std::sync::Arc;
 
-use self::rebuild::{Rebuilder, verify_log};
+use self::rebuild::Rebuilder;
+pub(super) use self::rebuild::verify_log;
 use crate::command::users::UserTable;
 use crate::disk::Disk;
 use crate::keyspace::{ClusterRecord, NewerVersion, index_once_ids};
@@ -158,6 +159,7 @@ pub fn open(
     let applied = match matches_log(&opened, &found) {
         // A witness applies nothing, so its store stays empty however much log it has compacted.
         _ if settings.membership.own().is_witness() => {
+            verify_log(&log.reader(), found.base.index)?;
             store.reset_to_rows(0, std::iter::empty()).map(|_| 0)?
         }
         true => match verify_log(&log.reader(), Index(opened.applied)) {

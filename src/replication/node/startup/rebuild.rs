@@ -178,7 +178,7 @@ fn is_damage(reason: &RebuildReason) -> bool {
 }
 
 /// Reads all entries after `after`, so that the node votes with none that it cannot deliver.
-pub(super) fn verify_log(log: &Reader, after: Index) -> Result<(), LogError> {
+pub(in crate::node) fn verify_log(log: &Reader, after: Index) -> Result<(), LogError> {
     let (mut verified, last) = (after, log.last().index);
     let mut progress =
         Progress::new("verifying the log", "entries", last.0.saturating_sub(after.0));
