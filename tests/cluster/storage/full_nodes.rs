@@ -336,7 +336,16 @@ fn a_damaged_snapshot_does_not_replace_the_log() {
     // The next snapshot must not fit even after the damaged one has been removed.
     nodes.take_space(0, 3);
     nodes.cluster.start_all();
-    // The removal of the damaged file makes room for a new snapshot, and only that frees the log.
+    // A very fast snapshot can end between two measurements of the free space.
+    let is_replaced = || nodes.number("head_index") > Some(damaged);
+    eventually("the next snapshot ends", || {
+        let has_failed = nodes.cluster.log(0).contains("not enough disk space for a snapshot");
+        (has_failed || is_replaced()).then_some(())
+    });
+    assert!(nodes.number("log_base_index") == Some(0) || is_replaced());
+    std::fs::remove_file(nodes.disks[0].path().join("other")).expect("free the space");
+    nodes.write(&["SET", "after", "1"]);
+    nodes.write(&["SAVE"]);
     let report = eventually("the log is compacted", || {
         nodes.cluster.report(0).filter(|report| report.number("log_base_index") > Some(0))
     });
