@@ -146,7 +146,12 @@ pub fn open(
         }
     }
     let mut rebuilder = Rebuilder::new(log.reader(), &snapshots, directory, &settings.early_stop);
-    let (store, mut opened) = rebuilder.open_store(&**disk, settings.store.clone(), place)?;
+    let (store, mut opened) = if settings.membership.own().is_witness() {
+        // A witness has no snapshot, and needs none to replace its empty store.
+        Store::open(settings.store.clone(), place)?
+    } else {
+        rebuilder.open_store(&**disk, settings.store.clone(), place)?
+    };
     if opened.rebuild_reason.is_none() && is_of_other_cluster(&store, &found.state) {
         let reason = "the store has other members than the log".to_owned();
         opened.rebuild_reason = Some(RebuildReason::Marked(reason));
