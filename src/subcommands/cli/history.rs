@@ -95,7 +95,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     let print = |text: &mut String| {
         progress.suspend(|| io::stdout().write_all(std::mem::take(text).as_bytes()))
     };
-    let (mut shares_index, mut has_deletion) = (false, false);
+    let (mut shares_index, mut has_deletion, mut has_flush) = (false, false, false);
     let mut visit = |moment: Moment, writes: &[LoggedWrite], positions: &[usize]| {
         shares_index |= positions.first() != positions.last();
         progress.add(1);
@@ -108,6 +108,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             let position = args.positions.then_some(*position);
             listing::push_write_at(&mut text, moment, position, write, &filter, keys_max);
             has_deletion |= is_bulk_deletion(write);
+            has_flush |= matches!(write.command, "flushdb" | "flushall");
             count += 1;
         }
         if text.len() >= PRINT_BYTES || !text.is_empty() && printed_at.elapsed() > PRINT_EVERY {
@@ -146,12 +147,28 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             );
         }
         let narrows = has_deletion && filter.key.is_some();
+        let command = undo_command(args, &backup, &filter, &undo, narrows);
+        if has_flush && count == 1 {
+            let prefix = format!("since:{}:", undo.ranges()[0]);
+            print_line(&format!(
+                "After a flush, programs can reuse the names of lost keys. Stop the writers, and set the \
+                 database back with the following and your --connect or --config. The keys that were \
+                 written since get the prefix {prefix}"
+            ));
+            print_line(&format!("{command} --rewind {prefix}"));
+            print_line("Run the next command instead only if the writers cannot stop.");
+        } else if has_flush {
+            print_line(
+                "To undo a flush, stop the writers, and list only that flush with --command, --since and \
+                 --until. The output then has the command that sets its database back.",
+            );
+        }
         print_line(&format!(
             "To set back only the {}keys that they have changed, run the following with your --connect \
              or --config. It lists those keys and asks.",
             if narrows { "matching " } else { "" }
         ));
-        print_line(&undo_command(args, &backup, &filter, &undo, narrows));
+        print_line(&command);
     }
     if first.is_some() && backup.coverage().len() > 1 {
         print_line(&format!("WARNING: the backup lacks the writes between its ranges, {ranges}"));

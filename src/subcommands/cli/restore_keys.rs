@@ -34,6 +34,9 @@ Examples:
   Set back the keys that the scripts at these log indexes have changed:
     arakoon restore-keys --from /backups/demo --undo 5171-5180 --by-command eval --config cluster.toml
 
+  After stopping its writers, set a flushed database back, and keep the newer keys as since:KEY:
+    arakoon restore-keys --from /backups/demo --undo 5171 --by-command flushdb --rewind since: --config cluster.toml
+
   Bring back the orders that existed at 14:02 UTC and are missing now:
     arakoon restore-keys --from /backups/demo --until 2031-05-17T14:02Z --match 'order:*' --config cluster.toml
 

@@ -68,20 +68,25 @@ pub fn trace_batch<E: From<ApplyError>>(
     splits_transactions: bool,
     visit: &mut dyn FnMut(WritePosition, &Difference) -> Result<(), E>,
 ) -> Result<(), E> {
-    trace(batch, store, users, splits_transactions, &|_| (), &mut |position, _, difference| {
+    let splits = splits_transactions.then_some(&(|_| true) as &dyn Fn(usize) -> bool);
+    trace(batch, store, users, splits, &|_| (), &mut |position, _, difference| {
         visit(position, difference)
     })
 }
 
-/// Is called with the position of an item, the commands that it has run, and its changes.
-type VisitItem<'a, E> = &'a mut dyn FnMut(usize, &Calls, &Difference) -> Result<(), E>;
+/// Is called with the position of an item, that of the command if the item is split, the commands
+/// that have run, and their changes.
+type VisitItem<'a, E> =
+    &'a mut dyn FnMut(usize, Option<usize>, &Calls, &Difference) -> Result<(), E>;
 type Visit<'a, E> = &'a mut dyn FnMut(WritePosition, Boundary, &Difference) -> Result<(), E>;
 
-/// Like [`trace_batch`] for whole items. The commands of an item are followed by those of its scripts.
+/// Like [`trace_batch`], but splits only the transactions that `splits` selects by position and
+/// commands. The commands of an item are followed by those of its scripts.
 pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
     batch: &Bytes,
     store: &Store,
     users: &mut Arc<UserTable>,
+    splits: &dyn Fn(usize, &Calls) -> bool,
     visit: VisitItem<E>,
 ) -> Result<(), E> {
     let (mut reader, mut items) = (Batch::open(batch)?, Vec::new());
@@ -100,7 +105,19 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
         true => script_calls::begin(),
         false => of_scripts.borrow_mut().extend(script_calls::end()),
     };
-    trace(batch, store, users, false, &on_script, &mut |position, boundary, difference| {
+    let split: Vec<usize> = (0..items.len()).filter(|at| splits(*at, &items[*at].0)).collect();
+    let is_split = |item: usize| split.binary_search(&item).is_ok();
+    let splits = (!split.is_empty()).then_some(&is_split as &dyn Fn(usize) -> bool);
+    trace(batch, store, users, splits, &on_script, &mut |position, boundary, difference| {
+        if boundary == Boundary::Command {
+            let call = items[position.item].0.get(position.call).cloned();
+            let calls = call.into_iter().chain(of_scripts.take()).collect();
+            return visit(position.item, Some(position.call), &calls, difference);
+        } else if is_split(position.item) {
+            // Its commands have made all changes.
+            of_scripts.take();
+            return Ok(());
+        }
         let item = items.get_mut(position.item).map(std::mem::take);
         let (mut calls, runs_once) = item.unwrap_or_default();
         calls.extend(of_scripts.take());
@@ -108,7 +125,7 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
         if boundary == Boundary::Dropped || runs_once && !difference.has_rows() {
             calls.clear();
         }
-        visit(position.item, &calls, difference)
+        visit(position.item, None, &calls, difference)
     })
 }
 
@@ -116,7 +133,7 @@ fn trace<E: From<ApplyError>>(
     batch: &Bytes,
     store: &Store,
     users: &mut Arc<UserTable>,
-    splits_transactions: bool,
+    splits: Option<&dyn Fn(usize) -> bool>,
     on_script: &dyn Fn(bool),
     visit: Visit<E>,
 ) -> Result<(), E> {
@@ -138,9 +155,11 @@ fn trace<E: From<ApplyError>>(
             Extras { tracer, debts: None },
         )
     };
-    let outcomes = if splits_transactions { run(None)?.outcomes } else { Vec::new() };
-    let is_split =
-        |item: usize| outcomes.get(item).is_some_and(|it| matches!(it.ending, Ending::Applied(_)));
+    let outcomes = if splits.is_some() { run(None)?.outcomes } else { Vec::new() };
+    let is_split = |item: usize| {
+        splits.is_some_and(|splits| splits(item))
+            && outcomes.get(item).is_some_and(|it| matches!(it.ending, Ending::Applied(_)))
+    };
     let (visit, failure) = (RefCell::new(visit), RefCell::new(None));
     let effects = run(Some(&|keyspace: &Keyspace,
                              boundary: Boundary,

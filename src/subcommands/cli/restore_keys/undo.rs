@@ -12,7 +12,7 @@ use clap::builder::{NonEmptyStringValueParser, OsStringValueParser, TypedValuePa
 use self::advice::Advice;
 use super::{KEYS, Listing, RestoreKeysArgs, unchanged, write_if_confirmed};
 use crate::backup::restore_keys::Pattern;
-use crate::backup::restore_keys::undo::{Action, IndexRange, Plan, Reason, WriteUndo, Writes};
+use crate::backup::restore_keys::undo::{Action, IndexRange, Mode, Plan, WriteUndo, Writes};
 use crate::backup::{self, Filter};
 use crate::cli::import::spool_dir;
 use crate::client::Master;
@@ -28,7 +28,8 @@ pub struct UndoArgs {
     /// `arakoon history` prints this option.
     #[arg(long, value_name = "INDEXES,...", value_delimiter = ',', conflicts_with = "until")]
     pub undo: Vec<IndexRange>,
-    /// Undo only these commands, like --command of `history`.
+    /// Undo only these commands, like --command of `history`. Without --strict, the other commands
+    /// of their transactions stay.
     #[arg(
         long,
         value_name = "NAME,...",
@@ -57,13 +58,16 @@ pub struct UndoArgs {
         value_parser = OsStringValueParser::new().map(|text| Pattern::parse(text.as_bytes()))
     )]
     by_key: Option<Pattern>,
-    /// Keep both values of the keys that are in use again: the old value gets this prefix before its
-    /// name. With --replace, the present value gets the prefix, and the old one the name.
+    /// Keep both values of the keys that were written since: the old value gets this prefix before
+    /// its name. With --replace, the present value gets the prefix, and the old one the name.
     #[arg(long, value_name = "PREFIX", requires = "undo", conflicts_with = "until", value_parser = NonEmptyStringValueParser::new())]
     keep_both: Option<String>,
-    /// Exit with 1 after any incomplete undo, even if it has left only keys that others have written since.
-    /// Also keep values under other names if they may be the last copy of deleted data, and leave moved
-    /// data alone if its undo needs several transactions.
+    /// Set back all keys, whatever has happened to them since, and after a flush the whole database.
+    /// What was written since gets this prefix before its name. Stop the writers first.
+    #[arg(long, value_name = "PREFIX", requires = "undo", conflicts_with_all = ["until", "keep_both"], value_parser = NonEmptyStringValueParser::new())]
+    rewind: Option<String>,
+    /// Exit with 1 if an old value does not come back, and split no transaction or move. Also keep
+    /// values under other names if they may be the last copy of deleted data.
     #[arg(long, requires = "undo", conflicts_with = "until")]
     strict: bool,
 }
@@ -78,15 +82,22 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
              and --match instead"
         );
     }
-    let UndoArgs { undo, by_command, by_user, by_key, keep_both, strict } = &args.writes;
+    let UndoArgs { undo, by_command, by_user, by_key, keep_both, rewind, strict } = &args.writes;
     let (user, key) = (by_user.clone().map(Into::into), by_key.clone().map(|it| it.0));
     let filter = Filter { commands: by_command.clone(), user, key, ..Filter::default() };
     let (writes, spool) = (Writes::new(undo.clone(), filter), spool_dir(args.spool_dir.clone()));
+    let (mut listing, replay, options) = (Listing::new(args), args.replay(), args.options());
+    let mode = Mode {
+        is_strict: *strict,
+        rewind: rewind.clone().map(Into::into),
+        names_max: listing.listed_max,
+    };
     let undo =
-        WriteUndo::trace(&mut backup, &mut master, &writes, args.replay(), &spool, args.options());
-    let (mut undo, mut listing) = (undo.map_err(unchanged)?, Listing::new(args));
-    undo.keep_both(keep_both.clone().map(Into::into));
-    undo.set_strict(*strict || keep_both.is_some());
+        WriteUndo::trace_in_mode(&mut backup, &mut master, &writes, replay, &spool, options, mode);
+    let mut undo = undo.map_err(unchanged)?;
+    if let Some(prefix) = keep_both {
+        undo.keep_both(Some(prefix.clone().into()));
+    }
     let plan = undo.survey(&mut master, &mut |findings| {
         findings
             .iter()
@@ -97,24 +108,29 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
     listing.finish()?;
     let (writes, keys) = (Unit::Items("writes").amount(writes), KEYS.amount(keys));
     print(&format!("{writes} changed {keys}.\n{}", describe(&plan)))?;
-    let advice = Advice { args, from: backup.location().display().to_string() };
-    print(&advice.explain(plan.left(), "will be"))?;
+    let advice =
+        Advice { args, from: backup.location().display().to_string(), has_flush: undo.has_flush() };
+    if plan.databases.values().any(|counts| counts.contains_key(&Action::Expired)) {
+        print(&format!("{}{}", super::EXPIRED, advice.renewal()))?;
+    }
+    print(&advice.explain(plan.remainder(), "will be"))?;
     let (again, mut left) = ("run the command again", None);
     let code = write_if_confirmed(args, master, plan.changes(), &plan.warnings, again, |it| {
-        let (counts, reasons) = undo.apply_and_explain(it, &plan)?;
-        left = Some(reasons);
+        let (counts, remainder) = undo.apply_and_list(it, &plan)?;
+        left = Some(remainder);
         Ok(counts)
     })?;
     if let Some(left) = &left {
         print(&advice.explain(left, "is"))?;
     }
-    let left = left.as_ref().unwrap_or(plan.left());
+    let left = left.as_ref().unwrap_or(plan.remainder());
     // Scripts rely on exit code 0 if all keys are set back that no other client has written.
-    let fails = left.keys().any(|it| it.is_incomplete() && (*strict || *it != Reason::InUse));
+    let fails =
+        *strict && left.incomplete() > 0 || left.reasons.keys().any(|reason| reason.is_of_group());
     anyhow::ensure!(
         !fails || args.dry_run || code != ExitCode::SUCCESS,
         "the undo is incomplete for {}; continue with a command from above",
-        KEYS.amount(advice::remaining(left))
+        KEYS.amount(left.incomplete())
     );
     Ok(code)
 }
@@ -137,9 +153,5 @@ fn describe(plan: &Plan) -> String {
     };
     let rows: Vec<Vec<String>> = plan.databases.iter().map(row).collect();
     let heading: Vec<&str> = std::iter::once("db").chain(actions.map(name_of)).collect();
-    let mut text = if rows.is_empty() { String::new() } else { table::render(&heading, &rows) };
-    if plan.databases.values().any(|counts| counts.contains_key(&Action::Expired)) {
-        text += super::EXPIRED;
-    }
-    text
+    if rows.is_empty() { String::new() } else { table::render(&heading, &rows) }
 }

@@ -1,56 +1,54 @@
 //! Says why an undo leaves keys as they are, and which command continues it.
 
-use std::collections::BTreeMap;
-
-use crate::backup::restore_keys::undo::Reason;
+use crate::backup::listing::word;
+use crate::backup::restore_keys::undo::{Reason, Remainder};
 use crate::cli::restore_keys::{KEYS, RestoreKeysArgs};
 use crate::terminal::shell_word;
-
-/// The number of keys that are left for each reason.
-type Left = BTreeMap<Reason, u64>;
-
-/// Returns the number of keys that make the undo incomplete.
-pub fn remaining(left: &Left) -> u64 {
-    left.iter().filter(|(reason, _)| reason.is_incomplete()).map(|(_, count)| count).sum()
-}
 
 pub struct Advice<'a> {
     pub args: &'a RestoreKeysArgs,
     /// The location of the backup.
     pub from: String,
+    /// Whether a selected write is a flush or a range deletion.
+    pub has_flush: bool,
 }
 
 impl Advice<'_> {
     /// `verb` says whether the undo is still to come.
-    pub fn explain(&self, left: &Left, verb: &str) -> String {
+    pub fn explain(&self, left: &Remainder, verb: &str) -> String {
         let mut text = String::new();
-        for (reason, count) in left {
+        for (reason, count) in &left.reasons {
             text += &format!("Left alone, {}: {}.\n", KEYS.amount(*count), describe(*reason));
         }
-        if remaining(left) == 0 {
+        if left.incomplete() == 0 {
             return text;
         }
-        text += &format!("The undo {verb} INCOMPLETE for {}.\n", KEYS.amount(remaining(left)));
+        text += &format!("The undo {verb} INCOMPLETE for {}.\n", KEYS.amount(left.incomplete()));
+        text += &list_missing(left);
         if self.args.cluster.client.options().password.is_some() {
             text += "Add your --pass to the next command.\n";
         }
         if self.args.cluster.connect.iter().any(|it| may_hold_password(it)) {
             text += "Add your --connect to the next command. It is left out because it may hold a password.\n";
         }
-        let (command, mut selection, mut policy) = (self.command(), String::new(), String::new());
-        selection.extend(self.args.db.iter().map(|db| option("--db", db)));
-        selection.extend(self.args.patterns.iter().map(|it| option("--match", it)));
-        policy.extend(self.args.replace.then_some(" --replace"));
-        policy.extend(self.args.writes.keep_both.iter().map(|it| option("--keep-both", it)));
-        if left.contains_key(&Reason::PartnerNotSelected) {
+        let (command, selection) = (self.command(), self.selection());
+        let has = |reason| left.reasons.contains_key(&reason);
+        let has_filter = !selection.is_empty() || !self.args.writes.by_command.is_empty();
+        if self.args.writes.strict
+            && has_filter
+            && (has(Reason::PartnerNotSelected) || has(Reason::PartnerInUse))
+        {
+            text += "Without --strict, the undo restores what it selects, even if that splits a write.\n";
+        }
+        if has(Reason::PartnerNotSelected) {
+            let policy = self.policy();
             return format!("{text}To undo the writes with all their keys:\n{command}{policy}\n");
         }
-        if left.contains_key(&Reason::PartnerExpired) && !self.args.renew_ttls {
-            text +=
-                &format!("To restore the expired keys too:\n{command}{selection} --renew-ttls\n");
+        if has(Reason::PartnerExpired) {
+            text += &self.renewal();
         }
         let first = &self.args.writes.undo[0];
-        if left.contains_key(&Reason::TooLarge) {
+        if has(Reason::TooLarge) {
             return format!(
                 "{text}The next command uses several transactions, so stop the clients that must not see the keys \
                  partly set back. It also sets back keys that others have written, and keeps their present \
@@ -58,12 +56,44 @@ impl Advice<'_> {
                  {command}{selection} --replace --keep-both new:{first}:\n"
             );
         }
+        text += &format!(
+            "To leave the keys in use alone, and restore old values under other names where necessary:\n\
+             {command}{selection} --keep-both old:{first}:\n"
+        );
+        if self.has_flush || has(Reason::Deleted) || has(Reason::Rewritten) {
+            return format!(
+                "{text}Or stop the writers, set back all keys, and keep what was written since under other names:\n\
+                 {command}{selection} --rewind since:{first}:\n"
+            );
+        }
         format!(
-            "{text}To leave the keys in use alone, and restore old values under other names where necessary:\n\
-             {command}{selection} --keep-both old:{first}:\n\
-             Or, to set back even keys in use and overwritten ones, and keep their present values under other names:\n\
+            "{text}Or, to set back even keys in use and overwritten ones, and keep their present values under other names:\n\
              {command}{selection} --replace --keep-both new:{first}:\n"
         )
+    }
+
+    /// Returns the command that also restores expired values, unless this is that command.
+    pub fn renewal(&self) -> String {
+        if self.args.renew_ttls {
+            return String::new();
+        }
+        let (command, selection, policy) = (self.command(), self.selection(), self.policy());
+        format!("To restore the expired keys too:\n{command}{selection}{policy} --renew-ttls\n")
+    }
+
+    fn selection(&self) -> String {
+        let databases = self.args.db.iter().map(|db| option("--db", db));
+        databases
+            .chain(self.args.patterns.iter().map(|pattern| option("--match", pattern)))
+            .collect()
+    }
+
+    fn policy(&self) -> String {
+        let mut policy = String::from_iter(self.args.replace.then_some(" --replace"));
+        policy
+            .extend(self.args.writes.keep_both.iter().map(|prefix| option("--keep-both", prefix)));
+        policy.extend(self.args.writes.rewind.iter().map(|prefix| option("--rewind", prefix)));
+        policy
     }
 
     /// Returns the line that selects the same writes in the same cluster.
@@ -109,6 +139,23 @@ impl Advice<'_> {
     }
 }
 
+fn list_missing(left: &Remainder) -> String {
+    if left.missing == 0 {
+        return String::new();
+    }
+    let mut text = format!(
+        "This run restores no old value, under any name, for {}:\n",
+        KEYS.amount(left.missing)
+    );
+    for (db, name) in &left.missing_names {
+        text += &format!("  db {db}  {}\n", word(name));
+    }
+    match left.missing - left.missing_names.len() as u64 {
+        0 => text,
+        unlisted => format!("{text}  ({unlisted} more, which --all-keys lists)\n"),
+    }
+}
+
 fn may_hold_password(server: &str) -> bool {
     server.contains(['@', '?'])
 }
@@ -120,10 +167,10 @@ fn option(name: &str, value: impl ToString) -> String {
 fn describe(reason: Reason) -> &'static str {
     match reason {
         Reason::Undone => "already set back by an earlier undo",
-        Reason::Deleted => "deleted by a later write; if that was a mistake too, add it to --undo",
-        Reason::Superseded => {
-            "overwritten by a later write; --keep-both PREFIX restores old values under other names"
-        }
+        Reason::Replaced => "without an old value, and replaced by a later write",
+        Reason::Deleted => "deleted by a later write",
+        Reason::Overwritten => "overwritten by a later write",
+        Reason::Rewritten => "already set back by an earlier undo, but written or deleted since",
         Reason::KeptBoth => "not set back; any old value has the prefix of --keep-both",
         Reason::InUse => "written by others since",
         Reason::PartnerInUse => "changed together with a key that others have written since",

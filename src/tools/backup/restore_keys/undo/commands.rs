@@ -56,6 +56,7 @@ impl Commands {
                 (Step::Copy, Some(other_name)) => target = other_name,
                 // The rename keeps whatever the key has by then, so a busy key cannot starve it.
                 (Step::SetBack { saves: true }, _) => self.assert_present(db, name),
+                (_, Some(_)) if !is_guarded => self.assert_present(db, name),
                 _ if !is_guarded => {}
                 (Step::SetBack { .. } | Step::StayAbsent, _) => {
                     let polled = key.record.new.and_then(|it| it.polled);

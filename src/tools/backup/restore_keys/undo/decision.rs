@@ -28,6 +28,11 @@ impl Observed<'_> {
         self.later != Later::Nothing
     }
 
+    /// Returns whether it has an old value that no undo has restored under another name.
+    pub fn lacks_copy(&self) -> bool {
+        self.old_value.is_some() && !self.record.is_copied
+    }
+
     pub fn has_expired(&self) -> bool {
         self.record.old.is_some() && self.old_value.is_none()
     }
@@ -59,17 +64,21 @@ impl Step {
 pub enum Reason {
     /// An earlier run has set it back.
     Undone,
-    /// A client has deleted it since.
-    Deleted,
-    /// Its old value would be gone by now even without the selected writes.
-    Superseded,
+    /// It has no old value, and a later write has replaced what the selected ones left.
+    Replaced,
     /// The operator keeps both states, and its old value, if it had one, has another name.
     KeptBoth,
+    /// A client has deleted it since.
+    Deleted,
+    /// A client has overwritten it since.
+    Overwritten,
+    /// An earlier run has set it back, and a client has written it after that.
+    Rewritten,
     /// Others have built on what the selected writes left.
     InUse,
     /// Another key of its group is in use.
     PartnerInUse,
-    /// The selection leaves out another key of its group.
+    /// The selection leaves out a part of its write.
     PartnerNotSelected,
     /// The old value of a key of its group has expired, so data that came from there cannot go back.
     PartnerExpired,
@@ -80,9 +89,14 @@ pub enum Reason {
 }
 
 impl Reason {
-    /// Returns whether the key still shows the selected writes against the operator's wish.
+    /// Returns whether the key lacks its old value, or still shows the selected writes.
     pub fn is_incomplete(self) -> bool {
-        self >= Reason::InUse
+        self >= Reason::Deleted
+    }
+
+    /// Returns whether the key stays because of its group, and not because of a write to it.
+    pub fn is_of_group(self) -> bool {
+        self > Reason::InUse
     }
 }
 
@@ -104,14 +118,64 @@ pub(super) type Facts = BTreeSet<Fact>;
 pub(super) struct Policy {
     pub replaces: bool,
     pub keeps_both: bool,
-    /// Whether clients must never see moved data partly set back.
+    /// Whether every key is set back, whatever has happened to it. It implies the two above.
+    pub rewinds: bool,
+    /// Whether a write that may have moved data must not be split.
     pub is_strict: bool,
+    /// Whether the operator has selected keys or commands.
+    pub has_filter: bool,
 }
 
 impl Policy {
     /// Returns whether later writes are discarded.
     pub fn discards(self) -> bool {
         self.replaces && !self.keeps_both
+    }
+
+    /// Returns whether a group is set back without its keys that are in use.
+    pub fn splits(self, facts: &Facts) -> bool {
+        self.has_filter
+            && !(self.is_strict || self.replaces || self.keeps_both)
+            && facts.contains(&Fact::InUse)
+    }
+
+    /// Returns why the keys of a group stay, even if no client has written them.
+    fn obstacle(self, group: Group, facts: &Facts) -> Option<Reason> {
+        if group.is_cut && self.is_strict {
+            Some(Reason::PartnerNotSelected)
+        } else if self.replaces {
+            None
+        } else if facts.contains(&Fact::InUse) && !self.splits(facts) {
+            Some(Reason::PartnerInUse)
+        } else {
+            let is_divided = group.moves && facts.contains(&Fact::Divided);
+            let is_too_large = is_divided && (self.is_strict || self.keeps_both);
+            loss(group, facts).or(is_too_large.then_some(Reason::TooLarge))
+        }
+    }
+
+    /// Returns why later writes to a key keep it from being set back.
+    fn later_write(self, group: Group, key: &Observed) -> Option<Reason> {
+        let reason = match key.later {
+            Later::Nothing => return key.record.is_undone.then_some(Reason::Undone),
+            _ if self.rewinds => return None,
+            Later::DeletedAgain if self.discards() && !group.moves => Reason::Deleted,
+            _ if self.discards() => return None,
+            _ if key.record.is_undone => Reason::Rewritten,
+            _ if group.moves && !self.replaces && !key.record.is_copied => {
+                return Some(Reason::InUse);
+            }
+            Later::Deleted | Later::DeletedAgain if !group.moves || key.old_value.is_some() => {
+                Reason::Deleted
+            }
+            _ if self.replaces => return None,
+            Later::Edited if !key.has_expired() && !key.record.is_copied => {
+                return Some(Reason::InUse);
+            }
+            _ => Reason::Overwritten,
+        };
+        let settled = if key.record.is_copied { Reason::KeptBoth } else { Reason::Replaced };
+        Some(if key.lacks_copy() { reason } else { settled })
     }
 
     pub fn facts(self, group: Group, keys: &[Observed]) -> Facts {
@@ -138,46 +202,20 @@ impl Policy {
         if key.record.is_source || key.is_feed {
             return Step::Ignore;
         }
-        let loss = loss(group, facts);
-        let is_too_large = self.is_strict && group.moves && facts.contains(&Fact::Divided);
-        let obstacle = match () {
-            () if group.is_cut => Some(Reason::PartnerNotSelected),
-            () if self.replaces => None,
-            () if facts.contains(&Fact::InUse) => Some(Reason::PartnerInUse),
-            () => loss.or(is_too_large.then_some(Reason::TooLarge)),
-        };
         if key.old_value.is_none() && !key.exists() {
             return Step::StayAbsent;
-        } else if key.record.is_undone && !(self.discards() && key.is_written()) {
-            return Step::Leave(Reason::Undone);
         }
-        // A deleted key does not return with its group. Its old value may be the only copy of moved data.
-        if group.moves && key.later >= Later::Deleted && key.old_value.is_some() {
-            if key.record.is_copied && !self.discards() {
-                return Step::Leave(Reason::KeptBoth);
-            } else if self.replaces && self.keeps_both && !group.is_cut {
-                return Step::Copy;
+        let obstacle = self.obstacle(group, facts);
+        match self.later_write(group, key).or(obstacle) {
+            None => {
+                let is_unique = key.is_written() || loss(group, facts).is_some();
+                Step::SetBack { saves: self.keeps_both && key.exists() && is_unique }
             }
-        }
-        let reason = match key.later {
-            Later::Nothing => obstacle,
-            _ if group.moves && obstacle != Some(Reason::PartnerInUse) => obstacle,
-            _ if group.moves => Some(Reason::InUse),
-            Later::Deleted if self.discards() => None,
-            Later::Deleted | Later::DeletedAgain => return Step::Leave(Reason::Deleted),
-            _ if self.replaces => None,
-            _ if key.record.is_copied => Some(Reason::KeptBoth),
-            Later::Edited if !key.has_expired() => Some(Reason::InUse),
-            Later::Edited | Later::Overwritten => Some(Reason::Superseded),
-        };
-        let has_unique_data = key.exists() && (key.is_written() || loss.is_some());
-        let lacks_copy =
-            key.old_value.is_some() && !key.record.is_copied && key.later < Later::Deleted;
-        match reason {
-            None => Step::SetBack { saves: self.keeps_both && has_unique_data },
-            Some(Reason::TooLarge) => Step::Leave(Reason::TooLarge),
+            // The rest of the group is set back, so this may be the only copy of moved data.
+            Some(Reason::Deleted) if group.moves && obstacle.is_none() => Step::Copy,
+            Some(reason @ (Reason::Undone | Reason::TooLarge)) => Step::Leave(reason),
             Some(reason) if !self.keeps_both || self.replaces => Step::Leave(reason),
-            Some(_) if lacks_copy => Step::Copy,
+            Some(_) if key.lacks_copy() => Step::Copy,
             Some(_) => Step::Leave(Reason::KeptBoth),
         }
     }

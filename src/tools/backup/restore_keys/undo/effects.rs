@@ -1,20 +1,33 @@
 //! Enters the effects of each write into the ledger.
 
-use std::hash::Hasher;
-
 use bytes::Bytes;
 
 use super::groups::ALONE;
 use super::intent::{Intent, deliveries, entry_counts};
 use super::ledger::Ledger;
-use super::losses::{Losses, adds_data};
+use super::losses::Losses;
 use super::record::{Later, NewValue, Record, WriteId};
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
-use crate::keyspace::{ChangedKey, Difference, Type, Version};
+use crate::backup::restore_keys::staging::PREFIX;
+use crate::keyspace::{ChangedKey, Difference, KeyRange, Version};
 
-/// A longer string is data, and not the token of a lock.
-const TOKEN_BYTES_MAX: u64 = 64;
+/// What is known of a selected write. The commands of a split transaction add to it one by one.
+#[derive(Default)]
+struct Selected {
+    write: WriteId,
+    group: u32,
+    first_key: Option<(u8, Vec<u8>)>,
+    has_several_keys: bool,
+    stores: bool,
+}
+
+impl Selected {
+    fn note_key(&mut self, db: u8, name: &[u8]) {
+        let (first_db, first_name) = self.first_key.get_or_insert_with(|| (db, name.to_vec()));
+        self.has_several_keys |= (*first_db, &first_name[..]) != (db, name);
+    }
+}
 
 /// What the selected writes have changed, and what others have done to those keys since.
 pub(super) struct Effects {
@@ -31,31 +44,52 @@ pub(super) struct Effects {
     pub indexes: Names,
     /// If it is set, it collects the keys that an undo has restored just after a client deleted them.
     pub revived: Option<Vec<(u8, Bytes, Version)>>,
+    latest: Selected,
+    /// The prefix of a rewind.
+    pub rewind: Option<Bytes>,
+    /// The ranges that selected writes have emptied, in one database or in all.
+    pub emptied: Vec<(WriteId, Option<u8>, KeyRange)>,
+    /// The number of changes that others have made to the keys which a rewind covers there.
+    pub changes_in_emptied: u64,
 }
 
 impl Effects {
     pub fn new(selection: Selection, ledger: Ledger, losses: Losses) -> Effects {
         let (feeds, indexes) = (Names::new(), Names::new());
-        Effects { selection, ledger, losses, keys: 0, omitted: None, feeds, indexes, revived: None }
+        Effects {
+            selection,
+            ledger,
+            losses,
+            keys: 0,
+            omitted: None,
+            feeds,
+            indexes,
+            revived: None,
+            latest: Selected::default(),
+            rewind: None,
+            emptied: Vec::new(),
+            changes_in_emptied: 0,
+        }
     }
 
-    /// Adds a write that is to be undone. `report` gets the number of keys so far, now and then.
+    /// Adds a write that is to be undone, or with `is_split` one of its commands. `report` gets the
+    /// number of keys so far, now and then.
     pub fn add_selected(
         &mut self,
         write: WriteId,
+        is_split: bool,
         intent: &Intent,
         difference: &Difference,
         report: &dyn Fn(u64),
     ) -> anyhow::Result<()> {
         let lost = difference.lost_indexes()?.into_iter();
         self.indexes.extend(lost.filter(|(db, _)| self.selection.has_database(*db)));
-        let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
-        let (mut first, mut omitted, mut has_several, mut stores) = (None, None, false, false);
-        let mut creates = false;
-        let mut note_key = |db: u8, name: &[u8]| {
-            let (first_db, first_name) = first.get_or_insert_with(|| (db, name.to_vec()));
-            has_several |= (*first_db, &first_name[..]) != (db, name);
-        };
+        self.emptied.extend(intent.ranges.iter().map(|(db, range)| (write, *db, range.clone())));
+        if self.latest.write != write || self.latest.group == ALONE {
+            let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
+            self.latest = Selected { write, group, ..Selected::default() };
+        }
+        let (group, mut omitted) = (self.latest.group, None);
         difference.each_key(&mut |key| {
             let owned = || (key.db, Bytes::copy_from_slice(key.name));
             let is_selected = self.selection.contains(key.db, key.name);
@@ -65,10 +99,8 @@ impl Effects {
                     .ledger
                     .edit(key.db, key.name, |it| it.note_change(write, Later::Edited));
             }
-            note_key(key.db, key.name);
-            stores |= key.after.is_some();
-            let is_new = key.after.is_some() && key.before.row_of(key.name)?.is_none();
-            creates |= is_new;
+            self.latest.note_key(key.db, key.name);
+            self.latest.stores |= key.after.is_some();
             if !is_selected {
                 self.losses.note_change(intent, &key)?;
                 omitted.get_or_insert_with(owned);
@@ -77,33 +109,13 @@ impl Effects {
             if self.keys % 1000 == 999 {
                 report(self.keys + 1);
             }
-            if key.after.is_some() && !is_new && intent.has_input {
-                self.losses.note_overwrite(&difference.views(key.db).1, &key)?;
-            }
-            self.losses.compare_deleted(&key)?;
             self.add_changed(write, group, &key)
         })?;
-        self.ledger.groups.get(group).has_input |= stores && intent.has_input;
-        let copied = intent.copied.iter().filter(|_| stores).map(|key| (*key, None));
-        let read =
-            intent.read.iter().filter(|_| creates).map(|(key, it)| (*key, Some(it.finish())));
-        for ((db, name), calls) in copied.chain(read) {
-            let (before, after) = difference.views(db);
-            let row = before.row_of(name)?;
-            let Some((header, content)) = &row else { continue };
-            // A lock that a script only checks is meant to disappear.
-            let is_lock = header.gone_ms() != 0
-                && header.kind == Type::String
-                && header.size <= TOKEN_BYTES_MAX
-                && !intent.stored.contains(&content[..]);
-            if calls.is_some() && is_lock || row != after.row_of(name)? {
-                continue;
-            }
-            if self.add_source(write, group, db, name, calls)? {
-                note_key(db, name);
-            }
+        if self.latest.stores {
+            self.add_inputs(intent, difference)?;
+            self.ledger.groups.get(group).is_cut |= is_split;
         }
-        if has_several && stores && group != ALONE {
+        if self.latest.has_several_keys && self.latest.stores && group != ALONE {
             let group = self.ledger.groups.get(group);
             group.moves = true;
             group.mixes_ttls |= !intent.is_swap;
@@ -114,27 +126,53 @@ impl Effects {
         Ok(())
     }
 
-    /// Adds a key from which `write` may have copied, and returns whether it has joined the group. A
-    /// repeated `read` copies nothing new, so scripts that only share a setting stay independent.
-    fn add_source(
-        &mut self,
-        write: WriteId,
-        group: u32,
-        db: u8,
-        name: &[u8],
-        read: Option<u64>,
-    ) -> anyhow::Result<bool> {
-        let source = Record { is_source: true, ..Record::new(write, group) };
-        let record = self.ledger.get(db, name)?.unwrap_or(source);
-        if read.is_some() && read == record.read && record.later == Later::Nothing {
-            return Ok(false);
+    /// Notes where the data may come from that the latest selected write has stored.
+    fn add_inputs(&mut self, intent: &Intent, difference: &Difference) -> anyhow::Result<()> {
+        let Selected { write, group, .. } = self.latest;
+        self.ledger.groups.get(group).has_input |= intent.has_input;
+        let unchanged = |db: u8, name: &[u8]| {
+            let (before, after) = difference.views(db);
+            let (old, new) = (before.row_of(name)?, after.row_of(name)?);
+            let same = old.filter(|old| Some(old) == new.as_ref());
+            anyhow::Ok(same.map(|(header, _)| NewValue::of(header, before.clock())))
+        };
+        for &(db, name) in intent.read.iter().filter(|_| intent.has_input) {
+            if let Some(value) = unchanged(db, name)? {
+                self.losses.note_read(db, name, value.gone_ms);
+                self.ledger.groups.get(group).has_read = true;
+            }
         }
-        let group = self.ledger.groups.join(record.group, group);
-        self.ledger.set(db, name, &Record { group, read, ..record }).map(|()| true)
+        for &(db, name) in &intent.copied {
+            if unchanged(db, name)?.is_some() {
+                let source = Record { is_source: true, ..Record::new(write, group) };
+                let record = self.changed_record(db, name)?.unwrap_or(source);
+                let group = self.ledger.groups.join(record.group, group);
+                self.ledger.set(db, name, &Record { group, ..record })?;
+                self.latest.note_key(db, name);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the record of a key that a selected write has changed or copied.
+    fn changed_record(&mut self, db: u8, name: &[u8]) -> anyhow::Result<Option<Record>> {
+        Ok(self.ledger.get(db, name)?.filter(|record| !record.is_created_since()))
+    }
+
+    /// Returns the write that has emptied the range of a key, if a rewind covers that key.
+    fn rewound_to(&self, key: &ChangedKey) -> Option<WriteId> {
+        let prefixes = [&self.rewind.as_ref()?[..], PREFIX.as_bytes()];
+        let is_own = prefixes.iter().any(|prefix| key.name.starts_with(prefix));
+        if is_own || key.is_feed || !self.selection.contains(key.db, key.name) {
+            return None;
+        }
+        self.emptied.iter().find_map(|(write, db, range)| {
+            (db.is_none_or(|db| db == key.db) && range.contains(key.name)).then_some(*write)
+        })
     }
 
     fn add_changed(&mut self, write: WriteId, group: u32, key: &ChangedKey) -> anyhow::Result<()> {
-        let known = self.ledger.get(key.db, key.name)?;
+        let known = self.changed_record(key.db, key.name)?;
         self.keys += u64::from(known.is_none_or(|it| it.is_source));
         let mut record = match known {
             // The key does not depend on the writes that are already undone.
@@ -149,10 +187,6 @@ impl Effects {
             // What another write has stored in between is lost now, so that write settles nothing.
             Some(known) => Record { later: known.later.min(Later::Edited), ..known },
         };
-        if let Some(after) = key.after {
-            let before = key.before.row_of(key.name)?.map(|(header, _)| header);
-            record.has_additions |= adds_data(before, after);
-        }
         record.new = key.after.map(|header| NewValue::of(header, key.before.clock()));
         record.group = self.ledger.groups.join(record.group, group);
         let group = self.ledger.groups.get(record.group);
@@ -191,7 +225,12 @@ impl Effects {
             if !is_undo && !key.is_feed {
                 self.losses.note_change(intent, &key)?;
             }
-            let Some(mut record) = self.ledger.get(key.db, key.name)? else { return Ok(()) };
+            let flush = self.rewound_to(&key).filter(|_| !is_undo);
+            self.changes_in_emptied += u64::from(flush.is_some());
+            let created = flush.map(|flush| Record::new(flush, ALONE));
+            let Some(mut record) = self.ledger.get(key.db, key.name)?.or(created) else {
+                return Ok(());
+            };
             if !is_undo {
                 self.losses.note_use(&record);
             }

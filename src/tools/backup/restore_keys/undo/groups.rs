@@ -10,13 +10,15 @@ pub(super) struct Group {
     pub moves: bool,
     /// Whether such a write may have moved data into a key with another expiry time.
     pub mixes_ttls: bool,
-    /// Whether such a write has changed a key that `--match` or `--db` leaves out.
+    /// Whether the selection leaves out a key of such a write, or a command of a transaction.
     pub is_cut: bool,
     pub has_old_values: bool,
     /// A lower bound for the size of the keys that the writes have created.
     pub created_bytes: u32,
     /// Whether a write has stored data from its client or script, which may be a copy; see `losses`.
     pub has_input: bool,
+    /// Whether such a script has read a key that it has not changed.
+    pub has_read: bool,
 }
 
 /// A union-find structure with one element for each write.
@@ -67,6 +69,7 @@ impl Groups {
         group.has_old_values |= joined.has_old_values;
         group.created_bytes = group.created_bytes.saturating_add(joined.created_bytes);
         group.has_input |= joined.has_input;
+        group.has_read |= joined.has_read;
         first
     }
 }

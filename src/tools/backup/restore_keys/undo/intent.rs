@@ -4,7 +4,6 @@
 //! commands. Any other command counts as an edit of the keys that it changes, which is the cautious reading.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::hash::{DefaultHasher, Hash};
 
 use bytes::Bytes;
 
@@ -24,10 +23,8 @@ pub(super) struct Intent<'a> {
     pub ranges: Vec<(Option<u8>, KeyRange)>,
     /// The inputs of the commands that copy from some keys to another.
     pub copied: Vec<(u8, &'a [u8])>,
-    /// The keys whose data its scripts read, each with a hash of those calls.
-    pub read: BTreeMap<(u8, &'a [u8]), DefaultHasher>,
-    /// The arguments of the writes of its scripts.
-    pub stored: BTreeSet<&'a [u8]>,
+    /// The keys whose data its scripts read.
+    pub read: BTreeSet<(u8, &'a [u8])>,
     /// Whether a command stores data from its arguments, as SET does and RENAME does not.
     pub has_input: bool,
     /// The named keys that may lose data.
@@ -58,9 +55,6 @@ impl<'a> Intent<'a> {
                 swaps += usize::from(spec.keys.is_empty() && spec.does(Behaviour::ChangesDatabase));
                 intent.has_input |= spec.has(Flag::DenyOom) && spec.keys.len() == 1;
                 intent.add_write(*db, spec, args);
-                if has_script {
-                    intent.stored.extend(args.iter().skip(2).map(|it| &it[..]));
-                }
             } else if has_script {
                 intent.add_read(*db, spec, args);
             }
@@ -93,11 +87,7 @@ impl<'a> Intent<'a> {
 
     fn add_read(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
         if spec.keys.iter().any(|keys| keys.flags.contains(&KeyFlag::Access)) {
-            // What an MGET reads of one key does not depend on its other keys.
-            let call = if spec.keys_of(args).count() > 1 { &args[..1] } else { args };
-            for key in spec.keys_of(args) {
-                call.hash(self.read.entry((db, &key[..])).or_default());
-            }
+            self.read.extend(spec.keys_of(args).map(|key| (db, &key[..])));
         }
     }
 }

@@ -9,7 +9,7 @@
 //!    values that it would otherwise discard.
 //!
 //! Beyond the two temporary stores, memory grows by one byte for each key, sixteen for each write, and
-//! up to about forty for each overwritten string.
+//! up to about twenty for each key that a selected script has read.
 
 mod commands;
 mod decision;
@@ -21,6 +21,7 @@ mod losses;
 mod marker;
 mod parts;
 mod record;
+mod remainder;
 mod survey;
 mod tracer;
 mod writer;
@@ -41,10 +42,11 @@ use self::effects::Effects;
 use self::ledger::Ledger;
 use self::losses::Losses;
 use self::parts::Parts;
+pub use self::remainder::Remainder;
 use self::tracer::Tracer;
 pub use self::writes::{IndexRange, Writes};
 use super::definitions::{self, Names};
-use super::{Options, staging};
+use super::{Options, Selection, staging};
 use crate::backup::manifest::Chain;
 use crate::backup::{Backup, BackupError, BackupState, Replay, Until};
 use crate::client::Master;
@@ -89,7 +91,7 @@ pub struct Plan {
     pub warnings: Vec<String>,
     /// How each key of the ledger is changed, if at all.
     announced: Vec<Option<Action>>,
-    left: BTreeMap<Reason, u64>,
+    remainder: Remainder,
 }
 
 impl Plan {
@@ -101,8 +103,26 @@ impl Plan {
     /// Returns the number of keys that stay as they are, for each reason.
     #[doc(hidden)]
     pub fn left(&self) -> &BTreeMap<Reason, u64> {
-        &self.left
+        &self.remainder.reasons
     }
+
+    /// Returns what the undo would not set back.
+    #[doc(hidden)]
+    pub fn remainder(&self) -> &Remainder {
+        &self.remainder
+    }
+}
+
+/// The choices that [`Options`] lacks, and that must be known before the writes are traced.
+#[derive(Default)]
+pub struct Mode {
+    /// Whether transactions are selected as a whole; see also [`WriteUndo::set_strict`].
+    pub is_strict: bool,
+    /// If it is set, all keys are set back, also those that were created since in a flushed range.
+    /// What others have written gets this prefix.
+    pub rewind: Option<Bytes>,
+    /// The most names in [`Remainder::missing_names`].
+    pub names_max: usize,
 }
 
 /// The effects of some writes, which can be undone.
@@ -113,6 +133,11 @@ pub struct WriteUndo {
     /// What the second name of a key begins with, if both of its values are kept.
     prefix: Option<Bytes>,
     is_strict: bool,
+    has_filter: bool,
+    rewinds: bool,
+    /// [`Effects::changes_in_emptied`] when `parts` was made, which lacks any newer key.
+    known_changes: u64,
+    names_max: usize,
     /// Whether the user has the right to the keys that markers name.
     may_mark: bool,
     /// The streams of the cluster's feeds.
@@ -133,6 +158,28 @@ impl WriteUndo {
         spool_dir: &Path,
         options: Options,
     ) -> anyhow::Result<WriteUndo> {
+        WriteUndo::trace_in_mode(
+            backup,
+            master,
+            writes,
+            replay,
+            spool_dir,
+            options,
+            Mode::default(),
+        )
+    }
+
+    /// Like [`WriteUndo::trace`], with further choices.
+    #[doc(hidden)]
+    pub fn trace_in_mode(
+        backup: &mut Backup,
+        master: &mut Master,
+        writes: &Writes,
+        replay: Replay,
+        spool_dir: &Path,
+        options: Options,
+        mode: Mode,
+    ) -> anyhow::Result<WriteUndo> {
         let span = writes.span().context("no write is selected")?;
         chain_of(backup, span)?;
         let (until, ledger_bytes) =
@@ -142,8 +189,9 @@ impl WriteUndo {
         let replay = Replay { until, memory_bytes: replay.memory_bytes - ledger_bytes, ..replay };
         let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
         let ledger = Ledger::create(&scratch.join("ledger"), ledger_bytes)?;
-        let effects = Effects::new(options.selection.clone(), ledger, Losses::new(span.last));
-        let mut tracer = Tracer::new(state, writes.clone(), effects)?;
+        let mut effects = Effects::new(options.selection.clone(), ledger, Losses::new(span.last));
+        effects.rewind.clone_from(&mode.rewind);
+        let mut tracer = Tracer::new(state, writes.clone(), effects, mode.is_strict)?;
         let (chain, mut traced) = (chain_of(backup, span)?, Ok(()));
         let entries = chain.last_index + 1 - span.first;
         let progress = Progress::start("tracing the writes", Unit::Items("entries"), Some(entries));
@@ -161,10 +209,16 @@ impl WriteUndo {
         );
         let mut warnings = Vec::new();
         progress.set_total(0);
-        let parts = Parts::new(tracer.effects.ledger.sort()?);
         if tracer.effects.keys > 0 {
-            warnings.extend(tracer.begin_following(master, &progress)?);
+            let failure = tracer.begin_following(master, &progress)?;
+            if let (Some(failure), Some(_)) = (&failure, &mode.rewind) {
+                anyhow::bail!(
+                    "{failure}. A rewind needs those writes; extend the backup, or grant AK.BACKUP"
+                );
+            }
+            warnings.extend(failure);
         }
+        let parts = Parts::new(tracer.effects.ledger.sort()?);
         if tracer.applier.applied().skipped.is_some() && !replay.skips_failed_commands {
             return Err(BackupError::Skipped(tracer.reached()).into());
         }
@@ -172,6 +226,13 @@ impl WriteUndo {
             let writes = Unit::Items("writes").amount(tracer.implied);
             warnings.push(format!(
                 "a transaction is undone as a whole, which adds {writes} to the selected ones"
+            ));
+        }
+        if tracer.spared > 0 {
+            let writes = Unit::Items("writes").amount(tracer.spared);
+            warnings.push(format!(
+                "this splits a transaction, and undoes it only in part, because --by-command leaves out \
+                 {writes}; --strict undoes it as a whole or not at all"
             ));
         }
         let Effects { omitted, feeds, indexes, .. } = &tracer.effects;
@@ -192,13 +253,17 @@ impl WriteUndo {
                 staging::PREFIX
             ));
         }
-        let (tracer, prefix) = (Mutex::new(tracer), None);
         Ok(WriteUndo {
             parts,
-            tracer,
+            known_changes: tracer.effects.changes_in_emptied,
+            tracer: Mutex::new(tracer),
+            has_filter: !writes.filter.commands.is_empty()
+                || options.selection != Selection::default(),
             options,
-            prefix,
-            is_strict: false,
+            rewinds: mode.rewind.is_some(),
+            prefix: mode.rewind,
+            is_strict: mode.is_strict,
+            names_max: mode.names_max,
             may_mark,
             feeds,
             warnings,
@@ -213,8 +278,8 @@ impl WriteUndo {
         self.prefix = prefix;
     }
 
-    /// Renames the values that may be the last copy of some data, and begins no move that needs several
-    /// transactions.
+    /// Renames the values that may be the last copy of some data, splits no move, and begins none
+    /// that needs several transactions.
     #[doc(hidden)]
     pub fn set_strict(&mut self, is_strict: bool) {
         self.is_strict = is_strict;
@@ -226,9 +291,21 @@ impl WriteUndo {
         (tracer.selected, tracer.effects.keys)
     }
 
+    /// Returns whether a selected write is a flush or a range deletion.
+    #[doc(hidden)]
+    pub fn has_flush(&self) -> bool {
+        !self.tracer.lock().effects.emptied.is_empty()
+    }
+
+    fn is_rewind_disturbed(&self) -> bool {
+        self.tracer.lock().effects.changes_in_emptied > self.known_changes
+    }
+
     fn policy(&self) -> Policy {
         Policy {
-            replaces: self.options.replaces,
+            replaces: self.options.replaces || self.rewinds,
+            rewinds: self.rewinds,
+            has_filter: self.has_filter,
             keeps_both: self.prefix.is_some(),
             is_strict: self.is_strict,
         }

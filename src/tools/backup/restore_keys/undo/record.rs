@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::groups::ALONE;
 use crate::keyspace::{Header, ReplicatedClock, Version};
 
 /// A command or a transaction: the index of its entry, and its position in that.
@@ -21,14 +22,10 @@ pub(super) struct Record {
     pub later: Later,
     /// Whether the selected writes have only copied from the key.
     pub is_source: bool,
-    /// A hash of the calls with which a selected script has last read it.
-    pub read: Option<u64>,
     /// Whether an undo has set the key back. `later` then counts from that undo.
     pub is_undone: bool,
     /// Whether an undo has restored the old value under another name.
     pub is_copied: bool,
-    /// Whether a selected write has created the key, or has added elements to it.
-    pub has_additions: bool,
 }
 
 /// What other writes have done to a key. Of several, the greatest counts.
@@ -58,7 +55,7 @@ pub(super) struct NewValue {
     /// The rest of the version, unless the expiry of a hash field can raise it.
     position: Option<u32>,
     /// The time of day at which the key expires.
-    gone_ms: Option<u64>,
+    pub gone_ms: Option<u64>,
     /// If an empty poll has given a stream this version: its length, and how many entries it has ever had.
     pub polled: Option<[u64; 2]>,
 }
@@ -84,11 +81,14 @@ impl Record {
             first_other: None,
             later: Later::Nothing,
             is_source: false,
-            read: None,
             is_undone: false,
             is_copied: false,
-            has_additions: false,
         }
+    }
+
+    /// Returns whether only a rewind concerns the key, which others have created since a flush.
+    pub fn is_created_since(&self) -> bool {
+        self.group == ALONE && self.old.is_none()
     }
 
     /// Notes that another write has changed the key.

@@ -25,22 +25,17 @@ pub(super) struct Decided<'k> {
     pub group: Group,
     pub facts: Facts,
     pub steps: Vec<(Observed<'k>, Step)>,
-    /// Whether its present values may be the only copy of data that a client has read elsewhere.
-    pub may_be_last_copy: bool,
-    /// Whether that includes the values which have only overwritten others.
-    pub includes_overwrites: bool,
+    /// Whether only a part of its writes is set back.
+    pub is_split: bool,
+    /// Whether the log shows that its present values may be the only copy of some data.
+    has_lost_source: bool,
+    /// Whether they may be the only copy of data that a client has read, which the log cannot show.
+    may_be_last_copy: bool,
     /// The time of day for which the steps hold.
     pub now_ms: u64,
 }
 
 impl Decided<'_> {
-    /// Returns whether `step` takes away a key or elements that may be the only copy of some data.
-    fn removes_copy(&self, key: &Observed, step: Step) -> bool {
-        let drops = step == Step::SetBack { saves: false };
-        let may_be_copy = key.record.has_additions || self.includes_overwrites;
-        drops && key.exists() && may_be_copy && self.may_be_last_copy
-    }
-
     pub fn sets_back(&self) -> bool {
         self.steps.iter().any(|(_, step)| matches!(step, Step::SetBack { .. }))
     }
@@ -85,7 +80,8 @@ impl<'a> Observer<'a> {
 
     /// Notes that the transaction of a part has committed.
     pub fn note_written(&mut self, decided: &Decided) {
-        if !decided.part.is_whole && decided.sets_back() {
+        let splits = self.undo.policy().splits(&decided.facts);
+        if !decided.part.is_whole && decided.sets_back() && !splits {
             self.begun.insert(decided.part.group);
         }
     }
@@ -94,7 +90,8 @@ impl<'a> Observer<'a> {
     pub fn completes(&self, decided: &Decided) -> bool {
         let (policy, part) = (self.undo.policy(), decided.part);
         let keeps_both = policy.keeps_both && !decided.group.moves;
-        !part.is_whole && (policy.replaces || keeps_both || self.begun.contains(&part.group))
+        let goes_on = policy.replaces || keeps_both || policy.splits(&decided.facts);
+        !part.is_whole && (goes_on || self.begun.contains(&part.group))
     }
 
     pub fn decide<'k>(
@@ -111,7 +108,7 @@ impl<'a> Observer<'a> {
         tracer.follow(master, progress)?;
         let now_ms = self.clock.now_ms();
         let has_loss = tracer.effects.losses.has_any;
-        let includes_overwrites = tracer.effects.losses.has_string;
+        let has_lost_read = tracer.effects.losses.has_lost_read(now_ms) || !tracer.is_following();
         let ledger = &mut tracer.effects.ledger;
         let mut all = Vec::new();
         for part in parts {
@@ -147,13 +144,17 @@ impl<'a> Observer<'a> {
             let steps: Vec<_> = keys.iter().map(|key| policy.step(group, &facts, key)).collect();
             let steps = keys.into_iter().zip(steps).collect();
             let may_be_last_copy = has_loss && group.has_input;
+            let is_split = group.is_cut || policy.splits(&facts);
+            let has_lost_source =
+                is_split || loss(group, &facts).is_some() || has_lost_read && group.has_read;
             all.push(Decided {
                 part,
                 group,
                 facts,
                 steps,
                 may_be_last_copy,
-                includes_overwrites,
+                is_split,
+                has_lost_source,
                 now_ms,
             });
         }
@@ -169,6 +170,7 @@ impl WriteUndo {
         show: &mut dyn FnMut(&[Finding]) -> anyhow::Result<()>,
     ) -> anyhow::Result<Plan> {
         let mut plan = Plan { warnings: self.warnings.clone(), ..Plan::default() };
+        plan.remainder.names_max = self.names_max;
         let progress = Progress::start("comparing", KEYS, Some(self.size().1));
         let mut observer = Observer::new(self, master, &progress)?;
         let (mut unmatched, mut risks) = (Unmatched::of(&self.options.selection), BTreeMap::new());
@@ -179,7 +181,8 @@ impl WriteUndo {
             for decided in &batch {
                 for (key, step) in decided.steps.iter() {
                     unmatched.note(&key.key.name);
-                    progress.add(u64::from(!key.record.is_source));
+                    progress
+                        .add(u64::from(!key.record.is_source && !key.record.is_created_since()));
                     kept += u64::from(self.keeps_last_copy(decided, key, *step));
                     self.announce(decided, key, *step, &mut plan, &mut findings);
                     for risk in risks_of(decided, key, *step, self) {
@@ -227,15 +230,18 @@ impl WriteUndo {
             findings.push(Finding { db, name, action: Action::Create, old_value });
         }
         match step {
-            Step::Leave(reason) => *plan.left.entry(reason).or_default() += 1,
-            Step::Copy => *plan.left.entry(Reason::KeptBoth).or_default() += 1,
+            Step::Leave(reason) => plan.remainder.add(reason, key),
+            Step::Copy => plan.remainder.add(Reason::KeptBoth, key),
             _ => {}
         }
     }
 
     /// Returns whether `step` keeps the present value because it may be a last copy.
     pub(super) fn keeps_last_copy(&self, decided: &Decided, key: &Observed, step: Step) -> bool {
-        self.is_strict && !self.policy().discards() && decided.removes_copy(key, step)
+        let policy = self.policy();
+        let is_cautious = policy.keeps_both || policy.is_strict && !policy.replaces;
+        removes_mistake(key, step)
+            && (decided.has_lost_source || is_cautious && decided.may_be_last_copy)
     }
 
     /// Returns the name under which `step` keeps a second value of the key.
@@ -272,18 +278,23 @@ impl WriteUndo {
             Some(((db, name), _)) => Err(refused(
                 *db,
                 name,
-                "it exists; rename it, or pass another prefix to --keep-both",
+                "it exists; rename it, or pass another prefix to --keep-both or --rewind",
             )),
             None => Ok(()),
         }
     }
 }
 
+/// Returns whether `step` takes away a value that the selected writes have left.
+fn removes_mistake(key: &Observed, step: Step) -> bool {
+    step == Step::SetBack { saves: false } && key.exists() && !key.record.is_undone
+}
+
 /// Returns the warning about the values that may be last copies, if there are any.
 pub(super) fn describe_kept(count: u64, verb: &str) -> Option<String> {
     (count > 0).then(|| {
         format!(
-            "what the mistake wrote may be the only copy of data that another key has lost since. So \
+            "what the mistake wrote may be the only copy of data that another key has lost. So \
              the undo {verb} {} as {PREFIX}kept:WRITE:KEY. If you do not need them, run \
              `AK.DELPREFIX {PREFIX}kept:` in their databases",
             Unit::Items("values").amount(count)
@@ -301,19 +312,24 @@ fn risks_of(
     const _: () = assert!(PART_KEYS_MAX == 20_000, "a warning names the limit");
     let (sets_back, drops) =
         (matches!(step, Step::SetBack { .. }), step == Step::SetBack { saves: false });
-    let (discards, removes_copy) = (undo.policy().discards(), decided.removes_copy(key, step));
-    let is_loss = loss(decided.group, &decided.facts).is_some() || discards && removes_copy;
+    let (discards, is_kept) = (undo.policy().discards(), undo.keeps_last_copy(decided, key, step));
+    let removes_copy = removes_mistake(key, step) && decided.may_be_last_copy && !is_kept;
     let risks = [
         (
-            drops && key.is_written(),
+            sets_back && decided.is_split,
+            "this splits a write, and undoes it only in part, because the rest is in use or not selected; \
+             --strict refuses that",
+        ),
+        (
+            drops && discards && key.is_written() && !is_kept,
             "--replace discards the later writes of others, even if they have changed further keys too",
         ),
         (
-            drops && key.exists() && is_loss,
+            removes_copy && discards,
             "--replace may remove the only copy of data whose source is gone; add --keep-both",
         ),
         (
-            removes_copy && !discards && !undo.is_strict,
+            removes_copy && !discards,
             "this may remove the only copy of data that was deleted since, unless you add --strict",
         ),
         (

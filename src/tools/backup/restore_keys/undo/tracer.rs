@@ -40,6 +40,9 @@ pub(super) struct Tracer {
     pub selected: u64,
     /// How many of those are selected only because of another command in their transaction.
     pub implied: u64,
+    /// Whether the other commands of a selected transaction stay instead, and how many those are.
+    splits: bool,
+    pub spared: u64,
     /// While the cluster's log is followed: when that began, and how much time it has taken.
     following: Option<(Instant, Duration)>,
     /// It comes after `applier`, so that its files are removed after the store is closed.
@@ -47,11 +50,18 @@ pub(super) struct Tracer {
 }
 
 impl Tracer {
-    pub fn new(state: BackupState, writes: Writes, effects: Effects) -> anyhow::Result<Tracer> {
+    pub fn new(
+        state: BackupState,
+        writes: Writes,
+        effects: Effects,
+        is_strict: bool,
+    ) -> anyhow::Result<Tracer> {
         let start = &state.replayed;
         let users = Arc::new(UserTable::read(&start.store.read())?);
         let applier = Applier::new(start.store.clone(), start.applied, users.clone());
         Ok(Tracer {
+            splits: !is_strict && !writes.filter.commands.is_empty(),
+            spared: 0,
             writes,
             users,
             applier,
@@ -85,28 +95,41 @@ impl Tracer {
 
     fn trace(&mut self, index: Index, batch: &Bytes, progress: &Progress) -> anyhow::Result<()> {
         let store = &self.state.replayed.store;
-        // For each item: the number of its writes, and of those that match.
-        let mut items = BTreeMap::<usize, (u64, u64)>::new();
+        // For each item: the number of its writes, and the positions of those that match.
+        let mut items = BTreeMap::<usize, (usize, Vec<usize>)>::new();
         if self.writes.includes(index.0) {
             let mut all = positioned_writes_of(batch).map_err(|error| undecodable(index, error))?;
             add_undeclared_keys(&mut all, &self.writes.filter, batch, store)?;
             for (at, write) in &all {
                 let (writes, matches) = items.entry(at.item).or_default();
                 *writes += 1;
-                *matches += u64::from(self.writes.selects((index.0, at.item), write));
+                matches.extend(self.writes.selects((index.0, at.item), write).then_some(at.call));
             }
         }
         // A search for a client's DEL or RENAME also finds those in the transactions of an earlier undo.
         let commands = &self.writes.filter.commands;
         let selects_undos = commands.is_empty() || commands.contains(&"restore");
         let report = |keys: u64| progress.set_detail(format!("({keys} keys)"));
-        trace_items(batch, store, &mut self.users, &mut |item, calls, difference| {
+        items.retain(|_, (_, matches)| !matches.is_empty());
+        let splits = |item: usize, calls: &Vec<_>| {
+            self.splits
+                && items.get(&item).is_some_and(|(writes, matches)| matches.len() < *writes)
+                && Intent::of(calls).markers.is_empty()
+        };
+        trace_items(batch, store, &mut self.users, &splits, &mut |item, call, calls, difference| {
             let (write, intent) = ((index.0, item), Intent::of(calls));
-            match items.get(&item).copied() {
-                Some((writes, matches @ 1..)) if selects_undos || intent.markers.is_empty() => {
-                    self.selected += writes;
-                    self.implied += writes - matches;
-                    self.effects.add_selected(write, &intent, difference, &report)
+            match (items.get(&item), call) {
+                (Some((writes, matches)), None) if selects_undos || intent.markers.is_empty() => {
+                    self.selected += *writes as u64;
+                    self.implied += (writes - matches.len()) as u64;
+                    self.effects.add_selected(write, false, &intent, difference, &report)
+                }
+                (Some((writes, matches)), Some(call)) if matches.binary_search(&call).is_ok() => {
+                    self.selected += 1;
+                    if call == matches[0] {
+                        self.spared += (writes - matches.len()) as u64;
+                    }
+                    self.effects.add_selected(write, true, &intent, difference, &report)
                 }
                 _ => self.effects.add_other(write, &intent, difference),
             }

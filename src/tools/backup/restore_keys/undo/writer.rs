@@ -12,7 +12,7 @@ use super::commands::Commands;
 use super::decision::{Reason, Step};
 use super::parts::Part;
 use super::survey::{Decided, Observer, describe_kept};
-use super::{Action, Plan, WriteUndo};
+use super::{Action, Plan, Remainder, WriteUndo};
 use crate::backup::restore_keys::staging::Stage;
 use crate::backup::restore_keys::transaction::{self, ASSERT_FAILED, Stop, assertion, first_error};
 use crate::backup::restore_keys::{Counts, Fate, PIPELINE_BYTES, Tally, refused};
@@ -42,16 +42,27 @@ impl WriteUndo {
         master: &mut Master,
         plan: &Plan,
     ) -> anyhow::Result<(Counts, BTreeMap<Reason, u64>)> {
+        self.apply_and_list(master, plan).map(|(counts, left)| (counts, left.reasons))
+    }
+
+    /// Like [`WriteUndo::apply`], and also returns what it has not set back.
+    #[doc(hidden)]
+    pub fn apply_and_list(
+        &self,
+        master: &mut Master,
+        plan: &Plan,
+    ) -> anyhow::Result<(Counts, Remainder)> {
         let progress = Progress::start("restoring", Unit::Items("keys"), Some(plan.changes()));
         self.tracer.lock().follow(master, &progress)?;
-        self.tracer.lock().effects.revived = (!self.policy().discards()).then(Vec::new);
+        self.tracer.lock().effects.revived =
+            (!self.policy().discards() && !self.rewinds).then(Vec::new);
         let mut writer = Writer {
             undo: self,
             plan,
             observer: Observer::new(self, master, &progress)?,
             master,
             tally: Tally { counts: Counts::default(), progress },
-            left: plan.left.clone(),
+            left: plan.remainder.clone(),
             kept: 0,
             stage: Stage::new(),
             stopped: BTreeSet::new(),
@@ -62,6 +73,11 @@ impl WriteUndo {
         if let Some(warning) = describe_kept(writer.kept, "has kept") {
             writer.tally.progress.note(&format!("WARNING: {warning}"));
         }
+        ensure!(
+            !self.is_rewind_disturbed() || !self.sees_markers(),
+            "the rewind is INCOMPLETE, because clients have written its keys meanwhile. Stop those \
+             clients, and choose another prefix"
+        );
         Ok((writer.tally.counts, writer.left))
     }
 }
@@ -72,7 +88,7 @@ struct Writer<'a> {
     observer: Observer<'a>,
     master: &'a mut Master,
     tally: Tally,
-    left: BTreeMap<Reason, u64>,
+    left: Remainder,
     /// The number of values that were renamed because they may be last copies.
     kept: u64,
     stage: Stage,
@@ -217,10 +233,10 @@ impl Writer<'_> {
             let (db, name) = (key.key.db, &key.key.name);
             let is_copied = *step == Step::Copy || *step == Step::Leave(Reason::KeptBoth);
             if is_copied && action != Action::Leave {
-                *self.left.entry(Reason::KeptBoth).or_default() += 1;
+                self.left.add(Reason::KeptBoth, key);
             }
             let fate = match *step {
-                Step::Leave(Reason::Undone) => Fate::Restored,
+                Step::Leave(Reason::Undone | Reason::Rewritten) => Fate::Restored,
                 Step::Leave(Reason::KeptBoth) if key.record.is_copied => Fate::Restored,
                 Step::Leave(Reason::KeptBoth) => Fate::Kept,
                 // Without its marker, the first attempt looks like the write of a client.
@@ -229,12 +245,12 @@ impl Writer<'_> {
                 }
                 // No client has written the key, which is what `Fate::Kept` would say.
                 Step::Leave(Reason::TooLarge) => {
-                    *self.left.entry(Reason::TooLarge).or_default() += 1;
+                    self.left.add(Reason::TooLarge, key);
                     continue;
                 }
                 Step::Leave(reason) => {
-                    *self.left.entry(reason).or_default() += 1;
-                    is_stopped |= reason.is_incomplete() && !(completes && reason == Reason::InUse);
+                    self.left.add(reason, key);
+                    is_stopped |= reason.is_of_group() || reason == Reason::InUse && !completes;
                     if key.is_written() {
                         let key = describe_key(db.into(), name);
                         let note = format!("The {key} was written meanwhile, and is left alone.");
@@ -253,6 +269,7 @@ impl Writer<'_> {
             self.kept += u64::from(refusal.is_none() && is_kept);
             if refusal.is_none()
                 && key.is_written()
+                && !is_kept
                 && self.undo.prefix.is_none()
                 && let Some(other) = self.undo.other_name(decided, key, *step)
             {
@@ -288,7 +305,7 @@ impl Writer<'_> {
                     Err(Stop::Doubt) => bail!("the cluster takes no writes; see `arakoon status`"),
                 }
             }
-            *self.left.entry(Reason::Deleted).or_default() += 1;
+            self.left.add_missing(Reason::Deleted, db, &name);
         }
         Ok(())
     }

@@ -25,6 +25,7 @@ fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
         (paged.as_str(), whole.as_str(), "DEL a"),
         ("MSET a ann@example.com b 1", "SET b ann@example.com", "EXPIRE a 3600; DEL a"),
         ("MSET a ann@example.com b 1", "SET b ann@example.com", "DEL a"),
+        ("MSET a ann b 1", "SET b name=ann", "DEL a"),
         ("SET a ann,30", "HSET b name ann; HSET b age 30", "UNLINK a"),
         ("RPUSH a 1 2 3", "SET b [1,2]", "LTRIM a 2 -1"),
         ("SET a 1", "SADD c 1; RENAME c b", "GETDEL a"),
@@ -39,8 +40,11 @@ fn a_copy_in_any_form_is_kept_if_its_source_has_lost_data() {
         let undo = undo_after(&cluster, mistake);
         let copy = run(&cluster, "DUMP b");
         run(&cluster, removal);
-        arakoon(&cluster, &undo).succeeds_with(&["will keep 1 value", "has kept 1 value"]);
-        arakoon(&cluster, &undo).succeeds_with(&["Nothing was changed"]);
+        for parts in [&["will keep 1 value", "has kept 1 value"][..], &["Nothing was changed"]] {
+            let outcome = arakoon(&cluster, &undo);
+            assert!(outcome.has(parts), "{}", outcome.text);
+            assert_eq!(outcome.succeeded, !mistake.ends_with("DEL a"), "{}", outcome.text);
+        }
         assert_eq!(run(&cluster, "DUMP b"), before, "{mistake}");
         assert_eq!(run(&cluster, &format!("DUMP {}", kept_name(&cluster))), copy, "{mistake}");
     }
@@ -52,8 +56,7 @@ fn nothing_is_kept_that_cannot_be_a_last_copy() {
     for (mistake, later) in [
         ("SADD b 1; DEL a", "PING"),
         ("SADD b 1", "RPUSH list 3; SET a 2 EX 3600; SET newer 1; DEL newer"),
-        ("SET a a-wrong-value", "LPOP list"),
-        ("SET b 1; SET b a-wrong-value; SET a a-wrong-value", "DEL b"),
+        ("SET a a-wrong-value", "RPUSH list 3"),
         ("RENAME a b", "LPOP list"),
     ] {
         run(&cluster, "FLUSHALL; SET a 1; RPUSH list 1 2");
@@ -88,13 +91,21 @@ fn a_copy_that_is_written_in_the_last_moment_stays_in_place() {
 }
 
 #[test]
-fn a_string_with_a_ttl_is_a_source_unless_it_is_a_lock() {
+fn no_undo_deletes_a_copy_whose_lost_source_the_log_shows() {
     let cluster = Cluster::single_node();
-    run(&cluster, "SET a 1 EX 3600; SET lock token EX 3600");
-    let copies = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
-    let locked = "EVAL redis.call('get','lock');redis.call('set','c',1) 0";
-    let undo = undo_after(&cluster, &format!("{copies}; {locked}"));
-    run(&cluster, "DEL a lock");
-    arakoon(&cluster, &undo).fails_with(&["its source has lost", "is INCOMPLETE for 1 key"]);
-    assert_eq!(shown(&cluster, "EXISTS b; EXISTS c"), ":1 :0");
+    let script = "EVAL redis.call('hset','b','f',redis.call('get','a')) 0";
+    for (mistake, later, option) in [
+        (script, "DEL a", ""),
+        (script, "SET a 2", ""),
+        (script, "DEL a", " --strict"),
+        (script, "DEL a", " --replace"),
+        ("COPY a b", "DEL a", " --replace"),
+    ] {
+        run(&cluster, "FLUSHALL; SET a 1 EX 3600");
+        let undo = undo_after(&cluster, mistake).replace(" --strict", option);
+        let copy = run(&cluster, "DUMP b");
+        run(&cluster, later);
+        arakoon(&cluster, &undo).succeeds_with(&["has kept 1 value"]);
+        assert_eq!(run(&cluster, &format!("DUMP {}", kept_name(&cluster))), copy, "{undo}");
+    }
 }

@@ -28,7 +28,6 @@ fn a_write_stays_whole_until_the_later_one_is_undone_too() {
         ("MSET a 1 b 2; SELECT 1; SET a 3", "SWAPDB 0 1", "INCR a"),
         ("SET a 1", "COPY a b", "DEL a"),
         ("MSET a 1 c 2", "COPY a b", "RENAME c a"),
-        ("SET a 1", "EVAL redis.call('hset','b','f',redis.call('get','a')) 0", "DEL a"),
         ("SADD a 1; SADD b 2", "SUNIONSTORE b a", "SET a 1"),
         ("MSET a 100 b 100", "MULTI; DECRBY a 60; INCRBY b 60; EXEC", "SET b 161"),
         ("SET a 1; RPUSH b 1", "DEL a b", "RPUSH b 2"),
@@ -55,7 +54,7 @@ fn the_next_command_sets_a_large_queue_back_and_keeps_its_new_jobs() {
     let next = next_command(&arakoon(&cluster, &undo), "--replace");
     arakoon(&cluster, &next).succeeds_with(&["Restored 2 keys"]);
     run(&cluster, "LPOP jobs");
-    arakoon(&cluster, &next).succeeds_with(&["already set back", "Nothing was changed"]);
+    arakoon(&cluster, &next).fails_with(&["but written or deleted since", "Nothing was changed"]);
     let prefix = next.split(' ').find(|it| it.starts_with("new:")).expect("a prefix");
     let read = format!("LLEN jobs; LRANGE {prefix}jobs 0 -1; DBSIZE");
     assert_eq!(shown(&cluster, &read), r#":149 ["new"] :2"#);
@@ -71,15 +70,20 @@ fn a_flush_returns_without_deleted_keys_and_busy_ones_get_other_names() {
     let (running, resume) = held_undo(&cluster, &undo);
     run(&cluster, "DEL s:late");
     resume.send(false).expect("the relay waits");
-    finish(running).fails_with(&["is INCOMPLETE for 1 key", "--keep-both old:", "4 keys: deleted"]);
+    finish(running).fails_with(&[
+        "is INCOMPLETE for 5 keys",
+        "--keep-both old:",
+        "4 keys: deleted",
+    ]);
     arakoon(&cluster, &format!("{undo} --keep-both taken:")).fails_with(&["another prefix"]);
     let both = format!("{undo} --keep-both old:");
-    arakoon(&cluster, &both).succeeds_with(&["Restored 1 key."]);
+    arakoon(&cluster, &both).succeeds_with(&["Restored 5 keys."]);
     assert_eq!(shown(&cluster, "LLEN jobs; LPOP old:jobs 2"), r#":1 ["1", "2"]"#);
     for line in [&both, &undo] {
         arakoon(&cluster, line).succeeds_with(&["Nothing was changed"]);
     }
-    assert_eq!(shown(&cluster, "EXISTS idle s:kept jobs taken:jobs; DBSIZE"), ":4 :4");
+    assert_eq!(shown(&cluster, "EXISTS idle s:kept jobs taken:jobs; DBSIZE"), ":4 :8");
+    assert_eq!(shown(&cluster, "EXISTS old:s:del old:s:script old:s:range old:s:late"), ":4");
 }
 
 #[test]

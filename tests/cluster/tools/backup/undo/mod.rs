@@ -1,11 +1,13 @@
 //! `arakoon restore-keys --undo`.
 
 mod copies;
+mod flushes;
 mod incidents;
 mod invariants;
 mod large;
 mod limits;
 mod model;
+mod splits;
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -24,11 +26,11 @@ use crate::resources::idle_cpu::processor_time;
 /// A script without blanks that deletes the keys which match its argument.
 const DELETE_MATCHING: &str = "redis.call('del','none',unpack(redis.call('keys',ARGV[1])))";
 
-/// Returns the command that `history` prints for `filter`.
+/// Returns the last command that `history` prints for `filter`.
 #[track_caller]
 pub fn advice(cluster: &Cluster, filter: &str) -> String {
     let text = arakoon(cluster, &format!("history --from backup {filter}")).text;
-    let line = text.lines().find_map(|it| it.strip_prefix("    arakoon ")).expect(&text);
+    let line = text.lines().rev().find_map(|it| it.strip_prefix("    arakoon ")).expect(&text);
     format!("{} --config cluster.toml", line.replace('\'', ""))
 }
 
@@ -73,12 +75,17 @@ fn keys_that_others_have_written_since_are_listed_and_left_alone() {
         "Restored 1 key.",
     ]);
     let outcome = arakoon(&cluster, &undo);
-    outcome.succeeds_with(&["1 write changed 4 keys", "Restored 1 key."]);
+    outcome.fails_with(&[
+        "1 write changed 4 keys",
+        "Restored 1 key.",
+        "db 0  cart:2\n  db 0  cart:3\n",
+    ]);
     let left = outcome.text.lines().filter_map(|it| it.strip_prefix("leave")?.rsplit(' ').next());
     assert_eq!(left.collect::<Vec<_>>(), ["cart:2", "cart:3", "cart:4"]);
     let read = "MGET cart:1 cart:2 cart:3 cart:4 session balance";
     assert_eq!(shown(&cluster, read), r#"["a", "new", null, "d", null, "101"]"#);
-    arakoon(&cluster, &undo).succeeds_with(&["Nothing was changed"]);
+    arakoon(&cluster, &undo.replace(" --strict", ""))
+        .succeeds_with(&["INCOMPLETE for 2 keys", "Nothing was changed"]);
     arakoon(&cluster, &format!("{undo} --replace")).succeeds_with(&["discards the later writes"]);
     assert_eq!(shown(&cluster, read), r#"["a", "b", "c", "d", null, "101"]"#);
 }
@@ -262,7 +269,11 @@ fn a_large_range_and_a_flush_are_undone_in_bounded_memory() {
             std::thread::sleep(Duration::from_millis(20));
         }
         println!("{command} of {count} keys: {:?}, {peak_mib} MiB", began.elapsed());
-        finish(running).succeeds_with(&["\nleave ", "more, which --all-keys lists"]);
+        finish(running).fails_with(&[
+            "is INCOMPLETE for 1 key",
+            "\nleave ",
+            "more, which --all-keys lists",
+        ]);
         assert!((1..=256).contains(&peak_mib), "{peak_mib} MiB");
         let expected =
             [Reply::Integer(count as i64), Reply::bulk(command), Reply::bulk(value(999))];

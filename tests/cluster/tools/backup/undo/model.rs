@@ -198,6 +198,7 @@ impl Model {
             };
             let is_settled = if replaces { it.is_deleted_again } else { it.is_superseded };
             if is_settled && !moves {
+                is_complete &= it.old.is_none();
                 continue;
             }
             if replaces || !keys.iter().any(is_in_use) {
@@ -266,8 +267,8 @@ fn check_seed(cluster: &Cluster, seed: u64) -> usize {
         model.check(&mut clients[0], &context);
         assert_eq!(outcome.succeeded, is_complete, "{context}");
     }
-    arakoon(cluster, &format!("{line} --replace")).succeeds_with(&[]);
-    model.undo(true);
+    let outcome = arakoon(cluster, &format!("{line} --replace"));
+    assert_eq!(outcome.succeeded, model.undo(true).1, "seed {seed}: {}", outcome.text);
     model.check(&mut clients[0], &format!("seed {seed}, after {line} --replace"));
     count
 }
