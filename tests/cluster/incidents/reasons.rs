@@ -113,11 +113,11 @@ fn clients_that_give_up_or_fall_behind_are_named() {
     wire.ask("SETRANGE large 1000000 x");
     reader.ask("CLIENT SETNAME reader");
     reader.send(&["GET large"; 30].join("; "));
-    let parts = ["was unanswered", "(affected) after BLPOP", "takes them", "name=reader"];
+    let parts = ["was unanswered", "(affected) after WAIT", "takes them", "name=reader"];
     expect_status(&cluster, &parts, || {
         wire.await_info("blocked_clients", 0);
         let mut worker = wire.another(&cluster);
-        worker.send("BLPOP jobs 0");
+        worker.send("WAIT 1 0");
         wire.await_info("blocked_clients", 1);
     });
 }

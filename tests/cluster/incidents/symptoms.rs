@@ -54,9 +54,9 @@ fn expected_errors_and_blocking_pops_are_no_symptoms() {
     );
     let shown = expect_status(&cluster, &["got WRONGTYPE, such as GET"], || {
         wire.ask(&round);
-        let mut stopping = wire.another(&cluster);
-        stopping.ask("BLPOP other 0.01");
-        stopping.send("BLPOP other 0");
+        for read in ["BLPOP other 0", "XREAD BLOCK 10000 STREAMS events $"] {
+            wire.another(&cluster).send(read);
+        }
     });
     assert!(!shown.contains("unanswered"), "{shown}");
     assert_eq!(shown.matches("requests got").count(), 1, "{shown}");

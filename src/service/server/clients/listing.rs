@@ -22,8 +22,6 @@ pub(super) struct Shown {
     failed_at: AtomicU64,
     /// The number of commands up to and including the latest that got NOSCRIPT, or 0.
     missed_script_at: AtomicU64,
-    /// Whether the client has waited for the timeout of a blocking command, so that its own must be longer.
-    has_awaited_timeout: AtomicBool,
 }
 
 /// A total that only the client's own session adds to, which therefore needs no atomic addition.
@@ -139,14 +137,6 @@ impl ClientState {
         let commands = self.traffic.commands.get();
         let previous = self.shown.missed_script_at.swap(commands + 1, Ordering::Relaxed);
         previous > 0 && previous == commands
-    }
-
-    pub fn note_awaited_timeout(&self) {
-        self.shown.has_awaited_timeout.store(true, Ordering::Relaxed);
-    }
-
-    pub(super) fn has_awaited_timeout(&self) -> bool {
-        self.shown.has_awaited_timeout.load(Ordering::Relaxed)
     }
 
     pub(super) fn waits(&self) -> bool {

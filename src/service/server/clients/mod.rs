@@ -188,11 +188,10 @@ fn is_hidden_by_proxy(client: &ClientState, reason: tally::Event) -> bool {
     client.labels().name == PROBE_NAME || reason == tally::STEPPED_DOWN && client.is_proxied()
 }
 
-/// Returns whether a client that has left during a request seems to have wanted the reply.
+/// Returns whether a client that has left during a request seems to have wanted the reply. Closing
+/// the connection is the usual way to end a blocking read.
 fn has_given_up(client: &ClientState) -> bool {
-    let is_admin = client.last_spec().is_some_and(|it| it.has(Flag::Admin));
-    !is_admin
-        && !client.is_listener()
-        && !client.has_awaited_timeout()
-        && client.age_s() < ESTABLISHED_S
+    let may_leave =
+        client.last_spec().is_some_and(|spec| spec.has(Flag::Admin) || spec.more.waits.is_some());
+    !may_leave && !client.is_listener() && client.age_s() < ESTABLISHED_S
 }

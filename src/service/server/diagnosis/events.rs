@@ -31,7 +31,7 @@ const RAPID_ELECTIONS: (usize, usize) = (3, 20);
 const ELECTIONS_STEP: &str = "Unless a node is shown as restarting, the cause is unknown. The logs of the former \
     masters show whether they restarted, lost their majority, or were asked for a failover.";
 pub const UNANSWERED_STEP: &str = "Check whether that program crashes, or its timeout or that of a load balancer \
-    is shorter than its commands take or block. Such a write may still be applied, and a popped element is lost.";
+    is shorter than its commands take. Such a write may still be applied, and a popped element is lost.";
 
 /// The events of one kind in a period, of one command or of all.
 #[derive(Default)]

@@ -234,7 +234,6 @@ impl BlockedCall {
                 self.retry_at_us.map(|at| Duration::from_micros(at.saturating_sub(cx.now_us())));
             return Err(Wait::Park(None, time_left.into_iter().chain(retry).min()));
         }
-        cx.client.note_awaited_timeout();
         let serves = match cx.is_read_only() && !call.spec().is_write() {
             true => cx.backend.follows(),
             false => cx.confirm_read(u64::MAX)?,
