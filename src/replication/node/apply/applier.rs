@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::counts::AppliedCounts;
 use super::debtors::{Answered, Debtors};
 use super::deferred::{self, Settled};
+use super::overhead::Overhead;
 use super::users::UsersNeeded;
 use crate::command::apply::{
     ApplyError, Effects, Mode, Observer, Progress, Replies, apply_batch_with_debts,
@@ -271,6 +272,8 @@ impl Applier {
             }
             assert_eq!(entry.index, self.applied.index.next(), "an entry is applied out of order");
             let wanted = wanted(&waiters);
+            let mut overhead =
+                (self.times_items && wanted == Replies::Wanted).then(Overhead::start);
             let tracking_clients = tracking_clients(&waiters);
             let (mut effects, debts) =
                 self.apply_entry(&entry, wanted, tracking_clients.tracks_any_reads())?;
@@ -313,6 +316,9 @@ impl Applier {
             if wanted == Replies::Wanted {
                 self.emit(NodeEvent::ProposedUnder(entry.ballot));
             }
+            if let Some(overhead) = &mut overhead {
+                overhead.begin_delivery(&effects.published);
+            }
             self.emit(NodeEvent::Published(Publication {
                 index: entry.index.0,
                 items: std::mem::take(&mut effects.published),
@@ -321,6 +327,9 @@ impl Applier {
             }));
             if needs_counts {
                 self.count_receivers(&entry, &mut effects)?;
+            }
+            if let Some(overhead) = overhead {
+                overhead.charge(&entry, &mut effects.outcomes);
             }
             let filled = std::mem::take(&mut effects.filled);
             let (answers, debtors) = (self.distribute(effects, debts, waiters), self.debtors());

@@ -4,6 +4,7 @@ mod applier;
 mod counts;
 mod debtors;
 mod deferred;
+mod overhead;
 mod users;
 
 pub use applier::{Applier, ClusterListener};

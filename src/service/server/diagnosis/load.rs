@@ -43,6 +43,8 @@ pub const OVERLOAD: Cause = Cause(
     "overload",
     "Lower the load, read on replicas, or use a faster machine. `arakoon top` shows what the load consists of.",
 );
+const PUBLISH_STEP: &str = "Each message is matched against all patterns, and queued for each subscriber. \
+    PUBSUB NUMPAT counts the patterns, and psub in CLIENT LIST shows which clients have them.";
 
 /// Load comes in bursts, so a thread can explain waits long before it is always busy.
 const BUSY_PERCENT: u64 = 35;
@@ -124,8 +126,18 @@ fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
         return Some((BACKGROUND_JOB.on(node, evidence), None));
     }
     let percent = (figures.rate(|it| it.apply.us) / 10_000).min(100);
-    (running_us >= LOAD_US && percent >= BUSY_PERCENT && apply_us >= needed_us)
-        .then(|| user_of_thread(figures, true, percent))
+    if running_us >= LOAD_US && percent >= BUSY_PERCENT && apply_us >= needed_us {
+        return Some(user_of_thread(figures, true, percent));
+    }
+    // All time outside of the clients' entries belongs to jobs, even if those keep up.
+    let (percent, window_us) = (of_jobs_us / 10_000, of_jobs_us * figures.seconds.len() as u64);
+    (percent >= BUSY_PERCENT && window_us >= needed_us.max(elsewhere_us)).then(|| {
+        let evidence = format!(
+            "The apply thread spends {percent}% of its time on the node's own work, such as expiry, \
+             eviction and changes of subscriptions."
+        );
+        (BACKGROUND_JOB.on(node, evidence), None)
+    })
 }
 
 /// Names the command or script whose long calls took the most time, if all of them took `needed_us`. Such
@@ -153,6 +165,9 @@ fn longest_calls(figures: &Figures, is_logged: bool, needed_us: u64) -> Option<F
 fn costly(command: &str, script: Option<&String>, is_logged: bool) -> (Cause, String) {
     match script {
         Some(script) => (LONG_SCRIPT, format!("The script {script}")),
+        None if command == "publish" => {
+            (COSTLY_WRITE.with_step(PUBLISH_STEP), command.to_uppercase())
+        }
         None if is_logged => (COSTLY_WRITE, command.to_uppercase()),
         None => (COSTLY_READ, command.to_uppercase()),
     }
@@ -165,7 +180,7 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
     let resource = format!("{thread} is busy {percent}% of the time.");
     let runs_here = |command: &str| {
         let spec = table::find_with_index(command.as_bytes()).map(|it| it.1);
-        spec.is_none_or(|it| it.runs_commands() || it.is_write() == is_apply)
+        spec.is_none_or(|it| it.runs_commands() || it.publishes() || it.is_write() == is_apply)
     };
     let commands = profile.commands.ranked(|it| it.ns);
     let first = commands.into_iter().find(|it| runs_here(it.0));
