@@ -1,11 +1,12 @@
-//! The eight incidents, and a healthy busy cluster.
+//! The incidents, and a healthy busy cluster.
 
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 
 use resp::Reply;
-use test_support::{Cluster, Proxy, eventually, run, run_alone, text};
+use test_support::{Cluster, Proxy, eventually, isolated_command, program, run, run_alone, text};
 
 use super::{
     Load, OF_LOADED_MACHINE, expect_cause, expect_end, json, page, printed, single, start,
@@ -23,12 +24,18 @@ fn write_large(wire: &mut Wire, count: usize) {
     }
 }
 
-/// Returns whether the master's histogram has a SET that took over 8 ms.
-fn has_waited(cluster: &Cluster) -> bool {
-    let mut wire = Wire::to_master(cluster);
-    wire.ask("CONFIG SET latency-tracking-info-percentiles 100");
-    let longest = wire.info("latency_percentiles_usec_set");
-    longest.trim_start_matches("p100=").parse::<f64>().expect(&longest) > 8000.0
+/// Sends writes that every node must store, until `ends`. Returns the total time of the slow ones.
+fn slow_time(wire: &mut Wire, ends: impl Fn() -> bool) -> Duration {
+    let mut total = Duration::ZERO;
+    while !ends() {
+        let began = Instant::now();
+        assert_eq!(wire.ask("SET probe x; WAIT 2 0"), Reply::Integer(2));
+        if began.elapsed() >= Duration::from_millis(15) {
+            total += began.elapsed();
+        }
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    total
 }
 
 fn with_links(settings: &str) -> (Cluster, Wire, Vec<Arc<Link>>) {
@@ -102,6 +109,22 @@ fn a_long_script() {
                 .contains(&format!("\"scripts\":[{{\"name\":\"{hash}\""))
         );
     }
+}
+
+#[test]
+fn leaked_patterns() {
+    run_alone();
+    let (cluster, mut wire) = single();
+    for batch in 0..40 {
+        let patterns: String =
+            (0..500).map(|number| format!(" *:object:{batch}:{number}:*")).collect();
+        wire.send(&format!("PSUBSCRIBE{patterns}"));
+        (0..500).for_each(|_| drop(wire.reply()));
+    }
+    let _sessions = Load::sessions(&cluster);
+    let commands = &["MULTI", "SET seen x", "PUBLISH events:object:with:a:long:name x", "EXEC"];
+    let _load = Load::start(cluster.address(0), "publisher", 8, commands, 1);
+    expect_cause(&cluster, "costly_write", 0, &["PUBLISH", "name=publisher", "PUBSUB NUMPAT"]);
 }
 
 #[test]
@@ -223,19 +246,32 @@ fn a_healthy_busy_cluster_has_no_finding() {
         "EVAL redis.call('incr',KEYS[1]) 1 n:#",
     ];
     let _load = Load::start(cluster.address(cluster.master()), "web", 8, commands, 5);
-    // On an overloaded machine, requests really wait. No client, key, disk or link may stay blamed even then.
+    // Findings cover ten seconds, all of which the probe must have recorded.
+    let began = Instant::now();
+    let mut slow = slow_time(&mut wire, || began.elapsed() > Duration::from_secs(12));
+    let mut blames = 0;
     for arguments in ["top --json --seconds 1", "status --json"].repeat(3) {
-        eventually("only true findings", || {
-            let shown = json(&cluster, arguments);
-            let findings = shown["findings"].as_array().expect("a list");
-            println!("{findings:?}");
-            let is_true = |finding: &serde_json::Value| {
-                let is_of_machine = OF_LOADED_MACHINE.iter().any(|it| finding["cause"] == *it);
-                is_of_machine && (finding["cause"] != "waiting_requests" || has_waited(&cluster))
-            };
-            findings.iter().all(is_true).then_some(())
-        });
+        let mut command = isolated_command(program());
+        command.args(arguments.split(' ')).arg("--config").arg(cluster.file());
+        let tool = std::thread::spawn(move || run(&mut command));
+        slow += slow_time(&mut wire, || tool.is_finished());
+        let output = tool.join().expect("the tool runs");
+        let shown: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
+        let findings = shown["findings"].as_array().expect("a list");
+        println!("slow for {slow:?}: {findings:?}");
+        // Other programs can really delay the nodes, but then the probe has seen that too. The
+        // diagnosis' own tests replay recorded figures, which need no such allowance.
+        assert!(findings.is_empty() || slow >= Duration::from_millis(100), "{findings:?}");
+        let causes = findings.iter().map(|finding| finding["cause"].as_str().expect("a name"));
+        let others = Vec::from_iter(causes.filter(|cause| !OF_LOADED_MACHINE.contains(cause)));
+        assert!(
+            others.iter().all(|cause| ["slow_disk", "slow_link"].contains(cause)),
+            "{findings:?}"
+        );
+        blames += usize::from(!others.is_empty());
     }
+    // Only a machine on which most writes are slow can look like a slow disk or link.
+    assert!(blames == 0 || 2 * slow >= Duration::from_secs(10), "{blames} times, after {slow:?}");
     let stages = wire.info("write_stages_us");
     assert_eq!(stages.split(',').count(), 6, "{stages}");
 }

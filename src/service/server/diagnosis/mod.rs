@@ -8,7 +8,7 @@
 //! 3. Which command, client or job takes most of it? `machines` are blamed only if the load explains nothing.
 //!
 //! Only a symptom lets a finding name a client. `limits`, `machines` and `growth` also warn without one.
-//! All tools show these findings, and `docs/reference/status-fields.md` states the thresholds.
+//! All tools show these findings. Each threshold is a constant beside its rule.
 
 mod connections;
 mod events;

@@ -200,6 +200,55 @@ fn healthy_clusters_have_no_finding() {
     master().during(2..3).waits(Wait::Write, 150).says("");
 }
 
+/// Adds a recorded second to `figures`, with all its waits divided by `speedup`.
+fn add_recorded(figures: &mut Figures, line: &str, speedup: u64) {
+    let mut numbers = line.split(' ').map(|word| word.parse::<u64>().expect("a number"));
+    let mut next = |divisor: u64| numbers.next().expect("a column") / divisor;
+    let [us, commands, log_bytes] = [1; 3].map(&mut next);
+    let mut second = Second { us, commands, log_bytes, is_serving: true, ..Second::default() };
+    for kind in [Wait::Write, Wait::IoThread, Wait::Processor] {
+        let [count, us, longest_us] = [1, speedup, speedup].map(&mut next);
+        second.waits[kind as usize] = Waited { count, us, longest_us };
+    }
+    for stage in [&mut second.queue, &mut second.sync, &mut second.apply] {
+        let [count, us, long_us] = [1, speedup, speedup].map(&mut next);
+        *stage = Stage { count, us, long_us };
+    }
+    for name in ["io 0", "driver", "log", "apply"] {
+        let [running_us, ready_us] = [1, speedup].map(&mut next);
+        second
+            .threads
+            .insert(name.to_owned(), ThreadUse { running_us, ready_us, written_bytes: 0 });
+    }
+    figures.seconds.push_front(second);
+    figures.seconds.truncate(10);
+    let mut recent = || {
+        let count = next(1);
+        let [mean_us, median_us, low_us, high_us] = [speedup; 4].map(&mut next);
+        Recent { count, mean_us, median_us, low_us, high_us }
+    };
+    figures.syncs = recent();
+    for name in ["n2", "n3"] {
+        let peer = Peer { heartbeat: recent(), entry: recent(), distance_us: 0 };
+        figures.peers.insert(name.to_owned(), peer);
+    }
+}
+
+#[test]
+fn no_second_of_a_recorded_healthy_cluster_has_a_false_alarm() {
+    // With a sixth of the waits, writes take up to 21 ms on average, which is just not slow.
+    for (speedup, expected) in [(1, "waiting_requests busy_processor"), (6, "")] {
+        let (mut scene, mut diagnosis) =
+            (master().with(|it| it.seconds.clear()), Diagnosis::default());
+        let lines =
+            include_str!("healthy_figures.txt").lines().filter(|line| !line.starts_with('#'));
+        for (second, line) in lines.enumerate() {
+            add_recorded(&mut scene.0, line, speedup);
+            scene.continues(&mut diagnosis, if second < 2 { "" } else { expected });
+        }
+    }
+}
+
 #[test]
 fn symptoms_need_no_known_cause() {
     for code in
@@ -329,6 +378,8 @@ fn the_user_of_the_resource_is_named() {
         .with(|it| it.by_input = heavy("set", 40 << 20))
         .says("waiting_requests heavy_traffic:heavy");
     let applying = || writes().thread("apply", 80, 0, 0).each(|it| it.apply = stage(8, 100));
+    applying().profile("publish", 4000).says("waiting_requests costly_write:caller");
+    writes().thread("apply", 80, 0, 0).says("waiting_requests background_job");
     applying().profile("lrem", 4000).says("waiting_requests costly_write:caller");
     applying()
         .with(|it| it.by_calls = heavy("set", 90_000))
