@@ -70,6 +70,7 @@ fn the_page_leads_from_redis_to_three_nodes() {
     drop(servers.remove(0));
     site.expect("AUTH secret; SADD steps failover; SCARD steps", ":5");
     site.expect("AUTH secret; CONFIG GET slowlog-max-len timeout", r#""77", "timeout", "300""#);
+    site.expect("AUTH secret; REPLICAOF NO ONE", "+OK");
     site.expect("SCARD steps", "-NOAUTH");
     assert!(!site.path("dump.rdb").exists());
 }

@@ -40,6 +40,12 @@ pub trait NodePolicy {
     fn is_upgrading_to(&self, _version: u16) -> bool {
         false
     }
+
+    /// Returns whether the configuration has removed the command that a request names.
+    #[doc(hidden)]
+    fn is_disabled(&self, _name: &[u8]) -> bool {
+        false
+    }
 }
 
 /// Checks a call whose arity, and whose user's rights, have been checked.

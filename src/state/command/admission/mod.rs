@@ -31,13 +31,14 @@ use bytes::Bytes;
 use resp::Reply;
 
 pub use self::client::{ClientMode, NodePolicy, unknown_command};
-pub(super) use self::script::NOT_ALLOWED;
 pub use self::script::ScriptMode;
+pub(super) use self::script::{NOT_ALLOWED, UNKNOWN};
 use super::acl::{Denial, Metered, Reading, User};
 use super::arakoon::once;
 use super::connection::Connection;
 use super::outcome::{Apply, Check, DryRun, Read};
-use super::parse::shown;
+use super::parse::{is, shown};
+use super::session::discovery::REPLICAOF_NO_ONE;
 use super::spec::{Flag, Kind, Spec};
 use super::table;
 use super::users::{Change, logged_spec};
@@ -63,7 +64,12 @@ pub enum Origin<'a> {
 ///
 /// It allocates nothing for an admitted request.
 pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Rejection<'a>> {
-    let Some(mut call) = Resolved::find(args) else {
+    let found = match origin {
+        Origin::Client(_, node, _) if node.is_disabled(&args[0]) => None,
+        Origin::Client(..) => Resolved::find(args).or_else(|| Resolved::promotion(args)),
+        _ => Resolved::find(args),
+    };
+    let Some(mut call) = found else {
         let reply = match origin {
             Origin::Script(_) => script::UNKNOWN,
             Origin::Client(..) | Origin::Log | Origin::LogOf(..) => client::unknown_command(args),
@@ -200,6 +206,16 @@ impl<'a> Resolved<'a> {
         }
         let (table_index, command) = table::find_with_index(name)?;
         Some(Resolved { spec: command.of_call(args), table_index, args })
+    }
+
+    /// Resolves `REPLICAOF NO ONE`. It only checks the node's role, so it has the rights and the
+    /// statistics of ROLE.
+    #[cold]
+    fn promotion(args: &'a [Bytes]) -> Option<Resolved<'a>> {
+        let [name, no, one] = args else { return None };
+        let (table_index, _) = table::find_with_index(b"role")?;
+        ((is(name, "REPLICAOF") || is(name, "SLAVEOF")) && is(no, "NO") && is(one, "ONE"))
+            .then_some(Resolved { spec: &REPLICAOF_NO_ONE, table_index, args })
     }
 
     /// Returns the call as a log entry means it. There, a command that changes users is a write.

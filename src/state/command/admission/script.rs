@@ -15,7 +15,7 @@ use crate::command::stream::reading::blocks_in_v1;
 use crate::keyspace::Rules;
 use crate::planted::{Bug, plants};
 
-pub(super) const UNKNOWN: Reply =
+pub(in crate::command) const UNKNOWN: Reply =
     Reply::Error(Cow::Borrowed("ERR Unknown Redis command called from script"));
 
 /// The error for a command that scripts may not call.

@@ -13,7 +13,7 @@ use super::{questions, scan, trace};
 use crate::command::acl::Reading;
 use crate::command::admission::out_of_memory::{OUT_OF_MEMORY, needs_memory};
 use crate::command::admission::{
-    Action, Admitted, NOT_ALLOWED, Origin, Reason, Rejection, ScriptMode, admit,
+    Action, Admitted, NOT_ALLOWED, Origin, Reason, Rejection, ScriptMode, UNKNOWN, admit,
 };
 use crate::command::arakoon::feeds::update_streams_for;
 use crate::command::connection::Connection;
@@ -86,6 +86,9 @@ fn permits(
 trait Admitting {
     const IS_FROM_LOG: bool;
 
+    /// Returns the names of the commands that scripts cannot call, separated by spaces.
+    fn disabled(&self) -> &[u8];
+
     fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>);
 
     /// Charges work to the script's instructions and to the meter of its data.
@@ -95,6 +98,12 @@ trait Admitting {
 
     /// Admits, runs and charges a command that the script calls.
     fn call(&mut self, args: Vec<Bytes>, reads_reply: bool) -> Result<Reply, Stopped> {
+        let is_called =
+            |name: &[u8]| args.first().is_some_and(|first| first.eq_ignore_ascii_case(name));
+        if !self.disabled().is_empty() && self.disabled().split(|byte| *byte == b' ').any(is_called)
+        {
+            return Ok(UNKNOWN);
+        }
         let (rules, caller) = self.rules_and_caller();
         let args = v4_options::disabled(&args, rules).unwrap_or(args);
         let admitted = admit_call(&args, rules, Self::IS_FROM_LOG, caller);
@@ -225,6 +234,7 @@ pub(super) struct FromLog<'k, 'a> {
     /// The number of commands that the script has called.
     commands: u64,
     limits: ScriptLimits,
+    disabled: Bytes,
     /// The cost of the Redis commands that the script has called, in Lua instructions, that has not
     /// been charged to the interpreter yet; see [`Host::take_instructions`].
     uncounted_instructions: u64,
@@ -239,6 +249,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
         context: WriteContext<'k, 'a>,
         job: &Job,
         limits: ScriptLimits,
+        disabled: Bytes,
         seed: u64,
     ) -> FromLog<'k, 'a> {
         trace::restart();
@@ -247,6 +258,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
         context.scripts().take_open_cursors();
         FromLog {
             limits,
+            disabled,
             uncounted_instructions: 0,
             seed,
             exempt_steps_left: limits.instructions / STEP_COST,
@@ -370,6 +382,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
 impl Admitting for FromLog<'_, '_> {
     const IS_FROM_LOG: bool = true;
 
+    fn disabled(&self) -> &[u8] {
+        &self.disabled
+    }
+
     fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>) {
         (self.context.rules(), self.context.caller())
     }
@@ -460,6 +476,7 @@ pub(super) struct OnView<'v, 'a> {
     /// The cost of checking rights that has not been charged to the interpreter yet, in Lua
     /// instructions.
     uncounted_instructions: u64,
+    disabled: Bytes,
     stop_reason: Option<StopReason>,
 }
 
@@ -468,6 +485,7 @@ impl<'v, 'a> OnView<'v, 'a> {
         context: &'v ReadContext<'v, 'a>,
         job: &Job,
         written_bytes: u64,
+        disabled: Bytes,
     ) -> OnView<'v, 'a> {
         // An earlier run of this script has been discarded.
         context.scripts().take_open_cursors();
@@ -479,6 +497,7 @@ impl<'v, 'a> OnView<'v, 'a> {
             database: None,
             commands: 0,
             uncounted_instructions: 0,
+            disabled,
             stop_reason: None,
         }
     }
@@ -530,6 +549,10 @@ impl<'v, 'a> OnView<'v, 'a> {
 
 impl Admitting for OnView<'_, '_> {
     const IS_FROM_LOG: bool = false;
+
+    fn disabled(&self) -> &[u8] {
+        &self.disabled
+    }
 
     fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>) {
         (self.context.rules(), self.context.caller())

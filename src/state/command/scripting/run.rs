@@ -104,7 +104,8 @@ pub(super) fn run_from_log(context: &mut WriteContext, job: &Job) -> Outcome {
 }
 
 fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
-    let (limits, caller, scripts) = (context.script_limits()?, context.caller(), context.scripts());
+    let (limits, disabled) = context.script_settings()?;
+    let (caller, scripts) = (context.caller(), context.scripts());
     let whole = lua_limits(context.meter(), limits);
     let seed = scripts.seed.get().unwrap_or_else(|| context.view().seed());
     scripts.seed.set(Some(seed.wrapping_add(1)));
@@ -113,7 +114,7 @@ fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
     let mut attempt = |engine: &mut Engine, lua_limits| {
         context.attempt(|keyspace| {
             let context = WriteContext::new(keyspace, caller, scripts);
-            let mut host = FromLog::new(context, job, limits, seed);
+            let mut host = FromLog::new(context, job, limits, disabled.clone(), seed);
             let ended = engine.run(job.program, job.keys, job.arguments, lua_limits, &mut host);
             let ended = ended.map(|reply| (reply, engine.instructions_used()));
             ended.map_err(|stop| (stop, host.take_failure())).inspect(|_| host.finish())
@@ -191,11 +192,11 @@ pub(super) fn run_on_view(context: &ReadContext, job: &Job) -> Result<Option<Rep
     }
     let steps = context.meter().left().steps;
     let instructions = steps.saturating_mul(INSTRUCTIONS_PER_STEP);
-    let allowed = context.script_limits()?;
+    let (allowed, disabled) = context.script_settings()?;
     let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
     let is_brief = instructions < allowed.instructions;
     let limits = if is_brief { limits.trial() } else { limits };
-    let mut host = OnView::new(context, job, allowed.written_bytes);
+    let mut host = OnView::new(context, job, allowed.written_bytes, disabled);
     let _dialect = context.scripts().rules.map(use_dialect_of);
     let (ended, used) = with_engine(|engine| {
         let ended = engine.run(job.program, job.keys, job.arguments, limits, &mut host);
@@ -237,12 +238,12 @@ pub(super) fn run_read_only(context: &ReadContext, job: &Job) -> Outcome {
 /// back, so the outcome must be the same on every node and must not depend on the state of this
 /// thread's Lua interpreter; see [`Limits::conservative`].
 fn run_read_only_from_log(context: &ReadContext, meter: &Meter, job: &Job) -> Outcome {
-    let limits = context.script_limits()?;
+    let (limits, disabled) = context.script_settings()?;
     let whole = lua_limits(meter, limits);
     let first_step = prepare_meter(meter, job, limits);
     let (checkpoint, quota) = (meter.checkpoint(), context.meter().left());
     let attempt = |engine: &mut Engine, lua_limits| {
-        let mut host = OnView::new(context, job, limits.written_bytes);
+        let mut host = OnView::new(context, job, limits.written_bytes, disabled.clone());
         let ended = engine.run(job.program, job.keys, job.arguments, lua_limits, &mut host);
         if ended.is_err() {
             meter.restore(&checkpoint);

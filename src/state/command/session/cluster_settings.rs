@@ -11,23 +11,34 @@ use crate::command::audit;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{integer, is, memory_bytes};
 use crate::command::spec::{Behaviour, Cost, Group, More, Spec, write_kind};
-use crate::keyspace::{EventClasses, Keyspace, ScriptLimits, V2};
+use crate::keyspace::{EventClasses, Keyspace, ScriptLimits, V2, V7};
 
 /// A parsed change to a setting.
 enum Change {
     Events(EventClasses),
     ScriptLimit(fn(&mut ScriptLimits) -> &mut u64, u64),
     OnceTtl(u64),
+    DisabledCommands(Vec<u8>),
 }
 
 type Parse = fn(&[u8]) -> Result<Change, String>;
 
+/// The setting with the commands that scripts cannot call, separated by spaces.
+pub const DISABLED_COMMANDS: &str = "script-disabled-commands";
+/// It leaves room for the names of all commands.
+const DISABLED_BYTES_MAX: usize = 8192;
 const ONCE_TTL: &str = "once-ttl-seconds";
 /// The longest time for which the ids of AK.ONCE can be kept: 30 days.
 const ONCE_TTL_SECONDS_MAX: i64 = 30 * 24 * 60 * 60;
 
 /// The cluster-wide settings, with the parsers of their values.
-const SETTINGS: [(&str, Parse); 5] = [
+const SETTINGS: [(&str, Parse); 6] = [
+    (DISABLED_COMMANDS, |names| {
+        if names.len() > DISABLED_BYTES_MAX {
+            return Err(format!("argument must have at most {DISABLED_BYTES_MAX} bytes"));
+        }
+        Ok(Change::DisabledCommands(names.to_vec()))
+    }),
     (ONCE_TTL, |text| match integer(text) {
         Some(seconds @ 1..=ONCE_TTL_SECONDS_MAX) => Ok(Change::OnceTtl(seconds as u64)),
         _ => Err(format!("argument must be between 1 and {ONCE_TTL_SECONDS_MAX} inclusive")),
@@ -75,7 +86,11 @@ pub(super) static SET_CLUSTER_SETTING: Spec = Spec {
     complexity: "O(1)",
     more: More {
         behaviours: &[Behaviour::NeedsV1],
-        min_version: |args| if args.iter().any(|word| is(word, ONCE_TTL)) { V2 } else { 0 },
+        min_version: |args| {
+            let is_named = |(name, _): &(&str, u16)| args.iter().any(|word| is(word, name));
+            let newer = [(DISABLED_COMMANDS, V7), (ONCE_TTL, V2)];
+            newer.into_iter().find(is_named).map_or(0, |(_, version)| version)
+        },
         audit: Some(audit::setting_names),
         ..More::NONE
     },
@@ -119,9 +134,13 @@ fn apply(keyspace: &mut Keyspace, change: Change) -> Outcome {
         Change::Events(classes) => keyspace.store_event_classes(classes),
         Change::OnceTtl(seconds) => keyspace.once_ids().set_ttl(seconds),
         Change::ScriptLimit(field, number) => {
-            let mut limits = keyspace.script_limits()?;
+            let (mut limits, disabled) = keyspace.script_settings()?;
             *field(&mut limits) = number;
-            keyspace.set_script_limits(limits);
+            keyspace.set_script_settings(limits, &disabled);
+        }
+        Change::DisabledCommands(names) => {
+            let limits = keyspace.script_limits()?;
+            keyspace.set_script_settings(limits, &names);
         }
     }
     Ok(Reply::OK)

@@ -3,8 +3,20 @@
 use super::{ADMIN, CONNECTION, Container};
 use crate::command::audit;
 use crate::command::connection::Connection;
-use crate::command::spec::Flag::{Admin, Fast, NoAsyncLoading, NoScript, Stale};
+use crate::command::spec::Flag::{Admin, Fast, NoAsyncLoading, NoMulti, NoScript, Stale};
 use crate::command::spec::{Group, Spec};
+
+/// The only form of REPLICAOF and SLAVEOF. It is not in the table, because the log's checks of
+/// rights and scripts rely on the absence of those names.
+pub(in crate::command) static REPLICAOF_NO_ONE: Spec = Spec::of_session(
+    "replicaof",
+    3,
+    Connection::Role,
+    &[Admin, NoScript, NoMulti, Stale],
+    (Group::Server, "5.0.0"),
+    "NO ONE",
+    "Succeeds if this node is the master.",
+);
 
 const CLUSTER: Container = Container(Connection::Cluster, Group::Cluster, &[Stale]);
 

@@ -3,7 +3,7 @@
 
 pub mod administration;
 pub mod arakoon;
-mod cluster_settings;
+pub mod cluster_settings;
 pub mod connection;
 pub mod data_settings;
 pub mod discovery;

@@ -3,10 +3,13 @@
 //!
 //! ```text
 //! row:    space 0, tag `X`; absent until a client changes a limit
-//! value:  the three limits, each u64 big-endian, in the order of [`ScriptLimits`]
+//! value:  the three limits, each u64 big-endian, in the order of [`ScriptLimits`]; from cluster
+//!         version 7 on, then the names of the disabled commands, separated by spaces
 //! ```
 
 use std::ops::RangeInclusive;
+
+use bytes::Bytes;
 
 use crate::keyspace::{Keyspace, View};
 use crate::store::{Rows, RowsMut, StoreError};
@@ -47,14 +50,22 @@ impl ScriptLimits {
 
     /// Reads the current limits, or returns the defaults if none were set.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<ScriptLimits, StoreError> {
-        let Some(row) = rows.get(&ROW)? else { return Ok(ScriptLimits::default()) };
-        let (numbers, rest) = row.as_chunks::<8>();
-        let ([instructions, memory_bytes, written_bytes], []) = (numbers, rest) else {
+        Ok(ScriptLimits::read_with_disabled(rows)?.0)
+    }
+
+    /// Reads the limits, and the names of the commands that scripts cannot call.
+    #[doc(hidden)]
+    pub fn read_with_disabled(
+        rows: &(impl Rows + ?Sized),
+    ) -> Result<(ScriptLimits, Bytes), StoreError> {
+        let Some(row) = rows.get(&ROW)? else { return Ok(Default::default()) };
+        let [instructions, memory_bytes, written_bytes, ..] = row.as_chunks::<8>().0 else {
             return Err(StoreError::Damaged(format!("invalid script limits row {row:?}")));
         };
         let [instructions, memory_bytes, written_bytes] =
             [instructions, memory_bytes, written_bytes].map(|number| u64::from_be_bytes(*number));
-        Ok(ScriptLimits { instructions, memory_bytes, written_bytes })
+        let disabled = row.slice(size_of::<[u64; 3]>()..);
+        Ok((ScriptLimits { instructions, memory_bytes, written_bytes }, disabled))
     }
 }
 
@@ -62,6 +73,11 @@ impl View<'_> {
     /// Returns the script limits in this view.
     pub fn script_limits(&self) -> Result<ScriptLimits, StoreError> {
         ScriptLimits::read(self.rows)
+    }
+
+    /// Returns the script limits and the disabled commands.
+    pub(crate) fn script_settings(&self) -> Result<(ScriptLimits, Bytes), StoreError> {
+        ScriptLimits::read_with_disabled(self.rows)
     }
 }
 
@@ -71,9 +87,19 @@ impl Keyspace<'_> {
         ScriptLimits::read(&self.rows)
     }
 
-    /// Sets the script limits on all nodes.
+    /// Returns the script limits and the disabled commands.
+    pub(crate) fn script_settings(&self) -> Result<(ScriptLimits, Bytes), StoreError> {
+        ScriptLimits::read_with_disabled(&self.rows)
+    }
+
+    /// Sets the script limits on all nodes, and lets scripts call all commands.
     pub fn set_script_limits(&mut self, limits: ScriptLimits) {
+        self.set_script_settings(limits, b"");
+    }
+
+    pub(crate) fn set_script_settings(&mut self, limits: ScriptLimits, disabled: &[u8]) {
         let numbers = [limits.instructions, limits.memory_bytes, limits.written_bytes];
-        self.rows.put(&ROW, numbers.map(u64::to_be_bytes).concat().into());
+        self.rows
+            .put(&ROW, [numbers.map(u64::to_be_bytes).as_flattened(), disabled].concat().into());
     }
 }

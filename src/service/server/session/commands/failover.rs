@@ -6,7 +6,7 @@ use resp::Reply;
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::server::discovery::topology::Topology;
 use crate::server::{Backend, FailoverRefused, FailoverRequest, Target};
-use crate::status::NodeRole;
+use crate::status::{NodeInfo, NodeRole};
 
 /// Implements `FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT ms]`.
 pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
@@ -83,6 +83,14 @@ pub(super) fn failover(args: &[Bytes], backend: &dyn Backend) -> Reply {
         Err(FailoverRefused::NoMaster) => Reply::error("ERR FAILOVER needs a master."),
         Err(refused @ FailoverRefused::Unfit) => Reply::error(format!("ERR {refused}")),
     }
+}
+
+/// Implements `REPLICAOF NO ONE`, which scripts send to make sure that a server accepts writes.
+pub(super) fn replica_of_no_one(node: &NodeInfo) -> Reply {
+    if node.role == NodeRole::Master {
+        return Reply::OK;
+    }
+    Reply::error("ERR this node is not the master; CLUSTER FAILOVER makes it the master")
 }
 
 fn not_a_replica() -> Reply {

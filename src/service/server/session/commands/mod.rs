@@ -106,6 +106,9 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Config => admin::config(cx, args),
         Connection::Info => Ok(info(cx, &args[1..])),
         Connection::Server(command) => server_command(cx, command, args),
+        Connection::Role if args.len() > 1 => {
+            cx.presented(backend.info()).map(|node| failover::replica_of_no_one(&node))
+        }
         Connection::Role => cx.presented(backend.info()).map(|node| replication::role(&node)),
         Connection::Time => Ok(time(backend.real_time_us())),
         Connection::TxId => arakoon::txid(cx),
