@@ -123,10 +123,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "terminal",
         ],
     ),
-    (
-        "redis_server",
-        &["client", "import", "server", "directory", "command", "keyspace", "config", "terminal"],
-    ),
+    ("redis_server", &["import", "server", "directory", "command", "keyspace", "config", "disk"]),
     ("bench", &["client", "status", "net"]),
     ("dev", &["admin", "client", "server", "status", "config", "terminal"]),
     (

@@ -14,6 +14,8 @@ const BEGIN: &str = "<!-- The table of commands begins; a test writes it. -->\n"
 const END: &str = "<!-- The table of commands ends. -->\n";
 
 const MEMBERSHIP: &str = "AK.MEMBER changes the members";
+const NO_ONE: &str =
+    "only `NO ONE` succeeds, on a master, outside of MULTI and with the right to ROLE";
 const SLOTS: &str = "one master has all hash slots";
 
 /// Commands that will not be implemented, with the reason.
@@ -33,9 +35,9 @@ const NOT_PLANNED: &[(&str, &str)] = &[
     ("cluster|setslot", SLOTS),
     ("migrate", "keys stay in their cluster; DUMP and RESTORE move them"),
     ("psync", "nodes use their own replication protocol"),
-    ("replicaof", MEMBERSHIP),
+    ("replicaof", NO_ONE),
     ("restore-asking", SLOTS),
-    ("slaveof", MEMBERSHIP),
+    ("slaveof", NO_ONE),
 ];
 
 /// Commands that are implemented with restrictions.
@@ -48,7 +50,7 @@ const LIMITS: &[(&str, &str)] = &[
     ("bgrewriteaof", "requests a snapshot"),
     ("bgsave", "requests a snapshot"),
     ("client|no-evict", "the client does not wait for memory either"),
-    ("config|rewrite", "an error"),
+    ("config|rewrite", "only under [`arakoon redis-server`](../replace-redis.md)"),
     ("config|set", "changes [a few settings](configuration.md#config-set)"),
     ("debug", "only if the config file enables it; HELP lists the subcommands"),
     ("memory|malloc-stats", "reports that there are no statistics"),

@@ -72,6 +72,7 @@ fn a_refusal_names_its_line_but_no_password() {
     let site = Site::new();
     for line in [
         "rename-command CONFIG secret",
+        "rename-command FLUSHAL ''",
         "replicaof 127.0.0.1 1",
         "cluster-enabled yes",
         "requirepass=secret",
@@ -162,4 +163,79 @@ fn the_limit_on_arguments_is_named() {
     let (_node, mut client) = (site.start(""), site.connect());
     client.send_bytes(b"*1100001\r\n").unwrap();
     assert!(text::of(&client.receive().unwrap()).contains("at most 1048576 arguments"));
+}
+
+#[test]
+fn a_command_is_disabled_for_clients_and_scripts_until_its_line_is_removed() {
+    let site = Site::new();
+    let lines = ["KEYS", "flushall", "CONFIG", "MIGRATE"]
+        .map(|name| format!("rename-command {name} \"\"\n"));
+    site.write("redis.conf", lines.concat());
+    let node = site.start("--maxmemory 1gb");
+    site.expect("SET k v; keys *", "-ERR unknown command 'keys'");
+    site.expect("CONFIG GET dir", "-ERR unknown command");
+    site.expect("MULTI; FLUSHALL; EXEC", "-EXECABORT");
+    site.expect("AK.ONCE id FLUSHALL", "-ERR unknown command");
+    site.expect(r#"EVAL_RO "return redis.call('keys', '*')" 0"#, "Unknown Redis command");
+    site.expect(r#"EVAL "redis.call('incr', 'n') redis.call('FLUSHALL')" 0"#, "Unknown Redis");
+    drop(node);
+    site.write("redis.conf", "");
+    let _node = site.start("");
+    site.expect(r#"EVAL "return redis.call('keys', '*')" 0"#, r#"["k", "n"]"#);
+    site.expect("FLUSHALL", "+OK");
+}
+
+#[test]
+fn a_rewritten_config_keeps_the_password_the_users_and_the_settings() {
+    for users in ["user old on >o +ping", "aclfile users.acl"] {
+        let site = Site::new();
+        site.write("users.acl", "user old on >o +ping\n");
+        site.write("more.conf", "save 7 7\ntimeout 700");
+        site.write(
+            "redis.conf",
+            format!("# It's mine\r\nREQUIREPASS one\r\n{users}\ninclude more.conf"),
+        );
+        let node = site.start("");
+        let user = site
+            .ask(r#"AUTH one; ACL SETUSER app on >a "~it's:*" +get "(~b +set)"; ACL GETUSER app"#);
+        site.expect("AUTH one; ACL DELUSER old; CONFIG SET maxmemory 1gb; CONFIG REWRITE", "+OK");
+        site.expect(
+            "AUTH one; CONFIG SET save '9 9' timeout 0 requirepass two; CONFIG REWRITE",
+            "+OK",
+        );
+        drop(node);
+        assert!(site.read("redis.conf").starts_with("# It's mine\r\n"));
+        let node = site.start("");
+        site.expect("AUTH one", "-WRONGPASS");
+        site.expect("AUTH old o", "-WRONGPASS");
+        assert_eq!(site.ask("AUTH app a; AUTH two; ACL GETUSER app"), user);
+        site.expect(
+            "AUTH two; CONFIG GET maxmemory save timeout",
+            r#""1073741824", "save", "9 9", "timeout", "0""#,
+        );
+        site.expect("AUTH two; CONFIG SET requirepass ''; CONFIG REWRITE", "+OK");
+        drop(node);
+        let _node = site.start("");
+        site.expect("PING", "+PONG");
+    }
+}
+
+#[test]
+fn a_rewrite_that_could_not_take_effect_fails() {
+    let site = Site::new();
+    let node = site.start("--user app on >a");
+    site.expect("ACL SETUSER app +get; CONFIG REWRITE", "defines the user app");
+    drop(node);
+    let _node = site.await_line(site.arakoon("redis-server", ""), "Ready to accept");
+    site.expect("CONFIG REWRITE", "without a config file");
+}
+
+#[test]
+fn a_master_follows_no_one() {
+    let site = Site::new();
+    let _node = site.start("--requirepass one");
+    site.expect("REPLICAOF NO ONE", "-NOAUTH");
+    site.expect("AUTH one; REPLICAOF NO ONE", "+OK");
+    site.expect("AUTH one; slaveof no one", "+OK");
+    site.expect(&format!("AUTH one; REPLICAOF 127.0.0.1 {}", site.port), "-ERR");
 }

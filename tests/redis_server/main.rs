@@ -4,6 +4,7 @@ mod data;
 mod directives;
 mod logins;
 mod page;
+mod restores;
 
 use std::fs::{self, File};
 use std::path::PathBuf;

@@ -6,6 +6,7 @@ pub mod disk_plan;
 pub mod memory_plan;
 pub mod open;
 mod options;
+pub mod prefilled;
 pub mod users_marker;
 
 pub use cluster_identity::ClusterIdentity;

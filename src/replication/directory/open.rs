@@ -19,13 +19,41 @@ use crate::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock};
 use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
 use crate::store::{
-    EngineChoice, MemoryFile, RealFile, Store, StoreLocation, StoreOptions, boot_clock_ms, boot_id,
+    EngineChoice, MemoryFile, RealFile, Store, StoreError, StoreLocation, StoreOptions,
+    boot_clock_ms, boot_id,
 };
-use crate::transaction_log;
+use crate::transaction_log::{self, LogError, TransactionLog};
 
 /// Returns a new incarnation number: the time in milliseconds, followed by 20 random bits.
 pub fn new_incarnation() -> Incarnation {
     Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
+}
+
+/// Returns when the log in the node's `directory` was created, in ms since the epoch.
+pub fn created_ms(directory: &Path) -> Option<u64> {
+    let identity = TransactionLog::read_identity(&RealDisk, &directory.join("log")).ok()??;
+    Some(identity.incarnation.0 >> 20)
+}
+
+/// Returns whether a standalone node can start with all entries up to `index`. A copy of a running
+/// node's directory may lack files. The caller must hold the lock on the directory.
+pub fn is_complete(options: &ServerOptions, index: u64) -> anyhow::Result<bool> {
+    match open_offline(options, &(Arc::new(RealDisk) as Arc<dyn Disk>)) {
+        Ok(OpenedNode { store, start, .. }) => {
+            let (last, state) = (start.recovered.last.0, start.recovered.state);
+            store.close(last)?;
+            Ok(last >= index && (state.voting || state.members.is_empty()))
+        }
+        Err(error) => match error.downcast_ref() {
+            Some(
+                StartError::Log(LogError::Damaged { .. })
+                | StartError::Store(StoreError::Damaged(_))
+                | StartError::NoSnapshot { .. }
+                | StartError::NoSnapshotForEngine { .. },
+            ) => Ok(false),
+            _ => Err(error),
+        },
+    }
 }
 
 /// Returns the node's `memory` setting, or its default.

@@ -6,6 +6,7 @@
 
 pub mod directives;
 mod propagation;
+pub mod rewrite;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -512,7 +513,9 @@ impl Parameters {
         let asked = |name: &str| patterns.iter().any(|it| glob::matches_name(it, name));
         let found = SETTINGS.iter().filter(|setting| asked(setting.name));
         let mut values: BTreeMap<_, _> = found.map(|it| (it.name, (it.value)(&sources))).collect();
-        values.extend(self.directives.lock().clone().into_iter().filter(|(name, _)| asked(name)));
+        // Clients read `appendonly` to learn whether writes are durable, which they always are.
+        let directives = self.directives.lock().clone().into_iter();
+        values.extend(directives.filter(|(name, _)| asked(name) && *name != "appendonly"));
         let pair = |(name, value)| (Reply::bulk(name), Reply::bulk(value));
         Reply::Map(values.into_iter().map(pair).collect())
     }

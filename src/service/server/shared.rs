@@ -18,6 +18,7 @@ use super::dumps::{self, Dumps};
 use super::exports::Exports;
 use super::long_reads::LongReads;
 use super::parameters::Parameters;
+use super::parameters::rewrite::Rewriter;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::query_cursors::QueryCursors;
@@ -67,6 +68,10 @@ pub struct Shared {
     pub(super) exports: Exports,
     /// It is set only in the mode for Redis' arguments.
     pub(super) dumps: OnceLock<Dumps>,
+    /// The file that CONFIG REWRITE changes.
+    pub(super) rewriter: OnceLock<Rewriter>,
+    /// The commands that `rename-command` has removed.
+    pub(super) disabled_commands: OnceLock<Vec<String>>,
     pub(super) long_reads: Arc<LongReads>,
     pub(super) query_cursors: QueryCursors,
     pub(super) pause: Pause,
@@ -103,6 +108,8 @@ impl Shared {
             deletions: DeletionQueue::default(),
             exports: Exports::default(),
             dumps: OnceLock::new(),
+            rewriter: OnceLock::new(),
+            disabled_commands: OnceLock::new(),
             long_reads: Arc::default(),
             query_cursors: QueryCursors::new(seed),
             pause: Pause::default(),
@@ -178,7 +185,7 @@ impl Shared {
     pub(super) fn save_points(&self) -> Vec<[u64; 2]> {
         let text = self.parameters.directive("save").unwrap_or_default();
         // The file also stands in for the append-only file, which Redis keeps current.
-        let is_needed = self.dumps.get().is_some_and(|it| it.files.is_append_only);
+        let is_needed = self.dumps.get().is_some_and(|it| it.files().is_append_only);
         let text = if is_needed && text.trim().is_empty() { dumps::SAVE_DEFAULT } else { &text };
         dumps::save_points(text).unwrap_or_default()
     }

@@ -123,9 +123,9 @@ pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode
     })
 }
 
-fn run_node(plan: Plan, is_daemon: bool) -> anyhow::Result<ExitCode> {
+fn run_node(mut plan: Plan, is_daemon: bool) -> anyhow::Result<ExitCode> {
     plan.notes.iter().for_each(|note| tracing::info!("{note}"));
-    first_start::prepare(&plan)?;
+    plan.mode.loader = first_start::prepare(&plan)?;
     let Plan { options, settings, mode, pid_file, .. } = plan;
     let kind = mode.ports.tcp.first().map_or("unix", |it| if it.has_tls { "tls" } else { "tcp" });
     let (pid, socket, mut created) = (std::process::id(), mode.ports.unix.clone(), Vec::new());

@@ -1,38 +1,29 @@
-//! Loads Redis' data at the first start, and checks at every later one that Redis has not written since.
+//! Prepares the node's directory: keeps it, or builds a new one from Redis' files.
 //!
-//! The data is imported into a private node in a temporary directory. Renaming that directory completes the
-//! load, so a node's directory never holds a part of the data. Redis' files are only read.
+//! The new one is built under a temporary name. Renaming it completes the load, so a node's
+//! directory never holds a part of the data. Redis' files are only read.
 
 use std::fs::{self, File, TryLockError};
-use std::io::Write;
-use std::net::{Ipv4Addr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::mpsc::Receiver;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail, ensure};
-use resp::Reply;
-use rustix::process::{Pid, Signal, kill_process};
 
 use super::Plan;
-use crate::client::{ClientOptions, Cluster, Master, Origin, Password};
-use crate::directory::data_directory;
-use crate::import;
-use crate::server::dumps::RedisFiles;
-use crate::terminal::stop_signals;
+use crate::directory::{ClusterIdentity, ServerOptions, data_directory, open, prefilled};
+use crate::disk::RealDisk;
+use crate::import::file::load_all;
+use crate::server::dumps::{RedisFiles, Verdict};
+use crate::server::startup::mode::Loader;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How long a start waits for the previous process, which outlives the connection of its SHUTDOWN.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long the private node may take to start.
-const START_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Returns once the node can start on its directory with all data.
-pub fn prepare(plan: &Plan) -> anyhow::Result<()> {
+/// Returns the work that remains before the node can open its directory, if there is any.
+pub fn prepare(plan: &Plan) -> anyhow::Result<Option<Loader>> {
     let files = &plan.mode.files;
     let node_dir = files.node_dir();
     if !files.is_append_only && !files.append_only_files()?.is_empty() {
@@ -40,37 +31,116 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<()> {
             "the append-only files are neither loaded nor renewed, because appendonly is no"
         );
     }
-    // An empty directory is what remains if its content is deleted to load Redis' files again.
-    if node_dir.try_exists()? && node_dir.read_dir().map_or(true, |mut it| it.next().is_some()) {
-        let _lock = retry(EXIT_TIMEOUT, || data_directory::lock(&node_dir))?;
-        plan.mode.ports.check()?;
-        return files.check_unchanged();
-    }
+    let lock = files.has_node()?.then(|| retry(EXIT_TIMEOUT, || data_directory::lock(&node_dir)));
+    let lock = lock.transpose()?;
     plan.mode.ports.check()?;
-    files.check_no_other_node()?;
-    let Some(source) = source(files)? else { return Ok(()) };
+    let source = if lock.is_some() {
+        let stored = ClusterIdentity::read(&node_dir)?;
+        // The start refuses the directory of a cluster's member, which must stay in place.
+        if open::in_member_order(&plan.options, stored.as_ref())?.membership.count() > 1 {
+            return Ok(None);
+        }
+        let found = files.fingerprints()?;
+        let Verdict::Load(source) = files.judge(&found, &plan.options)? else {
+            // A load may have been interrupted.
+            let _ = fs::remove_dir_all(temporary_dir(files));
+            return files.accept(&node_dir, &found).map(|()| None);
+        };
+        source
+    } else {
+        files.check_no_other_node()?;
+        let Some(source) = files.source()? else {
+            data_directory::create(&RealDisk, &node_dir)?;
+            let _lock = data_directory::lock(&node_dir)?;
+            return files.accept(&node_dir, &[]).map(|()| None);
+        };
+        Some(source)
+    };
     let dir = File::open(&files.dir)?;
     // The lock protects the temporary directory. Some network file systems cannot lock a directory.
     if let Err(TryLockError::WouldBlock) = dir.try_lock() {
         tracing::info!("waiting for another process that loads data in {}", files.dir.display());
+        drop(lock);
         dir.lock().and_then(|()| dir.unlock())?;
         return prepare(plan);
     }
     if files.is_append_only {
         retry(EXIT_TIMEOUT, || check_no_writer(files))?;
     }
-    tracing::info!("loading {}; the ports open when that is complete", source.display());
-    let temporary = node_dir.with_added_extension("loading");
-    let content = load(plan, &source, &temporary).map_err(|error| {
-        // The next start removes what is left.
-        let _ = fs::remove_dir_all(&temporary);
-        let error =
-            format!("{error:#}").replace("with --dry-run", "with `arakoon import --dry-run`");
-        anyhow!("cannot load {}: {error}. Nothing was changed", source.display())
-    })?;
-    dir.sync_all()?;
-    tracing::info!("DB loaded from disk: {content}");
-    Ok(())
+    let mut options = plan.options.clone();
+    options.config.nodes[0].dir = temporary_dir(files);
+    let load = Load {
+        files: files.clone(),
+        options,
+        databases: plan.mode.stored["databases"].parse()?,
+        loads_truncated: plan.loads_truncated,
+        previous_lock: lock,
+        _dir_lock: dir,
+    };
+    Ok(Some(Box::new(move || load.run(source.as_deref()))))
+}
+
+fn temporary_dir(files: &RedisFiles) -> PathBuf {
+    files.node_dir().with_added_extension("loading")
+}
+
+/// The load of Redis' files into a new directory.
+struct Load {
+    files: RedisFiles,
+    /// The node's options, with the temporary directory.
+    options: ServerOptions,
+    databases: u32,
+    loads_truncated: bool,
+    /// The lock on the directory that is replaced.
+    previous_lock: Option<File>,
+    _dir_lock: File,
+}
+
+impl Load {
+    fn run(self, source: Option<&Path>) -> anyhow::Result<()> {
+        let (files, temporary) = (&self.files, &self.options.node().dir);
+        let (name, found) = (source.unwrap_or(&files.dir).display(), files.fingerprints()?);
+        tracing::info!("loading {name}");
+        let built = self.build(source).and_then(|content| {
+            ensure!(files.fingerprints()? == found, "it has changed meanwhile; stop Redis first");
+            Ok(content)
+        });
+        let content = built.map_err(|error| {
+            // The next start removes what is left.
+            let _ = fs::remove_dir_all(temporary);
+            let advice =
+                self.previous_lock.as_ref().map(|_| format!(". {}", files.advice_to_keep()));
+            let advice = advice.unwrap_or_default();
+            anyhow!("cannot load {name}: {error:#}. Nothing was changed{advice}")
+        })?;
+        files.install(temporary, &found)?;
+        tracing::info!("DB loaded from disk: {content}");
+        Ok(())
+    }
+
+    /// Fills the temporary directory, and describes its content.
+    fn build(&self, source: Option<&Path>) -> anyhow::Result<String> {
+        let (files, temporary) = (&self.files, &self.options.node().dir);
+        if temporary.exists() {
+            retry(EXIT_TIMEOUT, || data_directory::lock(temporary))?;
+            fs::remove_dir_all(temporary)?;
+        }
+        fs::create_dir(temporary)
+            .with_context(|| format!("cannot create {}", temporary.display()))?;
+        let _lock = data_directory::lock(temporary)?;
+        let is_dump = source.is_some_and(|path| path.ends_with(&files.dump));
+        if is_dump && files.is_append_only {
+            tracing::warn!("the RDB file is loaded, which Redis would ignore with appendonly yes");
+        }
+        let source = match source {
+            // The append-only file of Redis 6 is empty until the first write.
+            Some(path) if !path.ends_with(&files.append_file) || path.metadata()?.len() > 0 => path,
+            _ => return Ok("0 keys".to_owned()),
+        };
+        prefilled::create(&self.options, |store, now_ms| {
+            load_all(store, now_ms, self.databases, source, self.loads_truncated && !is_dump)
+        })
+    }
 }
 
 fn retry<T>(longest: Duration, attempt: impl Fn() -> anyhow::Result<T>) -> anyhow::Result<T> {
@@ -106,111 +176,4 @@ fn check_no_writer(files: &RedisFiles) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Returns the file that Redis would load.
-fn source(files: &RedisFiles) -> anyhow::Result<Option<PathBuf>> {
-    let dump = Some(files.dir.join(&files.dump)).filter(|it| it.symlink_metadata().is_ok());
-    if !files.is_append_only {
-        return Ok(dump);
-    }
-    let manifest = Path::new(&files.append_dir).join(format!("{}.manifest", files.append_file));
-    let found = files.append_only_files()?;
-    match [&manifest, &PathBuf::from(&files.append_file)].into_iter().find(|it| found.contains(it)) {
-        Some(name) => Ok(Some(files.dir.join(name))),
-        None if found.is_empty() => Ok(dump.inspect(|_| {
-            tracing::warn!("there is no append-only file, so the RDB file is loaded, which Redis would overwrite");
-        })),
-        None => bail!("{} is missing; restore it, or move its directory away", files.dir.join(&manifest).display()),
-    }
-}
-
-fn load(plan: &Plan, source: &Path, temporary: &Path) -> anyhow::Result<String> {
-    let (files, signals) = (&plan.mode.files, stop_signals::watch()?);
-    let originals = files.fingerprints()?;
-    if temporary.exists() {
-        // The private node of a killed start may still be exiting.
-        retry(EXIT_TIMEOUT, || data_directory::lock(temporary))?;
-        fs::remove_dir_all(temporary)?;
-    }
-    fs::create_dir(temporary).with_context(|| format!("cannot create {}", temporary.display()))?;
-    // The append-only file of Redis 6 is empty until the first write.
-    let content = match source.ends_with(&files.append_file) && source.metadata()?.len() == 0 {
-        true => "0 keys".to_owned(),
-        false => import(plan, source, temporary, &signals)?,
-    };
-    ensure!(files.fingerprints()? == originals, "it has changed meanwhile; stop Redis first");
-    RedisFiles::record_originals(temporary, originals)?;
-    ensure!(signals.try_recv().is_err(), "a signal has ended the load");
-    fs::rename(temporary, files.node_dir())?;
-    Ok(content)
-}
-
-fn import(
-    plan: &Plan,
-    source: &Path,
-    dir: &Path,
-    signals: &Receiver<()>,
-) -> anyhow::Result<String> {
-    let (mut node, cluster) = PrivateNode::start(dir, plan.options.node().engine.name())?;
-    let may_be_truncated = plan.loads_truncated && !source.ends_with(&plan.mode.files.dump);
-    let (source, databases) = (source.to_owned(), plan.mode.stored["databases"].clone());
-    let importer = thread::Builder::new().name("import".into()).spawn(move || {
-        let mut master = retry(START_TIMEOUT, || Master::connect(&cluster))?;
-        if let Reply::Error(text) = master.call(&["CONFIG", "SET", "databases", &databases])? {
-            bail!("{text}");
-        }
-        import::file::load_all(master, &source, may_be_truncated)
-    })?;
-    while !importer.is_finished() {
-        ensure!(signals.recv_timeout(POLL_INTERVAL).is_err(), "a signal has ended the load");
-        if let Some(status) = node.0.try_wait()? {
-            bail!("the process that stores the data has ended ({status})");
-        }
-    }
-    let content = importer.join().map_err(|_| anyhow!("the import has panicked"))??;
-    kill_process(Pid::from_child(&node.0), Signal::TERM)?;
-    let status = node.0.wait()?;
-    ensure!(status.success(), "the process that stores the data has failed ({status})");
-    Ok(content)
-}
-
-/// A node on a loopback port, with a random password. It ends with this value or this process.
-struct PrivateNode(Child);
-
-impl PrivateNode {
-    fn start(dir: &Path, engine: &str) -> anyhow::Result<(PrivateNode, Cluster)> {
-        let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
-        let mut random = [0; 16];
-        getrandom::fill(&mut random)
-            .map_err(|error| anyhow!("cannot create a password: {error}"))?;
-        let password = format!("{:x}", u128::from_le_bytes(random));
-        let mut command = Command::new(std::env::current_exe()?);
-        command.arg0("arakoon").args(["serve", "--log", "error", "--no-redis-cluster"]);
-        command.args(["--engine", engine, "--port", &address.port().to_string(), "--dir"]).arg(dir);
-        command.args([
-            "--pass-file",
-            "/dev/stdin",
-            "--exit-with-parent",
-            &std::process::id().to_string(),
-        ]);
-        for (name, _) in std::env::vars_os() {
-            if name == "NOTIFY_SOCKET" || name.as_encoded_bytes().starts_with(b"ARAKOON_") {
-                command.env_remove(name);
-            }
-        }
-        let mut node =
-            PrivateNode(command.stdin(Stdio::piped()).spawn().context("cannot start a process")?);
-        node.0.stdin.take().expect("it is a pipe").write_all(password.as_bytes())?;
-        let client =
-            ClientOptions { password: Some(Password::new(password)), ..Default::default() };
-        Ok((node, Cluster::of_servers(&[address.to_string()], &client, Origin::Option("--port"))?))
-    }
-}
-
-impl Drop for PrivateNode {
-    fn drop(&mut self) {
-        // This fails only if the process has ended already.
-        let _ = self.0.kill().and_then(|()| self.0.wait());
-    }
 }

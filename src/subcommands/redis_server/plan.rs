@@ -8,12 +8,14 @@ use anyhow::anyhow;
 
 use super::access;
 use super::reader::{Directive, Directives};
+use crate::command::acl::User;
 use crate::command::parse::memory_bytes;
 use crate::config::{Allowed, Config, EngineKind, Settings, parse_listening_address};
 use crate::directory::ServerOptions;
 use crate::keyspace::{DATABASES_MIN, EventClasses};
 use crate::server::dumps::{RedisFiles, SAVE_DEFAULT, save_points};
 use crate::server::parameters::directives::{Class, check_parameter, stored_form, switch};
+use crate::server::parameters::rewrite::RedisConf;
 use crate::server::startup::mode::RedisMode;
 
 /// The default of `protected-mode`. The image sets it to `no`, as Redis' official one does.
@@ -65,7 +67,7 @@ impl Plan {
             STORED_DEFAULTS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let mut sorted = Sorted { stored, ..Sorted::default() };
         given.all.iter().try_for_each(|directive| sorted.add(directive))?;
-        let Sorted { settings, stored, save, mut notes } = sorted;
+        let Sorted { settings, stored, save, disabled_commands, mut notes } = sorted;
 
         let (files, ports) = (files(given, umask)?, access::ports(given, umask)?);
         let address = ports.tcp.first().map_or((Ipv4Addr::LOCALHOST, 0).into(), |it| it.address);
@@ -93,7 +95,17 @@ impl Plan {
         Ok(Plan {
             options: ServerOptions::standalone(config),
             settings,
-            mode: RedisMode { ports, files, prefers_valkey: false, users, stored, directives },
+            mode: RedisMode {
+                ports,
+                files,
+                prefers_valkey: false,
+                users,
+                stored,
+                directives,
+                disabled_commands,
+                config_file: config_file(given),
+                loader: None,
+            },
             daemonizes,
             log_file: given.path("logfile")?,
             pid_file: given.path("pidfile")?.or(daemonizes.then(|| "/var/run/redis.pid".into())),
@@ -101,6 +113,16 @@ impl Plan {
             notes,
         })
     }
+}
+
+/// Returns the config file, unless it is a pipe or a pattern.
+fn config_file(given: &Directives) -> Option<RedisConf> {
+    let named = given.file.as_ref().filter(|path| path.is_file())?;
+    let own = format!("{}:", named.display());
+    let foreign =
+        given.all.iter().filter(|line| line.name == "user" && !line.place.starts_with(&own));
+    let foreign_users = foreign.filter_map(|line| line.values.first().cloned()).collect();
+    Some(RedisConf { path: named.canonicalize().ok()?, foreign_users })
 }
 
 fn files(given: &Directives, umask: u32) -> anyhow::Result<RedisFiles> {
@@ -127,6 +149,7 @@ fn shown(given: &Directives, files: &RedisFiles) -> anyhow::Result<BTreeMap<&'st
     let mut shown = BTreeMap::from([
         ("appenddirname", files.append_dir.clone()),
         ("appendfilename", files.append_file.clone()),
+        ("appendonly", if files.is_append_only { "yes" } else { "no" }.to_owned()),
         ("dbfilename", files.dump.clone()),
         ("dir", files.dir.display().to_string()),
         ("protected-mode", protected.to_owned()),
@@ -143,12 +166,25 @@ struct Sorted {
     settings: Settings,
     stored: BTreeMap<String, String>,
     save: Option<String>,
+    disabled_commands: Vec<String>,
     notes: Vec<String>,
 }
 
 impl Sorted {
     fn add(&mut self, directive: &Directive) -> anyhow::Result<()> {
         let Directive { place, name, values } = directive;
+        if let ("rename-command", [command, new_name]) = (name.as_str(), &values[..])
+            && new_name.is_empty()
+        {
+            // A rule may also name the commands of Redis that this server lacks.
+            let command = String::from_utf8_lossy(command).to_ascii_lowercase();
+            let rule = User::open_default().with_rules(&[format!("-{command}").into()]);
+            if rule.is_err() || command.contains(['@', '|']) {
+                return Err(directive.error("there is no such command; correct or remove it"));
+            }
+            self.disabled_commands.push(command);
+            return Ok(());
+        }
         let (mut value, invalid) = (directive.joined(), |why: String| directive.error(why));
         let mut note = |reason| self.notes.push(format!("{place}: {name} has no effect: {reason}"));
         let is_password = values.len() == 1 && (name.ends_with("pass") || name.ends_with("auth"));

@@ -62,6 +62,8 @@ pub struct Directives {
     pub all: Vec<Directive>,
     /// The working directory, which each `dir` changes.
     pub dir: PathBuf,
+    /// The config file, as the command line names it.
+    pub file: Option<PathBuf>,
 }
 
 /// Returns whether a config comes from standard input.
@@ -71,11 +73,12 @@ pub fn names_stdin(arguments: &[OsString]) -> bool {
 
 /// Reads the file that `arguments` names, then `stdin`, then the flags.
 pub fn read(mut arguments: &[OsString], stdin: &[u8]) -> anyhow::Result<Directives> {
-    let mut read = Directives { all: Vec::new(), dir: PathBuf::new() };
+    let mut read = Directives { all: Vec::new(), dir: PathBuf::new(), file: None };
     if let [first, rest @ ..] = arguments
         && !first.as_bytes().starts_with(b"-")
     {
         read.include(Path::new(first), 0)?;
+        read.file = Some(first.into());
         arguments = rest;
     }
     read.add_text("standard input", stdin, 0)?;

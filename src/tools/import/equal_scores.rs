@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::Sender;
 use super::translate::name_of;
+use super::undetermined::Imported;
 use crate::command::double;
 use crate::command::parse::is;
 
@@ -57,7 +57,7 @@ impl EqualScores {
         &mut self,
         (database, key): (u32, &Bytes),
         unsent: impl Iterator<Item = (u32, &'a [Bytes])>,
-        sender: &mut Sender,
+        sender: &mut dyn Imported,
     ) -> anyhow::Result<bool> {
         if self.0.get(&key[..]).is_some_and(|(known_in, _)| *known_in == database) {
             return Ok(true);
@@ -75,7 +75,7 @@ impl EqualScores {
         }
         for rank in [&b"0"[..], b"-1"] {
             let question = [b"ZRANGE", &key[..], rank, rank, b"WITHSCORES"];
-            let Reply::Array(member) = sender.target()?.call_in(database, &question)? else {
+            let Reply::Array(member) = sender.read(database, &question)? else {
                 return Ok(false);
             };
             if let [_, Reply::Bulk(score)] = &member[..] {

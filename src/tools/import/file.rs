@@ -12,15 +12,16 @@ use super::Summary;
 use super::file_groups::{FileGroups, Misfits, Totals, is_stdin};
 use super::group::Group;
 use super::rights::{Writes, databases};
-use super::sandbox::TrialImport;
+use super::sandbox::{StoreImport, TrialImport};
 use super::scratch::Scratch;
 use super::sender::{check_resumable, status};
 use super::translate::{NEEDS_SNAPSHOT, database_number, name_of};
-use super::undetermined::Doubts;
+use super::undetermined::{Doubts, Imported};
 use super::{Existing, Options, Sender, nothing_changed};
 use crate::client::Master;
 use crate::keyspace::{ImportPosition, ImportState};
 use crate::rdb::load::{Cause, DATABASES, Item, Loader, describe_key};
+use crate::store::Store;
 use crate::terminal::progress::{Progress, Unit, print_line};
 
 /// The name of the import and of its only source. It leaves out the path, because the content
@@ -74,7 +75,11 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
         file.note(&format!("resuming after {}", file.totals.content()));
         first = file.next_group().map_err(left_open)?;
     }
-    send_all(&mut file, first, &mut sender).and_then(|()| sender.finish()).map_err(left_open)?;
+    pass_all(&mut file, first, &mut sender, |sender, group, file| {
+        sender.send(NAME, group.commands(), file.position())
+    })
+    .and_then(|()| sender.finish())
+    .map_err(left_open)?;
     let (totals, size) = (file.totals, Unit::Bytes.amount(file.bytes_read()));
     let indexes_note = file.indexes_note();
     drop(file);
@@ -89,17 +94,22 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
     Ok(Summary { text, would_stop: false })
 }
 
-/// Imports all that Redis would load from `path` into an empty node, or fails. `may_be_truncated` is Redis'
-/// `aof-load-truncated`. Returns a description of the content.
-pub fn load_all(mut target: Master, path: &Path, may_be_truncated: bool) -> anyhow::Result<String> {
-    let databases = databases(&mut target)?;
+/// Applies all that Redis would load from `path` to an empty store at the time `now_ms`, or fails.
+/// `may_be_truncated` is Redis' `aof-load-truncated`. Returns a description of the content.
+pub fn load_all(
+    store: &Store,
+    now_ms: u64,
+    databases: u32,
+    path: &Path,
+    may_be_truncated: bool,
+) -> anyhow::Result<String> {
     let complete = if may_be_truncated { items_before_truncation(path, databases)? } else { None };
-    let mut file = FileGroups::open(path, "loading", Misfits::Stop, databases)?;
+    let mut file = FileGroups::open(path, "loading", Misfits::Refuse, databases)?;
     file.items_max = complete.unwrap_or(u64::MAX);
     let first = file.next_group()?;
-    let mut sender = Sender::open(target, NAME, Existing::Refuse)?;
-    send_all(&mut file, first, &mut sender)?;
-    sender.finish()?;
+    let mut import = StoreImport::begin(store.clone(), now_ms, databases)?;
+    pass_all(&mut file, first, &mut import, |import, group, _| import.queue(group))?;
+    import.finish()?;
     if file.indexes_note().is_some() {
         bail!(
             "it has search indexes, whose definitions cannot be loaded; drop them in Redis with \
@@ -253,10 +263,12 @@ fn skip_to(file: &mut FileGroups, stored: Option<&ImportPosition>) -> anyhow::Re
     Ok(())
 }
 
-fn send_all(
+/// Gives `next` and all further groups to `send`, and lists the keys in doubt.
+fn pass_all<T: Imported>(
     file: &mut FileGroups,
     mut next: Option<Group>,
-    sender: &mut Sender,
+    sender: &mut T,
+    send: impl Fn(&mut T, Group, &FileGroups) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let (mut doubts, mut listed) = (Doubts::default(), 0);
     while let Some(group) = next {
@@ -278,9 +290,7 @@ fn send_all(
                 ));
             }
         }
-        sender.send(NAME, group.commands(), file.position())?;
-        // A group may be large, so it is freed before the next one is read.
-        drop(group);
+        send(sender, group, file)?;
         next = file.next_group()?;
     }
     Ok(())

@@ -24,6 +24,8 @@ const ITEMS_PER_UPDATE: u64 = 256;
 pub(super) enum Misfits {
     /// Reading ends with an error.
     Stop,
+    /// Reading ends with an error, and the user has no option to skip it.
+    Refuse,
     /// It is skipped and listed.
     List,
     /// It is skipped silently, because another pass lists it.
@@ -244,6 +246,10 @@ impl FileGroups {
             Misfits::Stop => bail!(
                 "{misfit}. List all that does not fit with --dry-run, and leave it out with \
                  --skip-unsupported"
+            ),
+            Misfits::Refuse => bail!(
+                "{misfit}. Change or delete that in Redis; `arakoon import --dry-run --file FILE` \
+                 lists all that does not fit"
             ),
             Misfits::List => self.note(&format!("does not fit: {misfit}")),
             Misfits::Ignore => {}

@@ -8,7 +8,7 @@ use crate::command::parse::command_bytes;
 /// nothing else writes during an import.
 const BYTES_MAX: usize = 30 << 20;
 /// The keys of a snapshot share a group until it has this size, which spreads the cost of a group.
-const BATCH_BYTES: usize = 64 << 10;
+pub(super) const BATCH_BYTES: usize = 64 << 10;
 /// The memory that an argument takes in addition to its bytes. It counts for both sizes above.
 const ARGUMENT_BYTES: usize = 96;
 
@@ -22,6 +22,11 @@ pub(super) struct Group {
 impl Group {
     pub fn is_empty(&self) -> bool {
         self.commands.is_empty()
+    }
+
+    /// Returns the memory that the commands take.
+    pub fn bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Returns whether the group has enough keys of a snapshot to be sent.

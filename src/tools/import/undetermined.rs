@@ -25,6 +25,24 @@ type Key = (u32, Bytes);
 /// The commands that can give a stream another name or database.
 const MOVES_KEYS: [&str; 5] = ["SWAPDB", "RENAME", "RENAMENX", "MOVE", "COPY"];
 
+/// Reads the data that an import has been given so far.
+pub(super) trait Imported {
+    /// Returns the reply to a read, as a client gets it in RESP2.
+    fn read(&mut self, database: u32, args: &[&[u8]]) -> anyhow::Result<Reply>;
+
+    fn feed_streams(&mut self) -> anyhow::Result<Vec<Key>>;
+}
+
+impl Imported for Sender {
+    fn read(&mut self, database: u32, args: &[&[u8]]) -> anyhow::Result<Reply> {
+        self.target()?.call_in(database, args)
+    }
+
+    fn feed_streams(&mut self) -> anyhow::Result<Vec<Key>> {
+        feed_streams(self.target()?)
+    }
+}
+
 /// The keys in doubt.
 #[derive(Default)]
 pub(super) struct Doubts {
@@ -56,7 +74,7 @@ impl Doubts {
         &mut self,
         (database, args): (u32, &[Bytes]),
         unsent: impl Iterator<Item = (u32, &'a [Bytes])>,
-        sender: &mut Sender,
+        sender: &mut dyn Imported,
     ) -> anyhow::Result<Observed> {
         let is_undetermined = match lexicographic_input(args) {
             Some(key) if self.keys.contains(&(database, key.clone())) => true,
@@ -66,7 +84,7 @@ impl Doubts {
         self.scores.observe(database, args);
         let moves_keys = MOVES_KEYS.iter().any(|name| is(&args[0], name));
         if moves_keys && self.feeds.is_none() {
-            self.feeds = Some(feed_streams(sender.target()?)?.into_iter().collect());
+            self.feeds = Some(sender.feed_streams()?.into_iter().collect());
         }
         let is_relevant = is_undetermined || moves_keys || !self.keys.is_empty();
         let Some(spec) = is_relevant.then(|| find_call(args)).flatten() else {
@@ -139,15 +157,14 @@ fn may_have_ties(args: &[Bytes]) -> bool {
 /// stream lacks. The source keeps that entry pending, but XCLAIM drops it.
 fn releases_deleted_entry(
     (database, args): (u32, &[Bytes]),
-    sender: &mut Sender,
+    sender: &mut dyn Imported,
 ) -> anyhow::Result<bool> {
     let [name, key, _, consumer, _, rest @ ..] = args else { return Ok(false) };
     if !is(name, "XCLAIM") || !consumer.is_empty() {
         return Ok(false);
     }
     for id in rest.iter().take_while(|it| !is(it, "TIME")) {
-        let entries =
-            sender.target()?.call_in(database, &[b"XRANGE", key, id, id, b"COUNT", b"1"])?;
+        let entries = sender.read(database, &[b"XRANGE", key, id, id, b"COUNT", b"1"])?;
         if entries == Reply::Array(Vec::new()) {
             return Ok(true);
         }

@@ -23,6 +23,14 @@ pub(super) enum Listening {
 }
 
 impl Socket {
+    pub(in crate::server) fn try_clone(&self) -> io::Result<Socket> {
+        match self {
+            Socket::Tcp(socket) => socket.try_clone().map(Socket::Tcp),
+            Socket::Plain(socket) => socket.try_clone().map(Socket::Plain),
+            Socket::Unix(socket) => socket.try_clone().map(Socket::Unix),
+        }
+    }
+
     /// Registers the socket with the current runtime.
     pub(super) fn register(self) -> io::Result<Listening> {
         match self {

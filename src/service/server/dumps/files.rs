@@ -1,22 +1,28 @@
 //! Redis' files in its `dir`, beside the node's own directory.
 //!
-//! The node records the hash of each such file that it has found at its first start (an *original*) or has
-//! written itself. Any other file may hold writes that the node lacks, so it is never replaced, and the node
-//! does not start beside it. A file is recorded before it gets its name, and an original is linked into
-//! `redis-original-*` before it loses its name, so a crash at any point is safe.
+//! The node records each such file that it has accepted at a start (an *original*) or has written
+//! itself. It never replaces any other file. A file is recorded before it gets its name, and an
+//! original is linked into `redis-original-*` before it loses its name, so a crash at any point is
+//! safe.
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail};
-use serde::{Deserialize, Serialize};
+use parking_lot::Mutex;
 
-use crate::store::{RealFile, SmallFile};
+use super::record::{Fingerprint, Generations, RECORD, Record, Stamp};
 
-/// The name of the [`Record`] in the node's directory.
-const RECORD: &str = "redis-files.json";
+/// If the node's directory has this file, the next start keeps the node's data.
+pub(super) const KEEP_MARKER: &str = "keep";
+/// If the node's directory has this file, the next start loads Redis' files.
+pub(super) const LOAD_MARKER: &str = "load";
+
+/// It is held while a running node changes its record, because a stop does not wait for a save.
+static CHANGING: Mutex<()> = Mutex::new(());
 
 /// Where Redis keeps its data.
 #[derive(Clone, Debug)]
@@ -35,56 +41,7 @@ pub struct RedisFiles {
     pub mode: u32,
 }
 
-/// Identifies a file by its content, because copying a volume changes times and inodes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fingerprint {
-    /// The path below `dir`.
-    name: PathBuf,
-    blake3: String,
-}
-
-impl Fingerprint {
-    /// Returns `None` if there is no such file.
-    fn of(dir: &Path, name: &Path) -> anyhow::Result<Option<Fingerprint>> {
-        let (path, mut hasher) = (dir.join(name), blake3::Hasher::new());
-        match File::open(&path).and_then(|file| hasher.update_reader(file).map(drop)) {
-            Ok(()) => {
-                Ok(Some(Fingerprint { name: name.into(), blake3: hasher.finalize().to_string() }))
-            }
-            Err(error) if error.kind() == ErrorKind::NotFound && !path.is_symlink() => Ok(None),
-            Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
-        }
-    }
-
-    fn is_in(&self, dir: &Path) -> anyhow::Result<bool> {
-        Ok(Fingerprint::of(dir, &self.name)?.as_ref() == Some(self))
-    }
-}
-
-#[derive(Default, Serialize, Deserialize)]
-struct Record {
-    originals: Vec<Fingerprint>,
-    written: Vec<Fingerprint>,
-    /// The `appendfilename` of the last start, if `appendonly` was `yes`.
-    append_file: Option<String>,
-}
-
 impl Record {
-    fn read(node_dir: &Path) -> anyhow::Result<Record> {
-        let path = node_dir.join(RECORD);
-        let Some(bytes) = RealFile::new(&path).read()? else { return Ok(Record::default()) };
-        serde_json::from_slice(&bytes)
-            .with_context(|| format!("{} is damaged; remove it", path.display()))
-    }
-
-    fn write(&self, node_dir: &Path) -> anyhow::Result<()> {
-        Ok(RealFile::new(node_dir.join(RECORD)).replace(&serde_json::to_vec(self)?)?)
-    }
-
-    fn all(&self) -> impl Iterator<Item = &Fingerprint> {
-        self.originals.iter().chain(&self.written)
-    }
-
     /// Links the originals into a directory that no other set of originals has.
     fn keep_originals(&self, dir: &Path) -> anyhow::Result<()> {
         let hash = blake3::hash(&serde_json::to_vec(&self.originals)?).to_string();
@@ -130,15 +87,15 @@ impl RedisFiles {
 
     /// Returns the names of the append-only files: the parts of Redis 7, and the single file of Redis 6.
     pub fn append_only_files(&self) -> anyhow::Result<Vec<PathBuf>> {
-        let (path, prefix) = (self.dir.join(&self.append_dir), format!("{}.", self.append_file));
+        let path = self.dir.join(&self.append_dir);
         let mut names = Vec::new();
         if path.symlink_metadata().is_ok() {
             for entry in
                 fs::read_dir(&path).with_context(|| format!("cannot read {}", path.display()))?
             {
-                let name = entry?.file_name();
-                if format!("{}.", name.display()).starts_with(&prefix) {
-                    names.push(Path::new(&self.append_dir).join(name));
+                let name = Path::new(&self.append_dir).join(entry?.file_name());
+                if self.is_append_name(&name) {
+                    names.push(name);
                 }
             }
         }
@@ -156,38 +113,95 @@ impl RedisFiles {
         names.iter().filter_map(|name| Fingerprint::of(&self.dir, name).transpose()).collect()
     }
 
-    /// Records the files from which the node in `node_dir` has been filled.
-    pub fn record_originals(node_dir: &Path, originals: Vec<Fingerprint>) -> anyhow::Result<()> {
-        Record { originals, ..Record::default() }.write(node_dir)
+    pub(super) fn is_append_name(&self, name: &Path) -> bool {
+        let name = name.strip_prefix(&self.append_dir).unwrap_or(name);
+        format!("{}.", name.display()).starts_with(&format!("{}.", self.append_file))
     }
 
-    /// Fails if another program has written one of the files.
-    pub fn check_unchanged(&self) -> anyhow::Result<()> {
-        let record = Record::read(&self.node_dir())?;
-        let is_unknown = |file: &Fingerprint| record.all().all(|known| known != file);
-        let unknown = self.fingerprints()?.into_iter().filter(is_unknown);
-        let names: Vec<_> = unknown.map(|file| file.name.display().to_string()).collect();
-        if !names.is_empty() {
-            bail!(
-                "Redis or another program has written {} in {}, so those files and this node may each have \
-                 writes that the other lacks. To keep the node's data, move the files away. To load them \
-                 instead, move {} away while the node is stopped",
-                names.join(", "),
-                self.dir.display(),
-                self.node_dir().display()
+    pub(super) fn existing_dump(&self) -> Option<PathBuf> {
+        Some(self.dir.join(&self.dump)).filter(|path| path.symlink_metadata().is_ok())
+    }
+
+    /// Returns the file that Redis would load, or the RDB file if there is no append-only file.
+    pub fn source(&self) -> anyhow::Result<Option<PathBuf>> {
+        let found = if self.is_append_only { self.append_only_files()? } else { Vec::new() };
+        let manifest = Path::new(&self.append_dir).join(format!("{}.manifest", self.append_file));
+        let single = PathBuf::from(&self.append_file);
+        match [&manifest, &single].into_iter().find(|name| found.contains(name)) {
+            Some(name) => Ok(Some(self.dir.join(name))),
+            None if found.is_empty() => Ok(self.existing_dump()),
+            None => bail!(
+                "{} is missing; restore it, or move its directory away",
+                self.dir.join(&manifest).display()
+            ),
+        }
+    }
+
+    /// Records that the data of the node in `node_dir` supersedes the files `found`.
+    pub fn accept(&self, node_dir: &Path, found: &[Fingerprint]) -> anyhow::Result<()> {
+        let old = Record::read(node_dir)?;
+        let mut record = old.clone();
+        for list in [&mut record.originals, &mut record.written] {
+            list.retain(|known| found.iter().all(|file| file.name != known.name || file == known));
+        }
+        let is_forced = node_dir.join(KEEP_MARKER).exists();
+        record.written.retain(|file| !(is_forced && found.contains(file)));
+        let unknown: Vec<_> = found.iter().filter(|file| !record.knows(file)).cloned().collect();
+        record.originals.extend(unknown);
+        record.append_file = self.is_append_only.then(|| self.append_file.clone());
+        record.stamp_all(&self.dir, node_dir);
+        let written = if record == old { Ok(()) } else { record.write(node_dir) };
+        // A node must start on a full disk, so that clients can delete data.
+        if let Err(error) = written {
+            if is_forced || !error.downcast_ref().is_some_and(is_full_disk) {
+                return Err(error);
+            }
+            tracing::warn!("cannot record Redis' files: {error:#}");
+        }
+        remove_if_present(&node_dir.join(LOAD_MARKER))?;
+        remove_if_present(&node_dir.join(KEEP_MARKER))?;
+        match Generations::advance(node_dir, false) {
+            Err(error) if !is_full_disk(&error) => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Makes `new`, which was filled from the files `found`, the node's directory. The previous one
+    /// is kept. After a crash in between, the next start finds no directory, and loads again.
+    pub fn install(&self, new: &Path, found: &[Fingerprint]) -> anyhow::Result<()> {
+        let (node_dir, mut originals) = (self.node_dir(), found.to_vec());
+        // The previous node's append-only file must not pass for a restore once it is in use again.
+        let previous = Record::read(&node_dir)?;
+        let name = Path::new(&self.append_file);
+        if !self.is_append_only
+            && let Some(file) = Fingerprint::of(&self.dir, name)?
+        {
+            let is_second_name = found.iter().any(|dump| dump.blake3 == file.blake3);
+            originals.extend((is_second_name || previous.knows(&file)).then_some(file));
+        }
+        Record { originals, ..Record::default() }.write(new)?;
+        self.accept(new, found)?;
+        if self.has_node()? {
+            let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
+            let kept = node_dir.with_added_extension(format!("replaced-{}", time.replace(':', "")));
+            fs::rename(&node_dir, &kept)
+                .with_context(|| format!("cannot rename {}", node_dir.display()))?;
+            sync(&self.dir)?;
+            // Whoever moves the directory back wants its data.
+            File::create(kept.join(KEEP_MARKER))?;
+            tracing::warn!(
+                "the previous data is kept in {}; delete that when you no longer need it",
+                kept.display()
             );
         }
-        Ok(())
+        fs::rename(new, node_dir)?;
+        Ok(sync(&self.dir)?)
     }
 
-    /// Records that the append-only file stands for this node's data, even while it does not exist.
-    pub(in crate::server) fn claim(&self) -> anyhow::Result<()> {
-        let append_file = self.is_append_only.then(|| self.append_file.clone());
-        let record = Record::read(&self.node_dir())?;
-        if record.append_file == append_file {
-            return Ok(());
-        }
-        Record { append_file, ..record }.write(&self.node_dir())
+    /// Returns whether the node's directory exists and is not empty.
+    pub fn has_node(&self) -> io::Result<bool> {
+        let dir = self.node_dir();
+        Ok(dir.try_exists()? && dir.read_dir().map_or(true, |mut entries| entries.next().is_some()))
     }
 
     /// Fails if the append-only files belong to the node of another `dbfilename`, which may have later writes.
@@ -226,14 +240,77 @@ impl RedisFiles {
 
     /// Removes the append-only files, and keeps those that are Redis' originals.
     pub(in crate::server) fn remove_append_only(&self) -> anyhow::Result<()> {
-        let record = Record::read(&self.node_dir())?;
-        record.keep_originals(&self.dir)?;
-        record.remove_outdated(&self.dir, &[Path::new(&self.dump)])
+        self.change(|record, _| {
+            record.keep_originals(&self.dir)?;
+            record.remove_outdated(&self.dir, &[Path::new(&self.dump)])
+        })
     }
 
-    /// Replaces the RDB file by what `write` produces.
+    /// Runs `work`, and renews the stamps of the files that nobody else has touched. `work` gets
+    /// their names.
+    fn change(
+        &self,
+        work: impl FnOnce(&Record, &[PathBuf]) -> anyhow::Result<()>,
+    ) -> anyhow::Result<()> {
+        let (_changing, node_dir) = (CHANGING.lock(), self.node_dir());
+        let mut record = Record::read(&node_dir)?;
+        Record { is_changing: true, ..record.clone() }.write(&node_dir)?;
+        let stamp = |name: &PathBuf| Stamp::of(&self.dir.join(name));
+        let untouched = record.stamps.iter().filter(|(name, old)| stamp(name) == Some(**old));
+        let untouched: Vec<PathBuf> = untouched.map(|(name, _)| name.clone()).collect();
+        let result = work(&record, &untouched);
+        for name in untouched {
+            record.stamps.remove(&name);
+            record.stamps.extend(stamp(&name).map(|new| (name, new)));
+        }
+        record.write(&node_dir).and(result)
+    }
+
+    /// Records what backup jobs do beside a running node, so that it is no restore after a crash:
+    /// they move a file away, link it or change its permissions.
+    pub(in crate::server) fn follow_jobs(&self) -> anyhow::Result<()> {
+        let (_changing, node_dir) = (CHANGING.lock(), self.node_dir());
+        let old = Record::read(&node_dir)?;
+        let mut record = old.clone();
+        record.stamps.retain(|name, stamp| {
+            let Some(new) = Stamp::of(&self.dir.join(name)) else { return false };
+            if (new.access, new.links) != (stamp.access, stamp.links) {
+                (stamp.access, stamp.links, stamp.changed) = (new.access, new.links, new.changed);
+            }
+            true
+        });
+        if record == old { Ok(()) } else { record.write(&node_dir) }
+    }
+
+    /// Records that the node has a new snapshot.
+    pub(in crate::server) fn note_snapshot(&self) -> anyhow::Result<()> {
+        let _changing = CHANGING.lock();
+        Ok(Generations::advance(&self.node_dir(), false)?)
+    }
+
+    /// Records a graceful stop. If the files lack writes, their time advances by a microsecond, so
+    /// that they differ from every earlier copy, even one that `cp -a` or `rsync -a` puts back.
+    pub(in crate::server) fn note_stop(&self, is_saved: bool) -> anyhow::Result<()> {
+        let changing = CHANGING.lock();
+        Generations::advance(&self.node_dir(), is_saved)?;
+        drop(changing);
+        if is_saved {
+            return Ok(());
+        }
+        self.change(|_, untouched| {
+            for name in untouched {
+                let file = File::open(self.dir.join(name))?;
+                file.set_modified(file.metadata()?.modified()? + Duration::from_micros(1))?;
+                file.sync_all()?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Replaces the RDB file by what `write` produces, which includes the log up to `index`.
     pub(in crate::server) fn replace(
         &self,
+        index: u64,
         write: impl FnOnce(&mut File) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let path = self.dir.join(format!("temp-{}.part", self.dump));
@@ -243,29 +320,53 @@ impl RedisFiles {
             write(&mut file)?;
             file.set_permissions(Permissions::from_mode(self.mode))?;
             file.sync_all()?;
-            self.publish(&path)
+            self.publish(&path, index)
         };
         replace().inspect_err(|_| drop(fs::remove_file(&path)))
     }
 
-    fn publish(&self, new: &Path) -> anyhow::Result<()> {
+    fn publish(&self, new: &Path, index: u64) -> anyhow::Result<()> {
         let (dir, node_dir) = (&self.dir, self.node_dir());
         let content = Fingerprint::of(dir, new)?.context("the new file was removed")?;
-        self.check_unchanged()?;
+        let (found, _changing) = (self.fingerprints()?, CHANGING.lock());
+        let mut record = Record::read(&node_dir)?;
+        for file in found {
+            let times = |stamp: &Stamp| (stamp.created, stamp.modified);
+            let is_put = record.stamps.get(&file.name).map(times)
+                != Stamp::of(&dir.join(&file.name)).as_ref().map(times);
+            // CONFIG SET appendonly yes supersedes the append-only files that were not in use.
+            let is_unused = record.append_file.is_none() && self.is_append_name(&file.name);
+            if !record.knows(&file) && !is_unused {
+                Record { has_conflict: true, ..record }.write(&node_dir)?;
+                bail!(
+                    "another program has written {} in {}; move that file away, or stop the node \
+                     with SHUTDOWN NOSAVE to load it",
+                    file.name.display(),
+                    dir.display()
+                );
+            }
+            if is_put && !record.originals.contains(&file) {
+                record.originals.push(file);
+            }
+        }
         // With `appendonly yes`, Redis ignores the RDB file, but loads the same content under this name.
         let second_name = self.is_append_only.then(|| Path::new(&self.append_file));
         let names: Vec<&Path> = second_name.into_iter().chain([Path::new(&self.dump)]).collect();
         let named = |name: &&Path| Fingerprint { name: name.into(), ..content.clone() };
         let written: Vec<Fingerprint> = names.iter().map(named).collect();
-        let mut record = Record::read(&node_dir)?;
         record.written.extend(written.clone());
+        (record.is_changing, record.index) = (true, index);
         record.write(&node_dir)?;
         record.keep_originals(dir)?;
         second_name.into_iter().try_for_each(|name| link(new, &dir.join(name)))?;
         fs::rename(new, dir.join(&self.dump))?;
         sync(dir)?;
         record.remove_outdated(dir, &names)?;
-        Record { originals: Vec::new(), written, ..record }.write(&node_dir)
+        let append_file = self.is_append_only.then(|| self.append_file.clone());
+        let mut record = Record { written, append_file, index, ..Record::default() };
+        record.stamp_all(dir, &node_dir);
+        record.write(&node_dir)?;
+        Ok(Generations::advance(&node_dir, false)?)
     }
 }
 
@@ -285,7 +386,11 @@ pub fn retire(node_dir: &Path) -> anyhow::Result<()> {
             );
         }
     }
-    Ok(())
+    Ok(remove_if_present(&node_dir.join(RECORD))?)
+}
+
+fn is_full_disk(error: &io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
 }
 
 /// Atomically gives a file a second name, or a copy where the file system has no hard links.

@@ -4,13 +4,17 @@
 //! Sessions request a file here, and the thread in `startup/dump_writer.rs` writes it.
 
 mod files;
+mod record;
+mod verdict;
 
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-pub use self::files::{Fingerprint, RedisFiles, retire};
+pub use self::files::{RedisFiles, retire};
+pub use self::record::Fingerprint;
+pub use self::verdict::Verdict;
 use crate::node::{Handle, clock};
 
 /// Redis' default for `save`.
@@ -36,7 +40,7 @@ pub(super) struct SaveStatus {
 
 /// The requests for an RDB file, and their outcome.
 pub(super) struct Dumps {
-    pub files: RedisFiles,
+    files: Mutex<RedisFiles>,
     /// What an option of SHUTDOWN has decided.
     pub saves_at_exit: OnceLock<bool>,
     node: Handle,
@@ -60,7 +64,30 @@ struct State {
 impl Dumps {
     pub fn new(files: RedisFiles, node: Handle) -> Dumps {
         let state = Mutex::new(State { saved_s: clock::wall_ms() / 1000, ..State::default() });
-        Dumps { files, saves_at_exit: OnceLock::new(), node, state, has_request: Condvar::new() }
+        Dumps {
+            files: Mutex::new(files),
+            saves_at_exit: OnceLock::new(),
+            node,
+            state,
+            has_request: Condvar::new(),
+        }
+    }
+
+    pub fn files(&self) -> RedisFiles {
+        self.files.lock().clone()
+    }
+
+    /// Follows CONFIG SET appendonly. As in Redis, turning it on writes the append-only file.
+    pub fn set_append_only(&self, is_on: bool) {
+        let was_on = std::mem::replace(&mut self.files.lock().is_append_only, is_on);
+        if is_on && !was_on {
+            self.request();
+        }
+    }
+
+    /// Returns why the last attempt has failed, if it has.
+    pub fn failure(&self) -> Option<String> {
+        self.state.lock().failure.clone()
     }
 
     /// Requests a file with all writes so far, and returns the number of the request.

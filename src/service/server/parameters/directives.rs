@@ -72,7 +72,7 @@ const CLASSES: &[(&str, Class)] = &[
     (
         "rename-command",
         Class::Refused(
-            "commands keep their names; deny the command instead, as in `user default on >PASSWORD ~* &* +@all -flushall`",
+            "commands keep their names; disable the command with the name \"\" at the start, or deny it, as in `user default on >PASSWORD ~* &* +@all -flushall`",
         ),
     ),
     (
@@ -303,7 +303,8 @@ impl Parameters {
     ) -> Result<Validated, String> {
         let (name, text) = (setting.name, String::from_utf8_lossy(value).to_ascii_lowercase());
         let given = self.directive(name);
-        let is_applied = given.is_some() && matches!(name, "save" | "protected-mode");
+        let is_applied =
+            given.is_some() && matches!(name, "appendonly" | "save" | "protected-mode");
         let current = given.unwrap_or_else(|| (setting.value)(sources));
         if name == "save" {
             save_points(&text)?;

@@ -282,6 +282,11 @@ impl Context<'_> {
 }
 
 impl NodePolicy for Context<'_> {
+    fn is_disabled(&self, name: &[u8]) -> bool {
+        let is_named = |disabled: &String| disabled.as_bytes().eq_ignore_ascii_case(name);
+        self.shared.disabled_commands.get().is_some_and(|names| names.iter().any(is_named))
+    }
+
     fn allows_debug(&self) -> bool {
         match self.backend.settings().debug_command {
             Allowed::No => false,

@@ -34,6 +34,10 @@ const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(2);
 pub struct Raised<'a>(pub Context<'a>);
 
 impl NodePolicy for Raised<'_> {
+    fn is_disabled(&self, name: &[u8]) -> bool {
+        self.0.is_disabled(name)
+    }
+
     fn allows_debug(&self) -> bool {
         self.0.allows_debug()
     }

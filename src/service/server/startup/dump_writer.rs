@@ -17,6 +17,8 @@ use crate::server::{Backend, Shared};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often the directive `save` is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How soon a failed save is repeated if there is a schedule, so that its alert ends with its cause.
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// An automatic save waits this many times as long as the last one took, so that a large data set does not
 /// keep the disk busy.
 const PAUSE_FACTOR: u32 = 4;
@@ -33,9 +35,9 @@ pub(super) fn start(
 ) -> anyhow::Result<()> {
     shared.exports.set_prefers_valkey(prefers_valkey);
     let targets = shared.exports.targets();
-    dumps.files.claim()?;
+    let files = dumps.files();
     // The append-only files may be Redis' own, or lack the writes before a crash.
-    if dumps.files.is_append_only && !dumps.files.append_only_files()?.is_empty() {
+    if files.is_append_only && !files.append_only_files()?.is_empty() {
         dumps.request();
     }
     shared.dumps.get_or_init(|| dumps);
@@ -51,11 +53,22 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
     let (mut ended, mut took) = (Instant::now(), Duration::ZERO);
     // When the append-only file was written, until it is removed.
     let mut renewed = dumps.status().is_in_progress.then_some(ended);
+    let count_snapshots = || backend.snapshots().map(|snapshots| snapshots.successes());
+    let mut snapshots = count_snapshots();
     loop {
+        let files = dumps.files();
+        // From SHUTDOWN on, a script takes the server for stopped.
+        if dumps.saves_at_exit.get().is_none() {
+            let before = std::mem::replace(&mut snapshots, count_snapshots());
+            let noted = if before == snapshots { Ok(()) } else { files.note_snapshot() };
+            if let Err(error) = noted.and_then(|()| files.follow_jobs()) {
+                tracing::debug!("cannot record Redis' files: {error:#}");
+            }
+        }
         let (passed, unsaved) = (ended.elapsed(), dumps.status().unsaved_changes);
         if renewed.take_if(|at| unsaved > 0 && at.elapsed() >= APPEND_ONLY_GRACE).is_some() {
-            let name = &dumps.files.append_file;
-            match dumps.files.remove_append_only() {
+            let name = &files.append_file;
+            match files.remove_append_only() {
                 Ok(()) => tracing::info!(
                     "removed the outdated {name}; SAVE or a shutdown writes it again"
                 ),
@@ -64,19 +77,24 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
         }
         let is_due =
             |[seconds, changes]: [u64; 2]| passed.as_secs() >= seconds && unsaved >= changes;
-        if passed >= took * PAUSE_FACTOR && shared.save_points().into_iter().any(is_due) {
+        let points = shared.save_points();
+        let retries = !points.is_empty() && dumps.status().has_failed && passed >= RETRY_INTERVAL;
+        if passed >= took * PAUSE_FACTOR && (retries || points.into_iter().any(is_due)) {
             dumps.request();
         }
         let attempt = |index| {
-            let began = Instant::now();
-            let written = write(&dumps.files, backend, targets, index);
+            let (began, files) = (Instant::now(), dumps.files());
+            let written = write(&files, backend, targets, index);
             (ended, took) = (Instant::now(), began.elapsed());
-            if written.is_ok() && dumps.files.is_append_only {
+            if written.is_ok() {
+                snapshots = count_snapshots();
+            }
+            if written.is_ok() && files.is_append_only {
                 renewed = Some(ended);
             }
             written
-                .map_err(|error| format!("cannot write {}: {error:#}", dumps.files.dump))
-                .inspect(|()| tracing::info!(file = dumps.files.dump, index, "DB saved on disk"))
+                .map_err(|error| format!("cannot write {}: {error:#}", files.dump))
+                .inspect(|()| tracing::info!(file = files.dump, index, "DB saved on disk"))
                 .inspect_err(|text| tracing::error!("{text}"))
         };
         if dumps.serve(CHECK_INTERVAL, attempt) {
@@ -103,7 +121,7 @@ fn write(
     }
     let snapshots = backend.snapshots().context("this node has no snapshots")?;
     let state = snapshots.open_state(index)?.context("the snapshot was removed; save again")?;
-    files.replace(|file| {
+    files.replace(index, |file| {
         Ok(write_first_fit(&state, targets, false, file, &Control::default()).map(drop)?)
     })
 }
@@ -111,11 +129,16 @@ fn write(
 /// Writes the last file of a node whose clients are gone, if Redis would.
 pub(super) async fn save_at_exit(shared: &Shared, dumps: &Dumps) {
     let saves = *dumps.saves_at_exit.get_or_init(|| !shared.save_points().is_empty());
-    if saves && (!dumps.is_current() || dumps.status().unsaved_changes > 0) {
-        tracing::info!("writing {} before the exit; a kill loses no data", dumps.files.dump);
+    let files = dumps.files();
+    let is_saved = || dumps.is_current() && dumps.status().unsaved_changes == 0;
+    if saves && !is_saved() {
+        tracing::info!("writing {} before the exit; a kill loses no data", files.dump);
         let request = dumps.request();
         while dumps.outcome(request).is_none() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+    }
+    if let Err(error) = files.note_stop(is_saved()) {
+        tracing::warn!("cannot record Redis' files: {error:#}");
     }
 }

@@ -4,12 +4,13 @@
 use std::fs::File;
 use std::net::TcpListener;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context, bail};
 use tokio::task::spawn_blocking;
 
 use super::addresses;
-use super::mode::Mode;
+use super::mode::{Mode, RedisMode};
 use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
 use crate::command::acl::PasswordHash;
 use crate::command::users::{Seed, has_manager};
@@ -33,6 +34,9 @@ use crate::server::tls::NodeTls;
 use crate::server::users::read_seed;
 use crate::status::exposure::UnauthenticatedPorts;
 
+/// How long the ports stay closed while Redis' files are loaded.
+const SILENT_LOAD: Duration = Duration::from_millis(250);
+
 /// The result of [`super::Server::load`].
 pub enum LoadOutcome {
     /// The node can be started.
@@ -54,8 +58,8 @@ pub struct LoadedNode {
     /// The cluster that the data belongs to, if that is known.
     pub(super) stored: Option<ClusterIdentity>,
     pub(super) mode: Mode,
-    /// The client port, unless the mode has ports of its own.
-    pub(super) clients: Option<TcpListener>,
+    /// The sockets for clients. The mode for Redis' arguments may not have opened them yet.
+    pub(super) sockets: Vec<Socket>,
     pub(super) http: Option<HttpServer>,
     pub(super) tls: NodeTls,
     /// The ports that neither loopback nor TLS protects.
@@ -81,6 +85,12 @@ pub async fn load(
     let mut user_seed = match mode {
         Mode::Configured => Arc::new(read_user_seed(&options.config)?),
         Mode::Password(_) | Mode::Redis(_) => Arc::default(),
+    };
+    let count = options.node().io_threads.map_or_else(io_threads::default_count, usize::from);
+    let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
+    let mut sockets = match &mut mode {
+        Mode::Redis(redis) => load_redis_files(options, redis, host, &tls, &threads).await?,
+        _ => Vec::new(),
     };
     let directory = &options.node().dir;
     data_directory::create(&RealDisk, directory)?;
@@ -137,15 +147,19 @@ pub async fn load(
     if let Mode::Redis(redis) = &mode {
         exposed.clients = redis.is_exposed(&options.config.tls);
     }
-    let count = node.io_threads.map_or_else(io_threads::default_count, usize::from);
-    let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
     // A witness never learns whether there are users.
     let has_users = options.membership.own().is_witness()
         || users_marker.at_start.is_some()
         || matches!(mode, Mode::Password(_))
         || !user_seed.users().is_empty();
-    let opened =
-        open_while_loading(&options, host, clients.as_ref(), &tls, &threads, has_users).await;
+    let has_users = has_users || matches!(&mode, Mode::Redis(redis) if !redis.admits_all());
+    sockets.extend(clients.map(Socket::Tcp));
+    let listener = reply_loading(&options, host, &sockets, &tls, &threads, has_users)?;
+    let (copied, early_stop) = (options.clone(), host.early_stop.clone());
+    // This thread must stay free to receive signals.
+    let opened = spawn_blocking(move || open::open(&copied, Incarnation(0), &early_stop));
+    let opened = opened.await.context("cannot open the data directory")?;
+    listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
     let opened = match opened {
         Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
             return Ok(LoadOutcome::Stopped);
@@ -186,7 +200,7 @@ pub async fn load(
         mode,
         opened,
         stored: recovered.or(stored),
-        clients,
+        sockets,
         http,
         tls,
         exposed,
@@ -235,32 +249,43 @@ fn read_user_seed(config: &Config) -> anyhow::Result<Seed> {
     Ok(seed)
 }
 
-/// Recovers the node's state, and replies LOADING to clients until that is done.
-async fn open_while_loading(
+/// Runs the mode's loader, if it has one. Returns the sockets if they were opened meanwhile.
+async fn load_redis_files(
+    options: &ServerOptions,
+    redis: &mut RedisMode,
+    host: &Host,
+    tls: &NodeTls,
+    threads: &Arc<IoThreads>,
+) -> anyhow::Result<Vec<Socket>> {
+    let Some(mut loading) = redis.loader.take().map(spawn_blocking) else { return Ok(Vec::new()) };
+    if let Ok(loaded) = tokio::time::timeout(SILENT_LOAD, &mut loading).await {
+        return loaded?.map(|()| Vec::new());
+    }
+    let sockets = redis.ports.open()?;
+    let listener = reply_loading(options, host, &sockets, tls, threads, !redis.admits_all())?;
+    loading.await??;
+    listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+    Ok(sockets)
+}
+
+/// Replies LOADING to the clients of `sockets`, which stay open when the listener shuts down.
+fn reply_loading(
     options: &ServerOptions,
     host: &Host,
-    clients: Option<&TcpListener>,
+    sockets: &[Socket],
     tls: &NodeTls,
     threads: &Arc<IoThreads>,
     has_users: bool,
-) -> anyhow::Result<OpenedNode> {
-    let clients =
-        clients.map(TcpListener::try_clone).transpose().context("cannot listen for clients")?;
+) -> anyhow::Result<ClientListener> {
     let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
     let loading = Arc::new(loading.with_users(has_users));
-    let listener = ClientListener::start_on(
-        Vec::from_iter(clients.map(Socket::Tcp)),
-        host.limits,
-        tls.clients.clone(),
-        threads.clone(),
-        move |_, _| ImmediateHandler(loading.clone()),
-    );
-    let listener = listener.context("cannot listen for clients")?;
-    let (options, early_stop) = (options.clone(), host.early_stop.clone());
-    // Open the data directory on another thread, because this one must stay free to receive
-    // signals.
-    let opened = spawn_blocking(move || open::open(&options, Incarnation(0), &early_stop));
-    let opened = opened.await.context("cannot open the data directory")??;
-    listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
-    Ok(opened)
+    let (tls, handler) = (tls.clients.clone(), move |_, _| ImmediateHandler(loading.clone()));
+    let mut listener =
+        ClientListener::start_on(Vec::new(), host.limits, tls, threads.clone(), handler.clone())?;
+    for socket in sockets {
+        let added =
+            socket.try_clone().and_then(|socket| listener.add_socket(socket, handler.clone()));
+        added.context("cannot listen for clients")?;
+    }
+    Ok(listener)
 }

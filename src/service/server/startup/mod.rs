@@ -53,6 +53,7 @@ use crate::server::http::{self, HttpServer};
 use crate::server::limits::ConnectionLimits;
 use crate::server::node_backend::outcomes::Outcomes;
 use crate::server::node_backend::{NodeBackend, NodeServices};
+use crate::server::parameters::rewrite::{Lines, RedisConf, Rewriter};
 use crate::server::session::handler::SessionHandler;
 use crate::server::shared::UnwrittenLog;
 use crate::server::threads::io_threads::IoThreads;
@@ -202,18 +203,25 @@ impl Server {
         }
         master_events.attach(backend.clone(), shared.clone());
         loaded.mode.apply(&shared, &backend).await?;
-        let mut sockets = Vec::from_iter(loaded.clients.map(Socket::Tcp));
+        let (mut sockets, mut config_file) = (loaded.sockets, None);
         if let Mode::Redis(redis) = loaded.mode {
+            let redis = *redis;
             for (name, value) in redis.directives {
                 shared.parameters.set_directive(name, value);
             }
-            sockets = redis.ports.open()?;
+            shared.disabled_commands.get_or_init(|| redis.disabled_commands);
+            config_file = redis.config_file;
+            if sockets.is_empty() {
+                sockets = redis.ports.open()?;
+            }
             let dumps = Dumps::new(redis.files, node.handle().clone());
             dump_writer::start(dumps, redis.prefers_valkey, shared.clone(), backend.clone())?;
         }
         let mut listener = match options.membership.own().is_witness() {
             true => accept_as_witness(sockets, host, &threads, &shared, &backend)?,
-            false => accept_clients(sockets, &settings, host, &threads, &shared, &backend)?,
+            false => {
+                accept_clients(sockets, &settings, config_file, host, &threads, &shared, &backend)?
+            }
         };
         links.propagate_parameters();
         if let Some(address) = &options.node().sentinel {
@@ -409,6 +417,7 @@ fn accept_as_sentinel(
 fn accept_clients(
     sockets: Vec<Socket>,
     settings: &Settings,
+    config_file: Option<RedisConf>,
     host: &Host,
     threads: &Arc<IoThreads>,
     shared: &Arc<Shared>,
@@ -439,6 +448,11 @@ fn accept_clients(
     for (name, value) in &settings.parameters {
         let configured = shared.parameters.configure(name, value, shared.clients.registry());
         configured.map_err(|why| anyhow::anyhow!("{name}: {why}"))?;
+    }
+    if let Some(file) = config_file {
+        let registry = shared.clients.registry();
+        let at_start = Lines::current(&shared.parameters, registry, &shared.users, &**backend);
+        shared.rewriter.get_or_init(|| Rewriter::new(file, at_start));
     }
     for socket in sockets {
         listener.add_socket(socket, make_handler.clone()).context("cannot listen for clients")?;

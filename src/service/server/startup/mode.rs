@@ -16,14 +16,17 @@ use tokio::time::sleep;
 use super::redis_ports::RedisPorts;
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::batch;
+use crate::command::session::cluster_settings::DISABLED_COMMANDS;
 use crate::command::users::{UserTable, load_form};
 use crate::config::{ClientCertificates, TlsConfig};
-use crate::keyspace::{V2, V3, V5};
+use crate::keyspace::{ScriptLimits, V2, V3, V5, V7};
 use crate::server::dumps::RedisFiles;
 use crate::server::node_backend::NodeBackend;
 use crate::server::parameters::directives::stored_form;
+use crate::server::parameters::rewrite::RedisConf;
 use crate::server::users::STARTUP_USER;
 use crate::server::{Backend, ClientRefusal, ClientSubmission, Shared};
+use crate::store::{Rows, StoreError};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -51,9 +54,28 @@ pub struct RedisMode {
     pub stored: BTreeMap<String, String>,
     /// Further settings as CONFIG GET shows them, including `save` and `protected-mode`.
     pub directives: BTreeMap<&'static str, String>,
+    /// The commands that `rename-command` has removed.
+    pub disabled_commands: Vec<String>,
+    /// The file that CONFIG REWRITE changes.
+    pub config_file: Option<RedisConf>,
+    /// It is set if Redis' files must be loaded.
+    pub loader: Option<Loader>,
 }
 
+/// Builds the node's directory from Redis' files. The process may end at any point of it.
+pub type Loader = Box<dyn FnOnce() -> anyhow::Result<()> + Send + Sync>;
+
 impl RedisMode {
+    /// Returns whether every client that can connect may run any command.
+    pub(super) fn admits_all(&self) -> bool {
+        let is_open =
+            |user: &Arc<User>| user.is_enabled() && user.is_nopass() && user.is_unrestricted();
+        let is_protected =
+            self.directives.get("protected-mode").is_some_and(|value| value == "yes");
+        self.users.iter().all(is_open)
+            && (!is_protected || self.ports.tcp.iter().all(|port| port.address.ip().is_loopback()))
+    }
+
     /// Returns whether another machine could connect without a certificate if there were no password.
     pub(super) fn is_exposed(&self, tls: &TlsConfig) -> bool {
         let needs_certificate = tls.client_certificates == ClientCertificates::Required;
@@ -102,15 +124,19 @@ struct Log<'a> {
 }
 
 impl Log<'_> {
-    /// Returns the users once the whole log is applied.
     async fn users(&self) -> anyhow::Result<UserTable> {
+        self.read(UserTable::read).await
+    }
+
+    /// Reads the store once the whole log is applied.
+    async fn read<T>(&self, read: fn(&dyn Rows) -> Result<T, StoreError>) -> anyhow::Result<T> {
         loop {
-            let mut users = None;
+            let mut found = None;
             if self.backend.lease(u64::MAX).is_ok() {
-                let _ = self.backend.with_rows(&mut |rows| users = Some(UserTable::read(rows)));
+                let _ = self.backend.with_rows(&mut |rows| found = Some(read(rows)));
             }
-            match users {
-                Some(users) => return Ok(users?),
+            match found {
+                Some(found) => return Ok(found?),
                 None => sleep(POLL_INTERVAL).await,
             }
         }
@@ -137,6 +163,12 @@ impl Log<'_> {
                 commands.push(stored_form(name, value).map_err(|why| anyhow!("{name}: {why}"))?);
             }
         }
+        // Scripts run again from the log, so what they may call is stored with the data.
+        let (names, mut version) = (redis.disabled_commands.join(" "), V3);
+        if self.read(|rows| Ok(ScriptLimits::read_with_disabled(rows)?.1)).await? != names {
+            commands.push(stored_form(DISABLED_COMMANDS, &names).map_err(anyhow::Error::msg)?);
+            version = V7;
+        }
         // The log checks rights, so the next start needs a user that may change users.
         let stays = !wanted.iter().any(|user| may_set_users(user));
         let disabled = with_rules(&User::new(STARTUP_USER.as_bytes()), "+@all");
@@ -146,7 +178,7 @@ impl Log<'_> {
         };
         let has_users = stored.iter().count() == wanted.len() && wanted.iter().all(is_stored);
         if has_users && (commands.is_empty() || stored.default_user().is_unrestricted()) {
-            return self.run_all(DEFAULT_USER, V3, &commands).await;
+            return self.run_all(DEFAULT_USER, version, &commands).await;
         }
 
         // ACL LOAD demands an administrator with a password. No password has this hash.
@@ -160,7 +192,7 @@ impl Log<'_> {
         let creation = words(&format!("ACL SETUSER {STARTUP_USER} reset +@all"));
         self.run(manager(&stored)?, V2, &creation).await?;
         // The users' rules may name commands of version 5.
-        self.run_all(STARTUP_USER.as_bytes(), V5, &commands).await
+        self.run_all(STARTUP_USER.as_bytes(), version.max(V5), &commands).await
     }
 
     async fn run_all(

@@ -1,6 +1,7 @@
 //! The sockets of the mode for Redis' arguments.
 //!
-//! They open only when the node serves, because test fixtures take an open port for readiness.
+//! Test fixtures take an open port for readiness. So the sockets open only when the node serves, or
+//! when the load of Redis' files turns out to be long.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;

@@ -87,7 +87,7 @@ static CONFIG_SUBCOMMANDS: &[Spec] = &[
             2,
             "2.8.0",
             "",
-            "Returns an error, because the server never writes its config file.",
+            "Saves changed settings and users in the config file of `arakoon redis-server`.",
         )
         .tips(&[Tip::RequestAllNodes, Tip::ResponseAllSucceeded]),
     Spec {

@@ -5,10 +5,14 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::help::{self, help, subcommand_syntax};
+use crate::command::glob;
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::command::session::cluster_settings::DISABLED_COMMANDS;
+use crate::keyspace::ScriptLimits;
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
 use crate::server::parameters::NewSettings;
+use crate::server::parameters::rewrite::Lines;
 use crate::server::session::context::Context;
 use crate::server::statistics::counters::Counters;
 use crate::server::statistics::slowlog::Slowlog;
@@ -20,7 +24,12 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     let (parameters, registry) = (&shared.parameters, shared.clients.registry());
     if is(subcommand, "GET") {
         let (node, settings) = (backend.info(), backend.settings());
-        Ok(parameters.get(rest, &node, settings, registry, &shared.users, cx.is_cluster_enabled()))
+        let mut reply =
+            parameters.get(rest, &node, settings, registry, &shared.users, cx.is_cluster_enabled());
+        if let Reply::Map(pairs) = &mut reply {
+            pairs.extend(disabled_in_scripts(cx, rest));
+        }
+        Ok(reply)
     } else if is(subcommand, "SET") {
         change_settings(
             shared,
@@ -33,11 +42,31 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         registry.inspect(|it| it.reset_evicted());
         Ok(Reply::OK)
     } else if is(subcommand, "REWRITE") {
-        // The server never writes its config file.
-        Err(Reply::error("ERR Rewriting config file: Operation not supported"))
+        rewrite(cx)
     } else {
         Ok(help(help::CONFIG))
     }
+}
+
+/// Returns the pair of CONFIG GET for the commands that scripts cannot call, if there are any.
+fn disabled_in_scripts(cx: Context, patterns: &[Bytes]) -> Option<(Reply, Reply)> {
+    patterns
+        .iter()
+        .find(|text| glob::matches_name(&text.to_ascii_lowercase(), DISABLED_COMMANDS))?;
+    let mut read = None;
+    cx.backend.with_rows(&mut |rows| read = ScriptLimits::read_with_disabled(rows).ok()).ok()?;
+    let (_, names) = read.filter(|(_, names)| !names.is_empty())?;
+    Some((Reply::bulk(DISABLED_COMMANDS), Reply::Bulk(names)))
+}
+
+fn rewrite(Context { shared, backend, .. }: Context) -> Result<Reply, Reply> {
+    let failed = |why: &str| Reply::error(format!("ERR Rewriting config file: {why}"));
+    shared.dumps.get().ok_or_else(|| failed("Operation not supported"))?;
+    let no_file = Reply::error("ERR The server is running without a config file");
+    let (rewriter, users) = (shared.rewriter.get().ok_or(no_file)?, &shared.users);
+    let current = || Lines::current(&shared.parameters, shared.clients.registry(), users, backend);
+    rewriter.rewrite(users, current).map_err(|error| failed(&format!("{error:#}")))?;
+    Ok(Reply::OK)
 }
 
 /// Changes settings of this node, or of all nodes for the client of a proxy.
@@ -49,6 +78,10 @@ pub fn change_settings(shared: &Shared, client: &ClientState, settings: NewSetti
             client.set_pending_settings(client.pending_settings().or(Some(version)));
         }
         false => shared.parameters.set(settings, shared.clients.registry()),
+    }
+    if let Some((dumps, value)) = shared.dumps.get().zip(shared.parameters.directive("appendonly"))
+    {
+        dumps.set_append_only(value == "yes");
     }
     shared.stats.slowlog().truncate(shared.parameters.slowlog_entries_max());
 }

@@ -103,7 +103,7 @@ pub(super) const CONFIG: &[&str] = &[
     "RESETSTAT",
     "    Reset the statistics that INFO reports.",
     "REWRITE",
-    "    Not supported: the server never writes its config file.",
+    "    Save changed settings and users in the config file of `arakoon redis-server`.",
     "HELP",
     "    Print this help.",
 ];
