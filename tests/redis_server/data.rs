@@ -61,6 +61,7 @@ fn a_partial_load_leaves_nothing() {
     for rest in ["TS.ADD series 1 1", "SELECT 16; SET k v", "FT.CREATE index SCHEMA f TEXT"] {
         let site = with_append_only_file(&format!("SET k v; {rest}"));
         site.refuses("", "Nothing was changed");
+        assert!(!site.read("output").contains("--skip-unsupported"));
         assert!(site.names("arakoon").is_empty() && site.path(PART).exists());
     }
 }
@@ -128,5 +129,58 @@ fn files_follow_the_data_in_the_oldest_format() {
                 .take_while(|it| !it.starts_with(b"-"))
                 .find(|it| it.starts_with(header.as_bytes()))
         });
+    }
+}
+
+#[test]
+fn a_failing_dump_shows_in_the_status_and_the_metrics() {
+    use std::io::{Read, Write};
+    let (site, http) = (Site::new(), format!("127.0.0.1:{}", free_ports(1)));
+    let _node = site.start(&format!("--arakoon-http {http}"));
+    site.write("temp-dump.rdb.part/obstacle", "");
+    for fails in [true, false] {
+        site.expect("SAVE", if fails { "-ERR cannot write dump.rdb" } else { "+OK" });
+        let line = format!("status --strict --connect 127.0.0.1:{}", site.port);
+        let succeeds = site.spawn(isolated_command(program()).args(line.split(' '))).succeeds();
+        assert!(!(fails && succeeds));
+        assert_eq!(site.read("output").contains("Warning: cannot write dump.rdb"), fails);
+        let (mut socket, mut page) = (std::net::TcpStream::connect(&http).unwrap(), String::new());
+        write!(socket, "GET /metrics HTTP/1.0\r\nHost: {http}\r\n\r\n").unwrap();
+        socket.read_to_string(&mut page).unwrap();
+        assert!(page.contains(&format!("\narakoon_dump_failing {}", u8::from(fails))), "{page}");
+        let _ = fs::remove_dir_all(site.path("temp-dump.rdb.part"));
+    }
+}
+
+#[test]
+fn a_long_load_replies_loading_and_ends_at_a_signal() {
+    let site = Site::new();
+    // Opening a pipe without a writer blocks the load.
+    assert!(site.spawn(Command::new("mkfifo").arg("dump.rdb")).succeeds());
+    let node = site.arakoon("redis-server", "");
+    eventually("the port opens", || std::net::TcpStream::connect(("127.0.0.1", site.port)).ok());
+    assert!(text::of(&site.connect().call(&["PING"]).unwrap()).starts_with("-LOADING"));
+    site.expect("INFO persistence", "loading:1");
+    node.stop();
+    assert!(!site.path("arakoon-node").exists());
+}
+
+#[test]
+fn a_loaded_node_needs_no_rebuild_but_survives_one() {
+    for engine in ["sled", "fjall"] {
+        let site = with_append_only_file(
+            "SET gone v PXAT 5; SET brief v EX 900; ZADD same 1 a 1 b; ZREMRANGEBYLEX same [a [a; \
+             ZADD mixed 1 a 2 b; ZREMRANGEBYLEX mixed [a [a; SELECT 19; RPUSH list a b",
+        );
+        let flags = format!("--databases 20 --arakoon-engine {engine}");
+        let (node, output) = (site.start(&flags), site.read("output"));
+        assert!(!output.contains("rebuilding"), "{output}");
+        assert!(output.contains("mixed") && output.matches("may differ").count() == 1, "{output}");
+        site.expect("SELECT 19; RPUSH list c", ":3");
+        drop(node);
+        fs::remove_dir_all(site.path("arakoon-node/store")).unwrap();
+        let _node = site.start(&flags);
+        site.expect("KEYS *", r#"["brief", "mixed", "same"]"#);
+        site.expect("SELECT 19; LRANGE list 0 -1", r#"["a", "b", "c"]"#);
     }
 }

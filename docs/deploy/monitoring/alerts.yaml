@@ -125,6 +125,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not write a snapshot."
           description: Check its log and its free disk space.
+      - alert: ArakoonDumpFails
+        expr: arakoon_dump_failing == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot write its RDB file."
+          description: Copies of that file lack new writes. Run arakoon status for the cause.
       - alert: ArakoonFilesDamaged
         expr: sum without (part) (arakoon_damage_found_total) > 0
         labels:

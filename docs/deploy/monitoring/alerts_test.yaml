@@ -189,6 +189,19 @@ tests:
               description: The node repairs them. Check its log and its disk.
   - interval: 1m
     input_series:
+      - series: arakoon_dump_failing{job="arakoon", instance="a"}
+        values: 0x10 1x10
+    alert_rule_test:
+      - {alertname: ArakoonDumpFails, eval_time: 10m}
+      - alertname: ArakoonDumpFails
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, instance: a}
+            exp_annotations:
+              summary: a cannot write its RDB file.
+              description: Copies of that file lack new writes. Run arakoon status for the cause.
+  - interval: 1m
+    input_series:
       - series: arakoon_snapshot_failures_total{job="arakoon", instance="a"}
         values: 0x10 1x10
     alert_rule_test:

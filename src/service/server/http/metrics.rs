@@ -363,6 +363,11 @@ impl Metrics {
             count(info.snapshot_failures),
         );
         self.add(
+            "dump_failing",
+            "Whether the last attempt of `arakoon redis-server` to write its RDB file has failed.",
+            flag(node.shared.dumps.get().is_some_and(|dumps| dumps.failure().is_some())),
+        );
+        self.add(
             "backup_timestamp_seconds",
             "The last moment that a backup has saved from this node since it started, or 0.",
             seconds(backup.saved_ms),

@@ -451,6 +451,9 @@ fn arakoon(facts: &Facts, add: Add) {
         );
         add("repair_pending", &u8::from(check.is_repairing));
     }
+    if let Some(failure) = facts.shared.dumps.get().and_then(Dumps::failure) {
+        add("dump_failure", &failure.replace(char::is_control, " "));
+    }
     if let Some(import) = facts.databases.and_then(|databases| databases.import.as_ref()) {
         add("import_name", &shown(&import.name));
         add("import_sources", &import.sources.len());

@@ -49,7 +49,8 @@ pub struct StatusArgs {
     /// Print the status as one JSON object, with all fields.
     #[arg(long)]
     json: bool,
-    /// Also exit with 1 while requests fail or wait, connections or keys are lost, or a node keeps restarting.
+    /// Also exit with 1 while requests fail or wait, connections or keys are lost, a node keeps restarting,
+    /// or dump.rdb cannot be written.
     #[arg(long)]
     strict: bool,
     /// The cluster to query.
@@ -84,7 +85,8 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
         (false, false) => to_text(&status) + &causes,
     };
     print(&text)?;
-    let succeeds = status.is_healthy() && !(args.strict && (clients_suffer || keeps_restarting));
+    let needs_attention = clients_suffer || keeps_restarting || dump_warning(&status).is_some();
+    let succeeds = status.is_healthy() && !(args.strict && needs_attention);
     Ok(if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
@@ -161,6 +163,7 @@ fn summary(cluster: &ClusterStatus) -> String {
     if !cluster.is_empty() {
         text += &versions::describe(&nodes.collect::<Vec<_>>());
     }
+    text.extend(dump_warning(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text.extend(backup_warning(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
 }
@@ -169,6 +172,12 @@ fn summary(cluster: &ClusterStatus) -> String {
 /// of it must agree, because the backup may be unable to reach one of them.
 fn is_backup_stalled(cluster: &ClusterStatus) -> Option<bool> {
     cluster.reachable().filter_map(|(_, status)| status.health.backup_stalled).min()
+}
+
+fn dump_warning(cluster: &ClusterStatus) -> Option<String> {
+    let mut reports = cluster.nodes.iter().filter_map(|node| node.report.as_ref().ok());
+    let failure = reports.find_map(|report| report.fields.get("dump_failure"))?;
+    Some(format!("{failure}. Copies of that file lack new writes; remove the cause, and send SAVE"))
 }
 
 fn backup_warning(cluster: &ClusterStatus) -> Option<String> {
@@ -229,6 +238,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
     let named = cluster.named();
     let mut warnings = [members::disagreements(&named), security::warnings(&named)].concat();
     warnings.extend(backup_warning(cluster));
+    warnings.extend(dump_warning(cluster));
     json!({
         "master": cluster.master().map(|(member, _)| member.name.as_str()),
         "master_unknown": cluster.unknown_master(),
