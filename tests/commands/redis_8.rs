@@ -172,11 +172,12 @@ fn without_idle_times(reply: &Reply) -> Reply {
 
 #[test]
 fn released_and_claimed_entries_match_redis() {
-    // No entry is idle for that long unless it was released. One entry at a time is released, because
-    // Redis orders equal delivery times by its own history.
+    // No entry is idle for that long unless it was released.
     const TEMPLATES: &[&str] = &[
         "xreadgroup group g {c|d} count {1|3} {|noack} streams s {>|>|0}",
         "xnack s g {silent|fail|fatal} ids 1 {1|2|3|4|5|6} {|retrycount 7} {|force}",
+        "xnack s g fail ids 3 {1|3|5} {2|4|6} {1|2|3|4|5|6} {|force}",
+        "xreadgroup group g e count {1|2} claim 99999999 streams s >",
         "{xack s g|xackdel s g keepref ids 1} {1|2|3|4|5|6}",
         "xclaim s g {c|d} 99999999 {1|2|3|4|5|6} justid",
         "xautoclaim s g {c|d} 99999999 0 count 1",
@@ -194,7 +195,17 @@ fn released_and_claimed_entries_match_redis() {
         for _ in 0..20 {
             both.compare(&expand(TEMPLATES, &mut random), same);
         }
-        both.compare("xautoclaim s g c 99999999 0", same);
+        both.expect_equal(&expand(
+            &["{ping|xdel s 2 5|xtrim s minid 5|xtrim s minid 6 delref}"],
+            &mut random,
+        ));
+        if random.bool() {
+            let dump = request("dump s").arguments;
+            let dump = if random.bool() { both.redis.ask(&dump) } else { both.ours.ask(&dump) };
+            let Reply::Bulk(dump) = dump else { panic!("the stream exists") };
+            let restore = ["restore".into(), "s".into(), "0".into(), dump, "replace".into()];
+            assert_eq!(both.ours.ask(&restore), Reply::OK);
+        }
         both.compare(&expand(&TEMPLATES[1..2], &mut random), same);
         both.compare("xreadgroup group g e claim 99999999 streams s >", same);
         both.compare("xpending s g - + 100", same);

@@ -284,3 +284,81 @@ fn a_script_whose_claim_fits_at_cluster_version_5_can_build_a_schedule() {
         assert_eq!(small, Reply::Integer(1), "version {version}");
     }
 }
+
+/// Claims released entries of the stream `a`, and returns their ids.
+fn claim_released(client: &mut Client, count: usize) -> Vec<Reply> {
+    let reply = client.run(&format!("XREADGROUP GROUP g c COUNT {count} CLAIM 99999 STREAMS a >"));
+    let entries = items(&reply).iter().flat_map(|stream| items(&items(stream)[1]));
+    entries.map(|entry| items(entry)[0].clone()).collect()
+}
+
+#[test]
+fn released_entries_are_claimed_in_the_order_of_their_release_from_cluster_version_7_on() {
+    let (mut client, mut random) = (Client::at_version(6), fastrand::Rng::with_seed(3));
+    backlog(&mut client, "a", 600, 1);
+    client.run("XREADGROUP GROUP g c STREAMS a >");
+    let mut queue = Vec::new();
+    for round in 0..2000 {
+        if round <= 300 {
+            queue.sort_unstable();
+        }
+        if round == 300 {
+            client.node.set_version(7);
+        } else if round == 1800 {
+            // The empty name can be deleted only once a client has used it.
+            client.run_with("XCLAIM a g", &["", "0", "9999"]);
+            client.run_with("XGROUP DELCONSUMER a g", &[""]);
+            queue.clear();
+        }
+        let id = random.usize(1..=600);
+        match random.u8(..40) {
+            choice @ 0..3 => {
+                client.run(&format!(
+                    "{} {id}",
+                    ["XACK a g", "XDEL a", "XCLAIM a g d 0"][usize::from(choice)]
+                ));
+                queue.retain(|other| *other != id);
+            }
+            3 => {
+                client.run(&format!(
+                    "XTRIM a MINID {} {}",
+                    round / 8,
+                    ["KEEPREF", "DELREF"][id % 2]
+                ));
+                queue.retain(|other| *other >= round / 8);
+            }
+            4 if round > 1000 => {
+                let Reply::Bulk(dump) = client.run("DUMP a") else { panic!("no payload") };
+                assert_eq!(client.ask(&[b"RESTORE", b"a", b"0", &dump, b"REPLACE"]), Reply::OK);
+            }
+            5..11 => {
+                let count = id % 3 + 1;
+                let first = queue.drain(..count.min(queue.len()));
+                let expected: Vec<_> = first.map(|id| Reply::bulk(format!("{id}-0"))).collect();
+                assert_eq!(claim_released(&mut client, count), expected, "round {round}");
+            }
+            _ => {
+                client.run(&format!("XNACK a g FAIL IDS 1 {id} FORCE"));
+                queue.retain(|other| *other != id);
+                queue.extend(items(&client.run(&format!("XRANGE a {id} {id}"))).iter().map(|_| id));
+            }
+        }
+    }
+    client.verify();
+}
+
+#[test]
+fn claiming_a_released_entry_costs_the_same_however_many_are_released_or_deleted() {
+    let [few, many] = [1000, 6000].map(|count| {
+        let mut client = Client::new();
+        backlog(&mut client, "a", count, 1);
+        let ids: Vec<_> = (1..=count).rev().map(|id| id.to_string()).collect();
+        client.run_with(&format!("XNACK a g FAIL FORCE IDS {count}"), &ids);
+        client.run_with("XDEL a", &ids[..count / 2]);
+        assert_eq!(claim_released(&mut client, 1), [Reply::bulk(format!("{}-0", count / 2))]);
+        Tally::take_totals();
+        claim_released(&mut client, 1);
+        Tally::take_totals()[Tally::Steps as usize]
+    });
+    assert!(many <= few * 2, "{few} and {many} steps");
+}

@@ -4,6 +4,7 @@ use super::{ExportError, Visits};
 use crate::command::stream::now_ms_of;
 use crate::keyspace::{
     COUNTER_MAX, Consumer, Deduplication, Elements, Producers, ReadStream, StreamGroup, StreamId,
+    release_order,
 };
 use crate::rdb;
 use crate::rdb::save::{FileWriter, Key, NodeCount, StreamTotals};
@@ -111,6 +112,14 @@ fn write_consumer(
     let count = stream.pending_count(group, Some(name))?;
     file.count(count);
     Visits::exactly(count, |visits| {
+        if name.is_empty() {
+            for id in release_order(stream, group)? {
+                if !visits.record(file.owned(id.number())) {
+                    break;
+                }
+            }
+            return Ok(());
+        }
         stream.all_pending(group, Some(name), StreamId::MIN, &mut |pending| {
             Ok(visits.record(file.owned(pending.id.number())))
         })

@@ -164,7 +164,7 @@ pub use streams::{
     COUNTER_MAX, Consumer, Counters, Entry, Pending, ReadStream, Readers, StreamGroup, StreamId,
     StreamState, entry_reply_bytes,
 };
-pub(crate) use streams::{Deduplication, Producers};
+pub(crate) use streams::{Deduplication, Producers, release_order};
 pub use strings::StringEditor;
 pub use users::{Seeded, UserRow, UserSummary, read_creation, read_users};
 pub use verify::verify;

@@ -197,6 +197,8 @@ rules! {
     releases_entries: V5,
     /// XREADGROUP CLAIM keeps all pending entries of its group in the order of their delivery.
     schedules_claims: V6,
+    /// Released entries are claimed and dumped in the order of their release instead of by id.
+    orders_releases: V7,
 
     // Users and rights.
     /// The users record whether `default` left the cluster open, and a later seed may close it.

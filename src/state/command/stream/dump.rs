@@ -10,6 +10,7 @@ use crate::command::parse::check_pair;
 use crate::keyspace::{
     COUNTER_MAX, Collection, Consumer, Deduplication, Elements, Keyspace, Metering, OldCharges,
     Pending, Producers, ReadError, ReadStream, StreamGroup, StreamId, StreamState, Type, View,
+    release_order,
 };
 use crate::rdb;
 use crate::rdb::producers::ProducerState;
@@ -90,7 +91,7 @@ fn consumer_of(
 ) -> Result<rdb::Consumer, ReadError> {
     view.charge_old_estimate(name.len())?;
     let mut all = Vec::new();
-    stream.all_pending(group, Some(&name), StreamId::MIN, &mut |pending| {
+    let mut add = |pending: Pending| -> Result<bool, ReadError> {
         view.charge_old_estimate(0)?;
         let Pending { id, delivered_ms, deliveries, .. } = pending;
         all.push(rdb::Pending {
@@ -99,7 +100,15 @@ fn consumer_of(
             deliveries: counter(view, deliveries),
         });
         Ok(true)
-    })?;
+    };
+    if name.is_empty() && view.rules().orders_releases {
+        for id in release_order(stream, group)? {
+            stream.charge_element(0)?;
+            stream.pending(group, id)?.map(&mut add).transpose()?;
+        }
+    } else {
+        stream.all_pending(group, Some(&name), StreamId::MIN, &mut add)?;
+    }
     Ok(rdb::Consumer { name, seen_ms, active_ms, pending: all })
 }
 

@@ -1,7 +1,8 @@
 //! Finds the pending entries that `XREADGROUP CLAIM` takes over.
 //!
-//! Released entries belong to one consumer, and the idle ones come from the group's schedule
-//! (`keyspace/streams/schedule.rs`). Until that is built, finding them takes a pass over all pending entries.
+//! Released entries come from their queue (`keyspace/streams/release_order.rs`), and idle ones from
+//! the group's schedule (`keyspace/streams/schedule.rs`). Until that is built, finding them takes a
+//! pass over all pending entries.
 //!
 //! Cluster version 5 has no schedule. A pass that finds more idle entries than are wanted stores the next
 //! oldest ones in a queue, from which later calls take them. No entry outside the queue is older than one
@@ -44,7 +45,7 @@ fn is_released(pending: &Pending) -> bool {
     pending.consumer.is_empty() && pending.delivered_ms == 0
 }
 
-/// Returns up to `wanted` released entries that still exist.
+/// Returns up to `wanted` released entries that still exist, by id.
 fn released<S: ReadStream>(
     stream: &S,
     group: StreamGroup,
@@ -69,7 +70,15 @@ pub(super) fn find(
     (idle_ms, now_ms): (u64, u64),
     wanted: usize,
 ) -> Result<Vec<Pending>, StoreError> {
-    let mut idle = released(stream, group, wanted)?;
+    let mut idle = Vec::new();
+    if stream.rules().orders_releases {
+        idle =
+            stream.overhead(|stream| stream.earliest_released(group, first_id(stream)?, wanted))?;
+    }
+    // The queue also lacks an entry that was trimmed, and added again after XSETID.
+    if idle.is_empty() {
+        idle = released(stream, group, wanted)?;
+    }
     let rest = wanted - idle.len();
     if rest == 0 {
         return Ok(idle);

@@ -137,6 +137,7 @@ impl Collection<'_, '_> {
         for tag in [CONSUMER, PENDING, PENDING_OF] {
             self.remove_all(&group.prefix(tag))?;
         }
+        self.drop_release_queue(group)?;
         self.set_oldest_delivery(group, None)
     }
 
@@ -255,6 +256,9 @@ impl Collection<'_, '_> {
             }
         }
         self.remove_all(&prefix)?;
+        if name.is_empty() {
+            self.drop_release_queue(group)?;
+        }
         Ok(own)
     }
 
@@ -267,6 +271,9 @@ impl Collection<'_, '_> {
         before: Option<&Pending>,
     ) -> Result<(), StoreError> {
         let Pending { id, consumer, .. } = pending;
+        if before.is_some_and(|before| self.belongs_in_queue(before)) {
+            self.unqueue_releases(group, *id, |other| other == *id)?;
+        }
         let is_other = |before: &&Pending| before.consumer != consumer;
         if let Some(before) =
             before.filter(is_other).filter(|_| !plants(Bug::ClaimedEntryKeepsOldOwner))
@@ -274,7 +281,11 @@ impl Collection<'_, '_> {
             self.remove_element(&group.pending_of_name(&before.consumer, *id))?;
         }
         self.put_element(GROUPS, &group.pending_of_name(consumer, *id), &[])?;
-        self.put_element(GROUPS, &group.pending_name(*id), &pending.encode()).map(drop)
+        self.put_element(GROUPS, &group.pending_name(*id), &pending.encode())?;
+        if self.belongs_in_queue(pending) {
+            self.queue_releases(group, &[*id])?;
+        }
+        Ok(())
     }
 
     /// Returns whether a batch of `entries` pending entries should be added with
@@ -292,8 +303,9 @@ impl Collection<'_, '_> {
         all: impl IntoIterator<Item = Pending>,
     ) -> Result<(), StoreError> {
         let (mut batch, mut bytes) = (Vec::<Element>::new(), 0);
-        let mut all = all.into_iter().peekable();
+        let (mut all, mut released) = (all.into_iter().peekable(), Vec::new());
         while let Some(pending) = all.next() {
+            released.extend(self.belongs_in_queue(&pending).then_some(pending.id));
             batch.push((group.pending_name(pending.id), pending.encode()));
             batch.push((group.pending_of_name(&pending.consumer, pending.id), Vec::new()));
             bytes += 2 * (pending.consumer.len() + 32);
@@ -304,7 +316,7 @@ impl Collection<'_, '_> {
                 bytes = 0;
             }
         }
-        Ok(())
+        self.queue_releases(group, &released)
     }
 
     /// Sets records of consumer groups, which must be sorted and at least one.
@@ -321,6 +333,9 @@ impl Collection<'_, '_> {
         group: StreamGroup,
         pending: &Pending,
     ) -> Result<(), StoreError> {
+        if self.belongs_in_queue(pending) {
+            self.unqueue_releases(group, pending.id, |id| id == pending.id)?;
+        }
         self.remove_element(&group.pending_of_name(&pending.consumer, pending.id))?;
         self.remove_element(&group.pending_name(pending.id)).map(drop)
     }

@@ -6,7 +6,9 @@
 //! third tree:   'g', group name -> `StreamGroup`
 //!               'c', group u32, consumer name -> `Consumer`
 //!               'p', group u32, id -> delivery time u64, delivery count u64, consumer name
-//!               'q', group u32, consumer name as a string, id -> empty
+//!               'q', group u32, consumer name as a string, id -> empty, or a position u64
+//!               'r', group u32 -> next position u64, id      see `release_order.rs`
+//!               'r', group u32, position u64 -> id
 //!               'o', group u32 -> a time before which no pending entry was last delivered, u64;
 //!                                 then the two ids of a `Schedule`, if the group has one
 //!               'o', group u32, delivery time u64, id -> empty   see `schedule.rs`
@@ -28,6 +30,7 @@ mod reading;
 mod records;
 mod redis_nodes;
 mod references;
+mod release_order;
 mod schedule;
 
 pub use lag::Counters;
@@ -35,6 +38,7 @@ pub(crate) use producers::{Deduplication, Producers};
 pub use reading::{Entry, ReadStream, entry_reply_bytes};
 pub use records::{COUNTER_MAX, Consumer, Pending, StreamGroup, StreamId, StreamState};
 pub use references::Readers;
+pub(crate) use release_order::release_order;
 
 const STATE: usize = 1;
 pub(super) const GROUPS: usize = 2;

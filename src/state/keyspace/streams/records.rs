@@ -13,6 +13,7 @@ pub(super) const CONSUMER: u8 = b'c';
 pub(super) const PENDING: u8 = b'p';
 pub(super) const PENDING_OF: u8 = b'q';
 pub(super) const OLDEST: u8 = b'o';
+pub(super) const RELEASED: u8 = b'r';
 
 /// The highest count of entries or deliveries. Replies and dumps hold these counts as signed
 /// numbers.

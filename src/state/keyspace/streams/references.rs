@@ -114,6 +114,9 @@ impl Collection<'_, '_> {
             // This loop removes only index records, so the positions in the outer `ranks` stay
             // valid.
             for (name, _) in self.briefly(|| self.consumers(group))? {
+                if name.is_empty() && self.rules().orders_releases {
+                    self.unqueue_releases(group, ids.start, |id| id < ids.end)?;
+                }
                 let ends = [ids.start, ids.end].map(|id| group.pending_of_name(&name, id));
                 let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
                 self.cut_records(ranks)?;

@@ -52,8 +52,8 @@ struct Group {
     /// Whether the consumer with the empty name has been created to hold the pending
     /// entries until their owners are known.
     has_parked: bool,
-    /// Whether the consumer with the empty name is part of the data.
-    keeps_unnamed: bool,
+    /// The arguments of the consumer with the empty name, if it is part of the data.
+    unnamed: Option<[Bytes; 3]>,
     /// The sum of the hashes of the pending ids that have no owner yet. It ends as 0 if the
     /// consumers own exactly the group's pending entries.
     unowned: u128,
@@ -127,9 +127,10 @@ impl Stream {
             Next::Owned(0) => Next::Consumer,
             Next::Owned(left) => Next::Owned(left - self.group.assign(left, input, key, out)?),
             Next::Released(left) => {
-                self.group.owned_id(input)?;
-                self.group.keeps_unnamed = true;
-                Next::Released(left - 1)
+                // Taking the entries again gives them the order of their release.
+                let placeholder = || ["", "0", "-1"].map(Bytes::from);
+                self.group.consumer = self.group.unnamed.get_or_insert_with(placeholder).clone();
+                Next::Released(left - self.group.assign(left, input, key, out)?)
             }
         };
         Ok(true)
@@ -250,8 +251,10 @@ impl Group {
         let seen_ms = stream::checked_range(u64::from_le_bytes(input.array()?))?;
         let active_ms =
             if form >= Form::Active { u64::from_le_bytes(input.array()?) } else { seen_ms };
-        self.keeps_unnamed |= name.is_empty();
         self.consumer = [name, text(seen_ms), optional_text(active_ms)?];
+        if self.consumer[0].is_empty() {
+            self.unnamed = Some(self.consumer.clone());
+        }
         Ok(())
     }
 
@@ -287,7 +290,7 @@ impl Group {
         if self.unowned != 0 {
             return Err(stream::UNOWNED.into());
         }
-        if self.has_parked && !self.keeps_unnamed {
+        if self.has_parked && self.unnamed.is_none() {
             key.put(out, &["XGROUP", "DELCONSUMER"], [self.name.clone(), Bytes::new()]);
         }
         Ok(Next::Group)
