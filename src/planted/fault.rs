@@ -55,8 +55,8 @@ pub enum Fault {
     MasterFollowsOwnClock,
     /// After a stop of all nodes, the time of the first election is final although a slow clock set it.
     SlowClockNotDoubted,
-    /// After a stop of all nodes, a clock that is behind the log holds the time back.
-    ClockBehindLogCounts,
+    /// After a stop of all nodes, one fast clock sets the time if another is behind the log.
+    FastClockOutvotesSlowOne,
     /// A node that starts while the time is in doubt takes that time for certain.
     DoubtNotPassedOn,
 }

@@ -44,20 +44,25 @@ impl World {
                 [0, 3_000_000, 14_000_000][if is_staged { 2 } else { self.rng.usize(..3) }];
             let is_repaired = is_staged || last_us > REPAIR_US && self.rng.bool();
             let (all_run_us, wrong) = (self.now_us + OUTAGE_US + last_us, nodes[0]);
+            // No running clock is right then, but the median of all clocks still is.
+            let has_both = round == 2 && offset_ms > 0 && count >= 3;
             for (position, node) in nodes.into_iter().enumerate() {
                 self.crash(node, false);
                 // This cancels the usual restart.
                 let machine = &mut self.machines[node];
                 machine.generation += 1;
                 machine.wall_offset_ms = if position < count / 2 { offset_ms } else { 0 };
+                if has_both && position == count / 2 {
+                    machine.wall_offset_ms = -slow_ms;
+                }
                 let generation = machine.generation;
                 let late_us = if position > count / 2 { last_us } else { 0 };
                 self.after(OUTAGE_US + late_us, Event::Start { node, generation });
             }
             if last_us > REPAIR_US {
                 self.run_until(self.now_us + OUTAGE_US + REPAIR_US);
-                // The running majority must find the time without the deciding voter.
-                if offset_ms.abs() > HOUR_MS {
+                // Unless a clock is slow, the running majority needs no deciding voter.
+                if offset_ms > 0 && !has_both {
                     self.check_time_of_majority();
                 }
             }

@@ -27,7 +27,7 @@ const FAULTS: &[(Fault, PlanForSeed)] = &[
     (Fault::TimeSentBeforePublished, crate::replica_reads::plan),
     (Fault::MasterFollowsOwnClock, crate::outages::plan),
     (Fault::SlowClockNotDoubted, crate::outages::plan),
-    (Fault::ClockBehindLogCounts, crate::outages::plan),
+    (Fault::FastClockOutvotesSlowOne, crate::outages::plan),
     (Fault::DoubtNotPassedOn, crate::outages::plan),
     (Fault::SnapshotNotChecked, crate::repair::plan),
     (Fault::DamagedLogDroppedEarly, crate::repair::plan),

@@ -1,4 +1,4 @@
-//! All nodes boot with a wrong wall clock, which is corrected soon afterwards.
+//! Nodes boot with wrong wall clocks after a stop of the whole cluster.
 
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -72,4 +72,24 @@ fn a_clock_that_was_wrong_at_boot_is_corrected_within_seconds() {
     cluster.start_all();
     assert!(eventually("a master tells the time", || time(&cluster)) > now_s() + 7000);
     assert_eq!(cluster.redis_cli(cluster.master(), &["exists", "token", "session"]), "0");
+}
+
+#[test]
+fn a_fast_clock_beside_a_slow_one_expires_no_key() {
+    let Some(library) = libfaketime() else {
+        return report_skipped("libfaketime is not installed");
+    };
+    let mut cluster = Cluster::start_with("lease = '2s'");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["set", "token", "x", "ex", "36000"]), "OK");
+    cluster.kill_all();
+    for (node, offset) in ["+1d", "-600", "+0"].into_iter().enumerate() {
+        let mut command = cluster.serve(node);
+        command.env("LD_PRELOAD", &library).env("FAKETIME", offset);
+        cluster.spawn(node, command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1"));
+        if node > 0 {
+            cluster.wait_until_caught_up(node);
+            let ttl = cluster.redis_cli(cluster.master(), &["ttl", "token"]);
+            assert!(ttl.parse().is_ok_and(|seconds: i64| seconds > 35_000), "{ttl}");
+        }
+    }
 }

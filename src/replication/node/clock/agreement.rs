@@ -8,7 +8,8 @@
 //! If the running clocks disagree and a missing one would decide, the time is *in doubt*. The election then
 //! waits a while for that voter. After that, the cluster serves at the earlier time, and the master
 //! completes the jump once a majority has reached the later one. It cannot do so sooner, because a slow clock
-//! after a long stop looks like a fast one after a short stop. Only a clock that is behind the log is known to be slow.
+//! after a long stop looks like a fast one after a short stop. A clock that is behind the log is
+//! certainly slow, but that does not show that the others are right.
 
 use std::collections::BTreeMap;
 
@@ -54,16 +55,6 @@ pub fn reached_by_majority(clocks_ms: impl Iterator<Item = Option<u64>>) -> u64 
     clocks_ms.get(clocks_ms.len() / 2).copied().unwrap_or(0)
 }
 
-/// Works like [`reached_by_majority`], but a clock that is known to be slow counts as the slowest of the others.
-pub fn reached_without_slow(clocks_ms: &[Option<u64>], is_slow: impl Fn(u64) -> bool) -> u64 {
-    let (slow, others): (Vec<u64>, Vec<u64>) =
-        clocks_ms.iter().flatten().copied().partition(|ms| is_slow(*ms));
-    // If most clocks seem slow, the log is ahead instead.
-    let least_ms =
-        others.into_iter().min().filter(|_| 2 * slow.len() <= clocks_ms.len()).unwrap_or(0);
-    reached_by_majority(clocks_ms.iter().map(|clock| clock.map(|ms| ms.max(least_ms))))
-}
-
 /// Returns the latest time that half of the clocks have reached, if the unknown ones agree with the fastest.
 pub fn possibly_reached(clocks_ms: &[Option<u64>]) -> u64 {
     let fastest_ms = clocks_ms.iter().flatten().copied().max().unwrap_or(0);
@@ -75,15 +66,6 @@ pub fn possibly_reached(clocks_ms: &[Option<u64>]) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_clock_that_is_known_to_be_slow_counts_as_the_next_one() {
-        let reached_ms = |clocks_ms: &[Option<u64>]| reached_without_slow(clocks_ms, |ms| ms < 5);
-        assert_eq!(reached_ms(&[Some(1), Some(7), None]), 7);
-        assert_eq!(reached_ms(&[Some(900), Some(7), None]), 7);
-        assert_eq!(reached_ms(&[Some(1), Some(7), Some(900), None, None]), 7);
-        assert_eq!(reached_ms(&[Some(1), Some(2), Some(900)]), 2);
-    }
 
     #[test]
     fn a_minority_of_clocks_cannot_advance_the_time() {

@@ -14,9 +14,7 @@ mod replicated;
 mod system;
 
 pub use crate::paxos::Reading;
-pub(super) use agreement::{
-    WallTimes, possibly_reached, reached_by_majority, reached_without_slow,
-};
+pub(super) use agreement::{WallTimes, possibly_reached, reached_by_majority};
 pub(super) use correction::{SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports};
 pub(super) use pause::DisruptionMarker;
 pub use pause::{PauseDetector, VMCLOCK};

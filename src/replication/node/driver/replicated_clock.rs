@@ -5,7 +5,6 @@ use super::{Driver, Leadership};
 use crate::keyspace::{V5, V6};
 use crate::node::clock::{
     SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports, possibly_reached, reached_by_majority,
-    reached_without_slow,
 };
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
@@ -51,14 +50,12 @@ impl Driver {
         let elapsed_ms = (self.now_us - lead.elected_at_us) / 1000;
         let by_now = |ms: u64| if ms == 0 { 0 } else { ms.saturating_add(elapsed_ms) };
         let clocks_ms = self.wall_times_ms(environment);
-        let is_behind_log = |ms| {
-            is_far_ahead(self.stamp_ms(), self.on_replicated_clock_ms(ms))
-                && !has_fault(Fault::ClockBehindLogCounts)
-        };
-        let reached_ms = reached_without_slow(&clocks_ms, is_behind_log);
-        let wall_ms = self.on_replicated_clock_ms(by_now(lead.electors_wall_ms).max(reached_ms));
-        self.clock.lead(wall_ms, by_now(lead.electors_time_ms), self.now_us);
         let possible_ms = self.on_replicated_clock_ms(possibly_reached(&clocks_ms));
+        let mut wall_ms = self.on_replicated_clock_ms(by_now(lead.electors_wall_ms));
+        if has_fault(Fault::FastClockOutvotesSlowOne) && is_far_ahead(self.stamp_ms(), wall_ms) {
+            wall_ms = possible_ms;
+        }
+        self.clock.lead(wall_ms, by_now(lead.electors_time_ms), self.now_us);
         if self.doubts_time() && is_far_ahead(possible_ms, self.stamp_ms()) {
             tracing::warn!(
                 "the system clocks of the running nodes differ by {} ms since all nodes were stopped; the cluster uses the earlier time, so keys may expire late; set the wrong clock or start the missing nodes",
