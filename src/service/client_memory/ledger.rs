@@ -12,8 +12,8 @@ use super::{BUFFERS, Buffer, Holder, INPUT_COPIES, Limit, Need, PIECE_BYTES, Sig
 pub const STALL_MAX: Duration = Duration::from_secs(10);
 /// How long a client may stall while the limit is exceeded.
 pub const STALL_OVER_LIMIT_MAX: Duration = Duration::from_secs(3);
-/// How long an idle client keeps the overdraft while others wait.
-const IDLE_OVERDRAFT_MAX: Duration = Duration::from_millis(500);
+/// How long an idle or stalled client may hold up others.
+pub const HOLD_UP_MAX: Duration = Duration::from_millis(500);
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -24,7 +24,16 @@ struct Entry {
     place: u64,
     /// When a search last found that the client was not stalled, and how much it had read and sent by then.
     progress: Option<(Instant, usize)>,
+    /// Its part of [`Ledger::stalled`].
+    stalled: Stalled,
     is_evicted: bool,
+}
+
+/// The memory of clients that have stalled for [`HOLD_UP_MAX`], and do not have the overdraft.
+#[derive(Clone, Copy, Default)]
+struct Stalled {
+    input_bytes: usize,
+    output_bytes: usize,
 }
 
 #[derive(Clone)]
@@ -53,6 +62,7 @@ pub struct Ledger {
     bytes: usize,
     /// The part of `bytes` that is input.
     input_bytes: usize,
+    stalled: Stalled,
     entries: HashMap<u64, Entry>,
     /// The waiting reservations, by their [`key`].
     queue: BTreeMap<(bool, u64, usize), Waiter>,
@@ -71,6 +81,7 @@ impl Ledger {
             limit,
             bytes,
             input_bytes: 0,
+            stalled: Stalled::default(),
             entries,
             queue,
             next_place,
@@ -110,33 +121,52 @@ impl Ledger {
     fn fits(&self, holder: &Holder, buffer: Buffer, bytes: usize, need: Need) -> bool {
         let all_bytes = if self.has_overdraft(holder) { self.bytes } else { self.shared_bytes() };
         let after_bytes = (all_bytes - holder.bytes()).saturating_add(bytes);
+        // Stalled input has not been copied, so this much of it takes half of the limit.
+        let stalled_input_bytes = self.stalled.input_bytes.min(self.limit.bytes);
         match need {
-            Need::Continuing => return after_bytes <= self.eighths(7),
+            Need::Continuing => {
+                return after_bytes <= self.eighths(7).saturating_add(stalled_input_bytes);
+            }
             Need::Relayed => return after_bytes / INPUT_COPIES <= self.limit.bytes,
             _ => (),
         }
         let spare_bytes = if need == Need::Optional { 0 } else { bytes.min(self.eighths(1)) };
         let needed_bytes = after_bytes.saturating_add(spare_bytes);
         let is_urgent = matches!(need, Need::Urgent | Need::Immediate);
-        let share_bytes = self.eighths(if is_urgent { 6 } else { 4 });
+        let mut share_bytes = self.eighths(if is_urgent { 6 } else { 4 });
+        // The clients in the queue have probably stalled too, and would use up this memory, also
+        // by passing the overdraft on.
+        if !holder.is_waiting[buffer as usize].load(Relaxed) && !self.has_overdraft(holder) {
+            share_bytes += self.stalled.output_bytes.min(self.eighths(2));
+        }
         if buffer == Buffer::Input {
-            return needed_bytes <= share_bytes;
+            return needed_bytes.saturating_sub(stalled_input_bytes) <= share_bytes;
         }
         // Input does not count against the share of output.
         let drawn_bytes = self.overdraft.as_ref().map_or(0, |it| it.holder.bytes_of(Buffer::Input));
-        needed_bytes <= self.eighths(7).min(share_bytes + (self.input_bytes - drawn_bytes))
+        needed_bytes.saturating_sub(stalled_input_bytes) <= self.eighths(7)
+            && needed_bytes.saturating_sub(self.input_bytes - drawn_bytes) <= share_bytes
     }
 
     fn entry(&mut self, holder: &Arc<Holder>) -> &mut Entry {
         self.next_place += 1;
         let place = self.next_place;
-        let new = || Entry { holder: holder.clone(), place, progress: None, is_evicted: false };
+        let new = || Entry {
+            holder: holder.clone(),
+            place,
+            progress: None,
+            stalled: Stalled::default(),
+            is_evicted: false,
+        };
         self.entries.entry(holder.id).or_insert_with(new)
     }
 
     /// Changes a buffer's size, and ends its wait.
     fn record(&mut self, holder: &Arc<Holder>, buffer: Buffer, bytes: usize) {
-        let place = self.entry(holder).place;
+        let entry = self.entry(holder);
+        let (place, stalled) = (entry.place, std::mem::take(&mut entry.stalled));
+        self.stalled.input_bytes -= stalled.input_bytes;
+        self.stalled.output_bytes -= stalled.output_bytes;
         self.queue.remove(&key(place, buffer));
         let had_bytes = holder.bytes[buffer as usize].swap(bytes, Relaxed);
         holder.is_waiting[buffer as usize].store(false, Release);
@@ -181,6 +211,26 @@ impl Ledger {
             holder.is_waiting[buffer as usize].store(true, Relaxed);
         }
         false
+    }
+
+    /// Reserves the next part of a request, if that leaves room for smaller requests. Otherwise it
+    /// reserves the whole.
+    pub fn reserve_input(
+        &mut self,
+        holder: &Arc<Holder>,
+        part_bytes: usize,
+        whole_bytes: usize,
+        need: Need,
+    ) -> bool {
+        let had_bytes = holder.bytes_of(Buffer::Input);
+        let rest_bytes = (whole_bytes - part_bytes).min(self.eighths(1));
+        let bytes = holder.bytes() - had_bytes + part_bytes + rest_bytes;
+        let is_waiting = holder.is_waiting[Buffer::Input as usize].load(Relaxed);
+        if is_waiting || !self.fits(holder, Buffer::Input, bytes, need) {
+            return self.reserve(holder, Buffer::Input, whole_bytes, need);
+        }
+        self.record(holder, Buffer::Input, part_bytes.max(had_bytes));
+        true
     }
 
     fn grant(&mut self, waiter: &Waiter) -> bool {
@@ -261,6 +311,11 @@ impl Ledger {
                 *progress = Some((now, moved_bytes));
             }
         }
+        let stalled = self.motionless(now, HOLD_UP_MAX, false);
+        let stalls_overdraft = stalled
+            .iter()
+            .any(|holder| self.has_overdraft(holder) && holder.bytes_of(Buffer::Output) == 0);
+        self.discount(&stalled);
         let request_bytes = |it: &Holder| it.bytes_of(Buffer::Input) / INPUT_COPIES;
         self.evict_over_limit(now, false, Holder::bytes);
         let requests_fit = self.evict_over_limit(now, true, request_bytes);
@@ -269,9 +324,36 @@ impl Ledger {
         }
         self.evict_for_waiters(now);
         // An idle client may itself be waiting for a request that needs the overdraft.
-        let idle = self.motionless(now, IDLE_OVERDRAFT_MAX, true);
+        let idle = self.motionless(now, HOLD_UP_MAX, true);
         if requests_fit && idle.iter().any(|it| self.has_overdraft(it)) {
             self.end_overdraft();
+        } else if requests_fit && stalls_overdraft {
+            self.end_overdraft();
+            // Clients tend to stall together, so the latest one is the most likely to be healthy.
+            let latest = self.queue.range(..key(0, Buffer::Output)).next_back();
+            if let Some(waiter) = latest.map(|(_, waiter)| waiter.clone()) {
+                self.wake_if_granted(&waiter);
+            }
+        }
+    }
+
+    /// Takes back what stalled clients have reserved but not sent, and counts what they keep.
+    fn discount(&mut self, stalled: &[Arc<Holder>]) {
+        self.stalled = Stalled::default();
+        self.entries.values_mut().for_each(|entry| entry.stalled = Stalled::default());
+        for holder in stalled {
+            let sent_bytes = INPUT_COPIES * (holder.received_bytes.load(Relaxed) + PIECE_BYTES);
+            let output_bytes = holder.bytes_of(Buffer::Output);
+            // With output, the latest read may have completed the request.
+            if output_bytes == 0 && sent_bytes < holder.bytes_of(Buffer::Input) {
+                self.record(holder, Buffer::Input, sent_bytes);
+            }
+            if !self.has_overdraft(holder) {
+                let input_bytes = holder.bytes_of(Buffer::Input);
+                self.entry(holder).stalled = Stalled { input_bytes, output_bytes };
+                self.stalled.input_bytes += input_bytes;
+                self.stalled.output_bytes += output_bytes;
+            }
         }
     }
 

@@ -10,7 +10,10 @@
 //!   a part to replies, so slow writers hold up no read.
 //! - One client at a time has the *overdraft*, with which it may take any amount. Waiting clients get it
 //!   in order. So a request that exceeds the whole budget works, and waiting clients cannot deadlock.
-//! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends.
+//! - A request is charged as it arrives. Only one that had to wait reserves its announced size, so
+//!   that requests finish instead of sharing the memory. It loses the unused part if it stalls.
+//! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends. Long
+//!   before that, its memory stops counting against the other clients, within bounds.
 //! - An *idle* client is blocked or between the commands of a transaction, which may last for any time. It
 //!   gives up the overdraft instead, and is closed only if the requests themselves exceed the budget.
 
@@ -36,6 +39,8 @@ pub const UNCOUNTED_BYTES: usize = INPUT_COPIES * PIECE_BYTES;
 const INPUT_COPIES: usize = 2;
 /// The most that a request reserves for arguments whose lengths have not arrived yet.
 const GUESSED_BYTES_MAX: usize = 1 << 20;
+/// A request is charged ahead for a piece and a quarter of what has arrived, up to this size.
+const AHEAD_BYTES_MAX: usize = 256 << 10;
 
 /// The size of a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,6 +112,7 @@ impl Budget {
             is_waiting: Default::default(),
             awaits_client: AtomicBool::new(false),
             is_idle: AtomicBool::new(false),
+            received_bytes: AtomicUsize::new(0),
             moved_bytes: AtomicUsize::new(0),
             is_exempt: AtomicBool::new(false),
             signal: Box::new(signal),
@@ -157,6 +163,8 @@ struct Holder {
     is_waiting: [AtomicBool; BUFFERS.len()],
     awaits_client: AtomicBool,
     is_idle: AtomicBool,
+    /// The input that the connection held before its latest read.
+    received_bytes: AtomicUsize,
     /// How much the client has read and sent in all. It wraps around.
     moved_bytes: AtomicUsize,
     is_exempt: AtomicBool,
@@ -173,7 +181,7 @@ impl Holder {
     }
 }
 
-/// One client's share of a [`Budget`]. Only the client's connection changes it.
+/// One client's share of a [`Budget`]. Only the client's connection reserves and frees memory.
 pub struct Account {
     budget: Arc<Budget>,
     holder: Arc<Holder>,
@@ -212,24 +220,34 @@ impl Account {
 
     /// Records the size of the input after requests have been answered.
     pub fn set_input(&self, held_bytes: usize) {
+        self.holder.received_bytes.store(held_bytes, Relaxed);
         self.set(Buffer::Input, INPUT_COPIES * held_bytes);
     }
 
     /// Returns how much more the connection may read now, which is 0 if it must wait. `missing_bytes` is
     /// the rest of an incomplete argument.
     pub fn readable_bytes(&self, held_bytes: usize, missing_bytes: usize, need: Need) -> usize {
+        self.holder.received_bytes.store(held_bytes, Relaxed);
         let spare_bytes =
             || (self.reserved_bytes(Buffer::Input) / INPUT_COPIES).saturating_sub(held_bytes);
         if spare_bytes() == 0 {
             self.reserve(Buffer::Input, INPUT_COPIES * held_bytes, Need::Immediate);
-            // Few large reservations keep the budget from filling up with incomplete requests.
             let guessed_bytes = if need == Need::Urgent { 2 * held_bytes } else { 0 };
-            let more_bytes = missing_bytes.max(guessed_bytes.min(GUESSED_BYTES_MAX)) + PIECE_BYTES;
-            if !self.reserve(Buffer::Input, INPUT_COPIES * (held_bytes + more_bytes), need) {
+            let rest_bytes = missing_bytes.max(guessed_bytes.min(GUESSED_BYTES_MAX));
+            let ahead_bytes = rest_bytes.min(held_bytes / 4).min(AHEAD_BYTES_MAX);
+            let [part_bytes, whole_bytes] = [ahead_bytes, rest_bytes]
+                .map(|bytes| INPUT_COPIES * (held_bytes + bytes + PIECE_BYTES));
+            let reserve = |ledger: &mut Ledger| {
+                ledger.reserve_input(&self.holder, part_bytes, whole_bytes, need)
+            };
+            if need == Need::Immediate || self.is_exempt() {
+                self.set(Buffer::Input, part_bytes);
+            } else if !self.budget.change(reserve) {
                 return 0;
             }
         }
-        if self.is_short() { spare_bytes() } else { usize::MAX }
+        // The ledger may just have taken a reservation back, and no signal would follow.
+        if self.is_short() { spare_bytes().max(1) } else { usize::MAX }
     }
 
     /// Replaces the reservation for the next output with the encoded output.

@@ -2,7 +2,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use super::Buffer::{Input, NextOutput, Output};
-use super::ledger::{STALL_MAX, STALL_OVER_LIMIT_MAX};
+use super::ledger::{HOLD_UP_MAX, STALL_MAX, STALL_OVER_LIMIT_MAX};
 use super::*;
 
 const MIB: usize = 1 << 20;
@@ -120,6 +120,68 @@ fn a_client_that_may_not_send_its_pipeline_is_not_stalled() {
     budget.evict_stalled(start + STALL_MAX);
     large.close();
     assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(1, Signal::Granted)]);
+}
+
+/// Reads up to `sent_bytes` of a request of 5 MiB, as a connection does.
+fn upload(account: &Account, held_bytes: &mut usize, sent_bytes: usize) {
+    loop {
+        let readable = account.readable_bytes(*held_bytes, 5 * MIB - *held_bytes, Need::Urgent);
+        account.set_awaits_client(readable > 0);
+        let count = readable.min(sent_bytes - *held_bytes).min(4 * PIECE_BYTES);
+        if count == 0 {
+            return;
+        }
+        account.record_progress(count);
+        *held_bytes += count;
+    }
+}
+
+#[test]
+fn a_request_is_charged_for_what_has_arrived() {
+    let (budget, accounts, _signals) = open::<100>();
+    accounts.iter().for_each(|account| upload(account, &mut 0, 40_000));
+    assert!(budget.waiting() == 0 && budget.bytes() < 100 * 4 * 40_000, "{}", budget.bytes());
+}
+
+#[test]
+fn stalled_uploads_of_any_size_hold_up_another_only_briefly() {
+    for sent_bytes in [40_000, 200_000, MIB, 4 * MIB] {
+        let (budget, accounts, signals) = open::<400>();
+        let (start, mut held, mut round) = (Instant::now(), [Some(0); 400], 0);
+        while held[399] < Some(5 * MIB) {
+            assert!(round < 10, "{sent_bytes}");
+            for (client, held_bytes) in held.iter_mut().enumerate() {
+                let Some(held_bytes) = held_bytes else { continue };
+                upload(
+                    &accounts[client],
+                    held_bytes,
+                    if client == 399 { 5 * MIB } else { sent_bytes },
+                );
+            }
+            budget.evict_stalled(start + round * HOLD_UP_MAX / 5);
+            for (client, _) in signals.try_iter().filter(|(_, signal)| *signal == Signal::Evicted) {
+                accounts[client].close();
+                held[client] = None;
+            }
+            assert!(held.iter().flatten().sum::<usize>() <= LIMIT.bytes + 5 * MIB, "{sent_bytes}");
+            round += 1;
+        }
+    }
+}
+
+#[test]
+fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
+    let (budget, [readers @ .., healthy], signals) = open::<31>();
+    for reader in
+        readers.iter().filter(|reader| reader.reserve(NextOutput, 4 * MIB, Need::Ordinary))
+    {
+        reader.finish_output(4 * MIB);
+        reader.set_awaits_client(true);
+    }
+    let start = Instant::now();
+    (0..3).for_each(|round| budget.evict_stalled(start + round * HOLD_UP_MAX));
+    assert!(healthy.reserve(NextOutput, 4 * MIB, Need::Ordinary));
+    assert!(signals.try_iter().all(|(_, signal)| signal == Signal::Granted));
 }
 
 /// Each client keeps its growing input while it waits for more, and then for its reply.

@@ -204,7 +204,7 @@ impl Shared {
     pub(super) fn set_memory(&self, bytes: u64) {
         self.parameters.set_memory(bytes);
         self.long_reads.set_memory(bytes);
-        self.clients.limit_memory(self.parameters.client_memory());
+        self.clients.limit_memory(self.parameters.client_memory(), bytes);
     }
 }
 

@@ -12,10 +12,13 @@ use crate::server::shared::Shared;
 const SHRINK_INTERVAL_US: u64 = 1_000_000;
 /// The idle time after which a client releases its unused buffer.
 const SHRINK_AFTER_IDLE: Duration = Duration::from_secs(2);
+/// The interval at which changed settings are sent again. It is shorter than an election, so that a
+/// restarted node has them before it serves. A witness may be the only node that still has them.
+const RESEND_INTERVAL_US: u64 = 100_000;
 
 /// Runs forever, and calls `on_tick` at the frequency of the setting `hz`.
 pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
-    let mut last_shrink_us = 0;
+    let (mut last_shrink_us, mut last_resend_us) = (0, 0);
     loop {
         let pause_us = 1_000_000 / shared.parameters.hz().max(1);
         tokio::time::sleep(Duration::from_micros(pause_us)).await;
@@ -29,9 +32,14 @@ pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
         {
             last_shrink_us = now_us;
             shrink_idle_buffers(registry);
+        }
+        if now_us >= last_resend_us + RESEND_INTERVAL_US {
+            last_resend_us = now_us;
             shared.parameters.send_changes();
         }
-        shared.clients.limit_memory(shared.parameters.client_memory());
+        shared
+            .clients
+            .limit_memory(shared.parameters.client_memory(), shared.parameters.memory_bytes());
         let expired = shared.query_cursors.take_expired(now_us);
         if !expired.is_empty() {
             tokio::task::spawn_blocking(move || drop(expired));

@@ -77,6 +77,27 @@ fn a_config_set_that_only_the_failing_master_had_is_repeated() {
 }
 
 #[test]
+fn a_config_set_that_only_a_witness_still_has_returns() {
+    let mut cluster = Cluster::stopped(3, "lease = '2s'");
+    cluster.set_each_node_settings(&["", "", "role = 'witness'"]);
+    cluster.start_all();
+    (0..2).for_each(|node| cluster.wait_until_caught_up(node));
+    eventually("the witness votes", || (cluster.report(2)?.text("votes") == "1").then_some(()));
+    let master = cluster.master();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(master), "--timeout", "1m"]);
+    let mut client = connect(&proxy.address);
+    cluster.kill(1 - master);
+    // A witness passes on `maxclients` although it has no such limit itself.
+    assert_eq!(ask(&mut client, "CONFIG SET timeout 777 maxclients 555"), "+OK");
+    cluster.kill(master);
+    cluster.start_node(master);
+    eventually("the settings return", || {
+        let reply = ask(&mut client, "CONFIG GET timeout maxclients");
+        (reply.contains("777") && reply.contains("555")).then_some(())
+    });
+}
+
+#[test]
 fn without_a_master_requests_fail_and_the_connection_works_again_later() {
     let mut cluster = Cluster::start();
     let proxy = Proxy::start(&cluster, "1s");

@@ -218,7 +218,7 @@ fn a_stalled_client_above_the_limit_is_closed_unless_it_is_exempt() {
     exempt.send(&request).expect("send");
     let mut stalled = [0, 1, 2].map(|it| setup.connect(it));
     stalled[..2].iter_mut().for_each(|it| it.send(&request).expect("send"));
-    let incomplete = format!("*2\r\n$4\r\nECHO\r\n$16000000\r\n{}", &value[..20_000]);
+    let incomplete = format!("*2\r\n$4\r\nECHO\r\n$16000000\r\n{value}");
     stalled[2].send_bytes(incomplete.as_bytes()).expect("send");
     setup.await_info("evicted_clients", |count| count == 3);
     assert!(stalled.iter_mut().all(|it| it.receive().is_err()));
@@ -339,4 +339,43 @@ fn subscribers_share_their_messages_and_only_those_far_behind_are_closed() {
     }
     setup.await_info("evicted_clients", |count| count >= 2);
     setup.await_info("client_memory_used", |bytes| bytes <= 16 * MIB);
+}
+
+#[test]
+fn stalled_uploads_hold_up_no_write_and_can_be_completed() {
+    let (setup, value) = (Setup::start(), "x".repeat(2 * MIB));
+    let request = format!("*3\r\n$7\r\nPUBLISH\r\n$1\r\nc\r\n${}\r\n{value}\r\n", value.len());
+    let (start, rest) = request.as_bytes().split_at(40_000);
+    let mut stalled: Vec<Client> = (0..60).map(|number| setup.connect(number)).collect();
+    stalled.iter_mut().for_each(|client| client.send_bytes(start).expect("send"));
+    setup.await_info("client_memory_used", |bytes| (2 * MIB..5 * MIB).contains(&bytes));
+    setup.run_clients(2, |client| assert_eq!(call(client, &["SET", "k", &value]), Reply::OK));
+    for client in &mut stalled {
+        client.send_bytes(rest).expect("the client stays connected");
+        assert_eq!(client.receive().expect("a reply"), Reply::Integer(0));
+    }
+}
+
+#[test]
+fn by_default_subscribers_below_their_own_limit_are_closed_only_if_memory_runs_out() {
+    let mut cluster = Cluster::stopped(1, "lease = '5s'");
+    cluster.set_node_settings("memory = '512MiB'");
+    cluster.start_all();
+    let address = cluster.address(cluster.master());
+    let connect = || Client::connect(address, WAIT_TIMEOUT).expect("connect");
+    let (mut publisher, message) = (connect(), "x".repeat(MIB / 4));
+    let mut fall_behind = |number: usize| {
+        let (mut subscriber, channel) = (connect(), number.to_string());
+        call(&mut subscriber, &["SUBSCRIBE", &channel]);
+        (0..80).for_each(|_| drop(call(&mut publisher, &["PUBLISH", &channel, &message])));
+        subscriber
+    };
+    let mut slow: Vec<Client> = (0..12).map(&mut fall_behind).collect();
+    assert!(info(&cluster, "client_memory_used") > info(&cluster, "client_memory_limit"));
+    for subscriber in &mut slow {
+        (0..80).for_each(|_| drop(subscriber.receive().expect("the subscriber stays connected")));
+    }
+    // These would hold 800 MiB.
+    let _stalled: Vec<Client> = (12..52).map(fall_behind).collect();
+    assert!(peak_memory_mib(cluster.pid(0)).expect("the node runs") < 512);
 }

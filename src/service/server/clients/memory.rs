@@ -11,6 +11,8 @@ use super::Clients;
 use super::registry::ClientRegistry;
 use crate::client_memory::{Buffer, Limit};
 use crate::command::parse::{self, integer};
+use crate::status::NodeInfo;
+use crate::status::process::with_process;
 
 /// The part of a node's `memory` that its clients get by default.
 const DEFAULT_PERCENT: u64 = 25;
@@ -58,19 +60,27 @@ impl fmt::Display for ClientMemory {
 }
 
 impl Clients {
-    /// Applies the limit, and closes the clients that it no longer allows.
-    pub(in crate::server) fn limit_memory(&self, limit: Limit) {
+    /// Applies the limit, and closes the clients that it no longer allows. `memory_bytes` is the
+    /// node's `memory`.
+    pub(in crate::server) fn limit_memory(&self, limit: Limit, memory_bytes: u64) {
         let Some(registry) = self.registry() else { return };
         registry.budget().set_limit(limit);
         registry.budget().evict_stalled(Instant::now());
-        self.evict_subscribers(registry, limit);
+        self.evict_subscribers(registry, limit, memory_bytes);
     }
 
     /// Closes the subscribers that are furthest behind, until the pending messages fit into what the
-    /// buffers leave of the limit, or into a quarter of it.
-    fn evict_subscribers(&self, registry: &ClientRegistry, limit: Limit) {
+    /// buffers leave of the limit, or into a quarter of it. By default, messages may also use the
+    /// memory that the node has left, because subscribers cannot get them again.
+    fn evict_subscribers(&self, registry: &ClientRegistry, limit: Limit, memory_bytes: u64) {
         let bytes_max = limit.bytes.saturating_sub(registry.budget().bytes()).max(limit.bytes / 4);
-        if registry.message_bytes() <= bytes_max {
+        // This leaves time for two more checks.
+        let growth_bytes = 2 * registry.take_message_growth() as u64;
+        let has_free_memory = || {
+            let used_bytes = with_process(NodeInfo::default()).memory_bytes;
+            used_bytes > 0 && used_bytes + growth_bytes <= memory_bytes / 8 * 7
+        };
+        if registry.message_bytes() <= bytes_max || !limit.is_strict && has_free_memory() {
             return;
         }
         let mut clients = self.all();

@@ -70,6 +70,8 @@ pub struct Client {
 pub(super) struct Counts {
     /// The size of the pending messages. A message counts once, however many subscribers it has.
     pub message_bytes: AtomicUsize,
+    /// The value of `message_bytes` when its growth was last taken.
+    earlier_message_bytes: AtomicUsize,
     evicted: AtomicU64,
 }
 
@@ -352,6 +354,12 @@ impl ClientRegistry {
 
     pub(in crate::server) fn message_bytes(&self) -> usize {
         self.counts.message_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns how much the pending messages have grown since the last call.
+    pub(super) fn take_message_growth(&self) -> usize {
+        let bytes = self.message_bytes();
+        bytes.saturating_sub(self.counts.earlier_message_bytes.swap(bytes, Ordering::Relaxed))
     }
 
     /// Returns the number of connections that were closed to free memory.
