@@ -12,9 +12,7 @@ LARGE_LIMIT = RateLimitItemPerHour(100_000)
 
 def course():
     nodes = ",".join(f"{host}:{port}" for host, port in NODES)
-    # It reads from replicas otherwise, which answer MOVED.
-    options = {} if URL else {"use_replicas": False}
-    storage = storage_from_string(URL or f"redis+sentinel://{nodes}/{NAME}", **options)
+    storage = storage_from_string(URL or f"redis+sentinel://{nodes}/{NAME}")
     limiters = [strategy(storage) for strategy in STRATEGIES]
 
     def fill():

@@ -12,7 +12,6 @@ from protocol import BINARY, LARGE, NAME, NODES, feature, same, write_through_a_
 
 # snippet: Flask-Caching
 def make_cache(app):
-    # Not RedisSentinelCache: that one reads from replicas, which answer MOVED.
     ask_once = {"socket_timeout": 0.5, "socket_connect_timeout": 0.5, "retry": Retry(NoBackoff(), 0)}
     finder = Sentinel(NODES, sentinel_kwargs=ask_once)
     retry = Retry(ExponentialBackoff(cap=0.1, base=0.02), 6)

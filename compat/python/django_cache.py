@@ -14,7 +14,6 @@ from protocol import BINARY, LARGE, NAME, NODES, feature, same, write_through_a_
 CACHES = {
     "default": {
         "BACKEND": "django_redis.cache.RedisCache",
-        # With is_master=0 it would read from replicas, which answer MOVED.
         "LOCATION": f"redis://{NAME}/0?is_master=1",
         "OPTIONS": {
             "CLIENT_CLASS": "django_redis.client.DefaultClient",

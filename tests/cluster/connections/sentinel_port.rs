@@ -113,6 +113,9 @@ fn the_port_identifies_itself_as_a_sentinel_and_follows_the_master() {
     assert_eq!(ask(client, "SENTINEL REPLICAS test"), "");
     assert!(ask(client, "SENTINEL MASTER test").contains("num-slaves 0 num-other-sentinels 2"));
     let on_client_port = &mut cluster.connect(master).expect("connect");
+    assert_eq!(ask(on_client_port, "SENTINEL REPLICAS test"), "");
+    assert!(ask(on_client_port, "SENTINEL MASTER test").contains("num-slaves 0"));
+    assert_eq!(ask(on_client_port, "READONLY"), "OK");
     assert_eq!(ports(on_client_port, "SENTINEL REPLICAS test").len(), 2);
 
     // A master that steps down closes the connections of its client port only.
@@ -153,6 +156,30 @@ fn it_lists_replicas_that_serve_reads_and_sentinels_that_its_config_lacks() {
     let replicas = (0..3).filter(|node| *node != cluster.master());
     let replicas: Vec<&str> = replicas.map(|node| cluster.port(node)).collect();
     assert_eq!(ports(client, "SENTINEL REPLICAS test"), replicas);
+}
+
+#[test]
+fn a_replica_whose_own_config_refuses_reads_is_shown_as_down_on_both_ports() {
+    let mut cluster = start(3, "replica_reads = 'consistent'\nlease = '3s'");
+    let (master, replica) = (cluster.master(), cluster.replica());
+    let await_healthy = |cluster: &Cluster, count: usize| {
+        for node in cluster.all_but(replica) {
+            let on_client_port = cluster.connect(node).expect("connect");
+            for mut client in [on_client_port, connect(cluster, node, &Access::default())] {
+                eventually("the replicas that serve reads are listed as healthy", || {
+                    let listed = ask(&mut client, "SENTINEL REPLICAS test");
+                    (listed.matches("flags slave ").count() == count).then_some(())
+                });
+            }
+        }
+    };
+    await_healthy(&cluster, 2);
+    cluster.kill(replica);
+    cluster.set_settings("lease = '3s'");
+    cluster.start_node(replica);
+    cluster.wait_until_healthy();
+    assert_eq!(cluster.master(), master);
+    await_healthy(&cluster, 1);
 }
 
 #[test]

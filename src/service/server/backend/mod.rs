@@ -80,6 +80,12 @@ pub trait Backend: Send + Sync {
         false
     }
 
+    /// Returns the names of the members that are known not to serve linearizable reads as replicas.
+    #[doc(hidden)]
+    fn refusing_replicas(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Returns this node's table of the config, with the addresses that options have overridden.
     fn own_config(&self) -> Option<&NodeConfig> {
         None

@@ -81,23 +81,37 @@ fn named_master<'a, 'b>(topology: &'b Topology<'a>) -> &'b Member<'a> {
 }
 
 /// Implements SENTINEL MASTERS, which lists the master once under each of its names.
-pub(in crate::server) fn masters(node: &NodeInfo, port: Option<&SentinelPort>) -> Reply {
-    Reply::Array(names(&node.cluster_id).map(|name| describe_master(node, port, name)).collect())
+pub(in crate::server) fn masters(
+    node: &NodeInfo,
+    port: Option<&SentinelPort>,
+    lists_replicas: bool,
+) -> Reply {
+    Reply::Array(
+        names(&node.cluster_id)
+            .map(|name| describe_master(node, port, lists_replicas, name))
+            .collect(),
+    )
 }
 
 /// Implements SENTINEL MASTER, which describes the master called `name`.
 pub(in crate::server) fn master(
     node: &NodeInfo,
     port: Option<&SentinelPort>,
+    lists_replicas: bool,
     name: &[u8],
 ) -> Reply {
     match check_name(node, name) {
-        Ok(()) => describe_master(node, port, &String::from_utf8_lossy(name)),
+        Ok(()) => describe_master(node, port, lists_replicas, &String::from_utf8_lossy(name)),
         Err(unknown) => unknown,
     }
 }
 
-fn describe_master(node: &NodeInfo, port: Option<&SentinelPort>, name: &str) -> Reply {
+fn describe_master(
+    node: &NodeInfo,
+    port: Option<&SentinelPort>,
+    lists_replicas: bool,
+    name: &str,
+) -> Reply {
     let topology = Topology::of(node);
     let flags = match topology.master {
         // The connection to the master has closed, so its process has most likely exited. Without
@@ -107,12 +121,8 @@ fn describe_master(node: &NodeInfo, port: Option<&SentinelPort>, name: &str) -> 
         None => "s_down,o_down,master,disconnected",
     };
     let others = topology.members.len() - 1;
-    let (replicas, sentinels) = match port {
-        None => (others, others),
-        Some(_) => {
-            (listed_replicas(&topology, port).len(), listed_sentinels(&topology, port).len())
-        }
-    };
+    let replicas = if lists_replicas { others } else { 0 };
+    let sentinels = listed_sentinels(&topology, port).len();
     let master = named_master(&topology);
     let silent_ms = master.silent_ms;
     let mut fields = common_fields(node, name.to_owned(), master, flags);
@@ -129,10 +139,12 @@ fn describe_master(node: &NodeInfo, port: Option<&SentinelPort>, name: &str) -> 
     map(fields)
 }
 
-/// Implements SENTINEL REPLICAS and its alias SENTINEL SLAVES.
+/// Implements SENTINEL REPLICAS and its alias SENTINEL SLAVES. The members that `refusing` names
+/// are shown as down.
 pub(in crate::server) fn replicas(
     node: &NodeInfo,
-    port: Option<&SentinelPort>,
+    lists_replicas: bool,
+    refusing: &[String],
     name: &[u8],
 ) -> Reply {
     if let Err(unknown) = check_name(node, name) {
@@ -141,8 +153,10 @@ pub(in crate::server) fn replicas(
     let topology = Topology::of(node);
     let master = named_master(&topology);
     let describe = |member: &Member| {
-        let flags = if member.reachable { "slave" } else { "s_down,slave,disconnected" };
-        let link = if topology.master.is_some() && member.reachable { "ok" } else { "err" };
+        let refuses = refusing.iter().any(|name| node_id(&node.cluster_id, name) == member.id);
+        let serves = member.reachable && !refuses;
+        let flags = if serves { "slave" } else { "s_down,slave,disconnected" };
+        let link = if topology.master.is_some() && serves { "ok" } else { "err" };
         let mut fields = common_fields(node, member.address(), member, flags);
         fields.extend([
             ("info-refresh", member.silent_ms.to_string()),
@@ -157,7 +171,7 @@ pub(in crate::server) fn replicas(
         ]);
         map(fields)
     };
-    Reply::Array(listed_replicas(&topology, port).iter().map(describe).collect())
+    Reply::Array(topology.replicas().filter(|_| lists_replicas).map(describe).collect())
 }
 
 /// SENTINEL SENTINELS. Every node acts as a Sentinel. As in Redis, the list omits the node that

@@ -6,7 +6,7 @@ use crate::config::is_unspecified;
 use crate::server::discovery::topology::{Member, Topology};
 use crate::status::hello::{SentinelPort, host_and_port};
 
-/// Returns the replicas that a port lists. `port` is `None` for the client port.
+/// Returns the replicas that a port lists. `port` is `None` for a READONLY client.
 pub fn listed_replicas<'a>(
     topology: &Topology<'a>,
     port: Option<&SentinelPort>,

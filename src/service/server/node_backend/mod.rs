@@ -254,6 +254,27 @@ impl Backend for NodeBackend {
             && self.handle.status().is_some_and(follows)
     }
 
+    fn refusing_replicas(&self) -> Vec<String> {
+        let Some(status) = self.handle.status() else { return Vec::new() };
+        // The configs differ during a rolling change of `replica_reads`.
+        let redirects = |id| {
+            let profile = self.services.peers.get().and_then(|peers| peers.profile(id));
+            let mut settings = profile.iter().flat_map(|profile| &profile.settings);
+            settings.any(|(key, value)| key == "replica_reads" && !value.contains("consistent"))
+        };
+        let refuses = |id| {
+            let is_unfit = if id == status.membership.own_id() {
+                !self.offers_replica_reads() || self.follows().is_err() || status.catch_up.is_some()
+            } else {
+                let mut followers = status.followers.iter();
+                redirects(id) || followers.any(|follower| follower.node == id && follower.behind)
+            };
+            is_unfit || status.stalled.contains(id) || status.master.is_none_or(redirects)
+        };
+        let refusing = status.membership.iter().filter(|(id, _)| refuses(*id));
+        refusing.map(|(_, member)| member.name.clone()).collect()
+    }
+
     fn own_config(&self) -> Option<&NodeConfig> {
         self.config.node(&self.members_at_start.own().name)
     }

@@ -16,7 +16,7 @@ use crate::server::discovery::sentinel;
 use crate::server::session::context::Context;
 use crate::server::session::data::long_read;
 use crate::server::session::data::reader::LONG;
-use crate::server::{Backend, ClientRefusal, FailoverRefused, FailoverRequest, Target};
+use crate::server::{ClientRefusal, FailoverRefused, FailoverRequest, Target};
 use crate::status::hello::SentinelPort;
 use crate::store::{Rows, StoreError};
 
@@ -107,15 +107,20 @@ fn read_slot(
 
 /// Implements SENTINEL. The subcommand's name and arity have already been validated. `port` is
 /// `None` on the client port.
-pub fn sentinel(backend: &dyn Backend, port: Option<&SentinelPort>, args: &[Bytes]) -> Reply {
-    let rest = &args[2..];
+pub fn sentinel(cx: Context, port: Option<&SentinelPort>, args: &[Bytes]) -> Reply {
+    let (backend, rest) = (cx.backend, &args[2..]);
     let subcommand = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
     let info = backend.info();
+    // Libraries read from every listed replica, and most send no READONLY in Sentinel mode.
+    let lists_replicas = cx.is_read_only() || backend.sentinel_port().lists_replicas;
     match subcommand.as_str() {
         "get-master-addr-by-name" => sentinel::master_address(&info, &rest[0]),
-        "masters" => sentinel::masters(&info, port),
-        "master" => sentinel::master(&info, port, &rest[0]),
-        "replicas" | "slaves" => sentinel::replicas(&info, port, &rest[0]),
+        "masters" => sentinel::masters(&info, port, lists_replicas),
+        "master" => sentinel::master(&info, port, lists_replicas, &rest[0]),
+        "replicas" | "slaves" => {
+            let refusing = if cx.is_read_only() { Vec::new() } else { backend.refusing_replicas() };
+            sentinel::replicas(&info, lists_replicas, &refusing, &rest[0])
+        }
         "sentinels" => sentinel::sentinels(&info, port, &rest[0]),
         "ckquorum" => sentinel::check_quorum(&info, &rest[0]),
         "is-master-down-by-addr" => sentinel::is_master_down(&info, rest),

@@ -122,7 +122,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Backup => arakoon::backup(cx, args),
         Connection::Sentinel if cx.client.is_proxied() => Err(unknown_command(args)),
         Connection::Cluster => cluster::cluster(cx, args),
-        Connection::Sentinel => Ok(cluster::sentinel(backend, None, args)),
+        Connection::Sentinel => Ok(cluster::sentinel(cx, None, args)),
         Connection::Failover => Ok(failover::failover(args, backend)),
         Connection::PubSub => Ok(subscribe::pubsub(cx.shared.pubsub.subscriptions(), args)),
         Connection::Wait => wait::without_waiting(cx, args, false),
