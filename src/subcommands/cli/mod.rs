@@ -282,13 +282,19 @@ fn run(program: Program) -> anyhow::Result<ExitCode> {
     ) {
         make_new_files_private();
     }
-    let starts_log = match program.command {
-        Command::Serve(_) | Command::Proxy(_) | Command::Recover(_) => true,
-        Command::Dev(_) | Command::RedisServer(_) => false,
-        _ => program.log.is_some(),
-    };
-    if starts_log {
-        logging::start(program.log.as_deref())?;
+    match program.command {
+        Command::Serve(_) | Command::Proxy(_) | Command::Recover(_) => {
+            logging::start(program.log.as_deref())?
+        }
+        Command::Dev(_) | Command::RedisServer(_) => {}
+        // The other tools do their job without a log.
+        _ => {
+            if let Some(Err(error)) =
+                program.log.as_deref().map(|level| logging::start(Some(level)))
+            {
+                print_line(&format!("Warning: {}.", masked(&one_line(&error))));
+            }
+        }
     }
     match program.command {
         Command::Serve(args) => serve::run(&args),
@@ -393,7 +399,6 @@ mod tests {
         // These options would not protect the server, as their names might suggest.
         assert!(parse("arakoon serve --port 1 --tls").is_err());
         assert!(parse("arakoon proxy --listen unix:socket --listen-cert c").is_err());
-        assert!(parse("arakoon serve --config c.toml --node n1 --tls").is_err());
         assert!(parse("arakoon member update n1 --connect h:1").is_err());
         assert!(parse("arakoon status").is_ok());
         assert!(parse("arakoon tls init --new-node n4 --host h --dir tls").is_ok());

@@ -12,53 +12,61 @@ use super::Program;
 
 const CREDENTIALS: &str = "user pass pass_file tls cacert cert key sni insecure";
 
-/// A subcommand, the ids of some options, when those have no effect, and the end of the message.
+/// A subcommand, the ids of some options, when the rule applies to them, and the end of the message.
 type Rule = (&'static str, &'static str, fn(&ArgMatches) -> bool, &'static str);
 
-/// Ignoring one of these options would do something other than what was asked.
+/// Ignoring one of these options would leave a server less protected than its operator has asked
+/// for. No other rule may refuse, because scripts for earlier releases must keep working.
 const REFUSED: &[Rule] = &[
     (
         "serve",
-        "user tls cacert cert key sni insecure",
-        |it| !has(it, "join"),
-        "without --join; protect this node with [tls] and [auth] in a config file, or use `arakoon \
-         redis-server --tls-port`",
+        "tls cacert cert key",
+        is_standalone,
+        "has no effect without --join; protect this node with [tls] in a config file, or use \
+         `arakoon redis-server --tls-port`",
     ),
-    (
-        "serve",
-        "pass pass_file",
-        |it| has(it, "config") && !has(it, "join"),
-        "with --config alone; set the password in [auth]",
-    ),
-    (
-        "serve",
-        "node client_listen peer_listen",
-        |it| !has(it, "config") && !has(it, "join"),
-        "without --config or --join",
-    ),
-    ("serve", "rejoin", |it| !has(it, "config"), "without --config"),
-    ("serve", "tls_dir", |it| !has(it, "join"), "without --join"),
-    ("restore", "node first_start", |it| !has(it, "config"), "without --config"),
-    ("sync", "before_update allow_outage", |it| !has(it, "config"), "without --config"),
-    ("proxy", "listen_cert", |it| !listens_on(it, false), "on a Unix socket, which has no TLS"),
+    ("proxy", "listen_cert", |it| !listens_on(it, false), "has no effect on a Unix socket"),
 ];
 
-/// These options are merely unneeded. Scripts pass the same ones to several calls, so they get a warning.
+/// These options are harmless. Scripts pass the same ones to several calls, so they get a warning.
 const UNNEEDED: &[Rule] = &[
-    ("backup", CREDENTIALS, |it| !has(it, "to"), "without --to"),
-    ("backup", "commit_every", |it| !has(it, "follow"), "without --follow"),
-    ("export", CREDENTIALS, |it| has(it, "from"), "with --from"),
-    ("history", "spool_dir", |it| !has(it, "key") || has(it, "no_replay"), "without a replay"),
-    ("import", CREDENTIALS, |it| has(it, "dry_run"), "with --dry-run"),
-    ("import", "connect config replace verify_keys", |it| has(it, "dry_run"), "with --dry-run"),
-    ("import", "from_key", |it| has(it, "file"), "with --file"),
-    ("proxy", "socket_mode", |it| !listens_on(it, true), "without a Unix socket"),
+    ("serve", "user sni insecure", is_standalone, "has no effect without --join"),
+    // `serve` refuses these once it has read the config, if that does not protect the node.
+    (
+        "serve",
+        CREDENTIALS,
+        |it| has(it, "config") && !has(it, "join"),
+        "has no effect with --config alone",
+    ),
+    ("restore", "node", |it| !has(it, "config"), "has no effect without --config"),
+    ("backup", CREDENTIALS, |it| !has(it, "to"), "has no effect without --to"),
+    ("backup", "commit_every", |it| !has(it, "follow"), "has no effect without --follow"),
+    ("export", CREDENTIALS, |it| has(it, "from"), "has no effect with --from"),
+    (
+        "history",
+        "spool_dir",
+        |it| !has(it, "key") || has(it, "no_replay"),
+        "has no effect without a replay",
+    ),
+    ("import", CREDENTIALS, |it| has(it, "dry_run"), "has no effect with --dry-run"),
+    (
+        "import",
+        "connect config replace verify_keys",
+        |it| has(it, "dry_run"),
+        "has no effect with --dry-run",
+    ),
+    ("import", "from_key", |it| has(it, "file"), "has no effect with --file"),
+    ("proxy", "socket_mode", |it| !listens_on(it, true), "has no effect without a Unix socket"),
 ];
 
 /// Returns whether the command line has the option. A variable does not count, because it may be meant for
 /// another call.
 fn has(matches: &ArgMatches, id: &str) -> bool {
     matches.value_source(id) == Some(ValueSource::CommandLine)
+}
+
+fn is_standalone(matches: &ArgMatches) -> bool {
+    !has(matches, "config") && !has(matches, "join")
 }
 
 fn listens_on(matches: &ArgMatches, is_path: bool) -> bool {
@@ -74,12 +82,11 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<(Program, Vec<String>), 
     let (name, matches) = subcommands.last().unwrap_or(("", &top));
     let violations = |rules: &[Rule]| {
         let mut found = Vec::new();
-        for (_, ids, _, when) in
+        for (_, ids, _, warning) in
             rules.iter().filter(|(of, _, applies, _)| *of == name && applies(matches))
         {
             let given = ids.split(' ').filter(|id| has(matches, id));
-            found
-                .extend(given.map(|id| format!("--{} has no effect {when}", id.replace('_', "-"))));
+            found.extend(given.map(|id| format!("--{} {warning}", id.replace('_', "-"))));
         }
         found
     };

@@ -46,7 +46,7 @@ pub struct RestoreArgs {
     node: Option<String>,
     /// Do nothing unless all nodes are empty and --node is the config's first, so that a supervisor can run
     /// this before every start of every node. The first node waits until the others run.
-    #[arg(long, requires = "config")]
+    #[arg(long)]
     first_start: bool,
     /// The data directory of a standalone node, as for `arakoon serve`.
     #[arg(long, default_value = "arakoon-data", conflicts_with = "config", value_parser = path_parser())]

@@ -16,9 +16,10 @@ use self::signals::ExitWhileLoading;
 use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
-use crate::config::{Config, ConfigFile, Settings};
+use crate::config::{ClientTlsMode, Config, ConfigFile, Settings};
 use crate::directory::ServerOptions;
 use crate::directory::open;
+use crate::directory::users_marker::UsersMarker;
 use crate::node::{EarlyStop, Ended, clock};
 use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
@@ -48,6 +49,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     }
     let (mut options, settings) = options(args)?;
     if args.config.is_some() && args.join.is_none() {
+        check_protection(args, &options)?;
         options = rejoin::prepare(options, args.rejoin)?;
     }
     warn_of_redis_files(&options.node().dir);
@@ -55,14 +57,34 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     run_node(&options, settings, mode, || ())
 }
 
+/// Refuses a password or TLS on the command line of a node whose config would leave it without.
+fn check_protection(args: &ServeArgs, options: &ServerOptions) -> anyhow::Result<()> {
+    let (asked, config) = (args.client.options(), &options.config);
+    let asks_for_tls = asked.uses_tls || asked.tls.ca.is_some() || asked.tls.cert.is_some();
+    if asks_for_tls && config.tls.clients == ClientTlsMode::Off {
+        bail!(
+            "this node would run without TLS; set `clients` in [tls], or leave out the TLS options"
+        );
+    }
+    let has_password = asked.password.is_some_and(|password| !password.expose().is_empty());
+    if (has_password || asked.password_file.is_some())
+        && !config.auth.is_set()
+        && UsersMarker::read(&options.node().dir)?.at_start.is_none()
+    {
+        bail!("this node would demand no password; set one in [auth], or leave out the option");
+    }
+    Ok(())
+}
+
 /// Returns the password that a standalone node must demand.
 pub(super) fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
-    if args.join.is_some() {
+    if args.join.is_some() || args.config.is_some() {
         return Ok(None);
     }
     let password = args.client.options().password_option()?.map(|(it, _)| it.expose().to_vec());
     if password.as_ref().is_some_and(Vec::is_empty) {
-        bail!("the password of --pass is empty; set one, or leave out the option");
+        tracing::warn!("--pass has no effect, because the password is empty");
+        return Ok(None);
     }
     Ok(password)
 }

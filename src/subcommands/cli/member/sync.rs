@@ -24,10 +24,10 @@ pub struct SyncArgs {
     /// Do not ask before members are removed.
     #[arg(long)]
     yes: bool,
-    /// For the hook before a rolling update from --config to FILE. Refuse if a member is down and the
+    /// For the hook before a rolling update to FILE. Refuse if a member is down and the
     /// restart of another would stop the cluster. Succeed without a master if the members need no change
     /// and the login is not refused, or if --config does not exist yet.
-    #[arg(long, requires = "config")]
+    #[arg(long)]
     before_update: bool,
     /// Let the update begin although it will stop the cluster for a while.
     #[arg(long, requires = "before_update")]
