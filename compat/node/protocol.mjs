@@ -19,6 +19,17 @@ export const large = randomBytes(8 << 20);
 export const say = (fields) => process.stdout.write(JSON.stringify(fields) + "\n");
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
 
+// With ARAKOON_LOCKSTEP, takes one step for each line of the input, and never returns.
+export async function lockstep(step) {
+  if (!process.env.ARAKOON_LOCKSTEP) return;
+  const turns = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+  for (let number = 1; ; number++) {
+    say({ event: "ready" });
+    if ((await turns.next()).done) process.exit();
+    await step?.(number);
+  }
+}
+
 export async function feature(name, test) {
   try {
     const detail = await test();
@@ -48,6 +59,7 @@ async function patiently(ask) {
 // The master is killed, and another one is there. Through a proxy, `step` is repeated meanwhile with the numbers from 1
 // on, and must never fail.
 export async function failover(step) {
+  await lockstep(step);
   say({ event: "writing" });
   const input = createInterface({ input: process.stdin });
   let stopped = false;

@@ -1,7 +1,7 @@
 // Jobs that are put into a queue while the master is killed, and what a worker makes of them: see jobs.py.
 
 import { createInterface } from "node:readline";
-import { say, sleep } from "./protocol.mjs";
+import { lockstep, say, sleep } from "./protocol.mjs";
 
 // After so long without any job the rest does not come.
 const silenceMsMax = 10_000;
@@ -14,6 +14,7 @@ export function note(token) {
 }
 
 export async function throughAFailover(put) {
+  await lockstep(put);
   let stopped = false;
   const input = createInterface({ input: process.stdin });
   input.on("line", () => (stopped = true));

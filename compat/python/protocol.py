@@ -16,6 +16,8 @@ MASTER = os.environ["ARAKOON_MASTER"].rsplit(":", 1)
 MASTER = (MASTER[0], int(MASTER[1]))
 # If it is set, a program is configured with only this URL.
 URL = os.environ.get("ARAKOON_PROXY_URL")
+# If it is set, a program takes one step for each line of its input, until it is killed.
+LOCKSTEP = "ARAKOON_LOCKSTEP" in os.environ
 BINARY = bytes(range(256)) * 3 + b"\r\n\x00"
 LARGE = os.urandom(8 << 20)
 
@@ -47,6 +49,11 @@ def same(left, right):
         raise AssertionError(f"{left!r:.80} instead of {right!r:.80}")
 
 
+def await_turn() -> bool:
+    say(event="ready")
+    return bool(sys.stdin.readline())
+
+
 def failover(step=None):
     """The master is killed, and another one is there. Through a proxy, `step` is repeated meanwhile with the numbers
     from 1 on, and must never fail."""
@@ -57,6 +64,10 @@ def failover(step=None):
             if select.select([sys.stdin], [], [], 0.02)[0]:
                 return f"{number} steps"
 
+    if LOCKSTEP:
+        numbers = itertools.count(1)
+        while await_turn():
+            feature("step", lambda: step and step(next(numbers)))
     say(event="writing")
     if URL and step:
         feature("no error during the kills", repeat)
@@ -73,7 +84,7 @@ class Writes:
         self.times = [time.monotonic()]
 
     def going_on(self):
-        return not select.select([sys.stdin], [], [], 0)[0]
+        return await_turn() if LOCKSTEP else not select.select([sys.stdin], [], [], 0)[0]
 
     def next(self):
         self.number += 1
@@ -86,6 +97,8 @@ class Writes:
             say(event="writing")
 
     def fail(self, token, error):
+        if LOCKSTEP:
+            say(feature="step", ok=False, detail=repr(error))
         self.failed.append(token)
         name = type(error).__name__
         self.errors[name] = self.errors.get(name, 0) + 1
