@@ -2,7 +2,9 @@
 
 #[doc(hidden)]
 pub mod command {
-    pub use arakoon_state::command::{ApplyError, Effects, Kind, Replies, Spec, apply_batch, find};
+    pub use arakoon_state::command::{ApplyError, Effects, Kind, Replies, Spec, find};
+
+    pub use crate::exports::frozen::apply::apply_batch;
 
     pub use crate::forwarding::command::*;
     pub mod acl {
@@ -40,10 +42,12 @@ pub mod command {
     pub mod apply {
         pub use arakoon_state::command::apply::{
             ApplyError, Details, Effects, Ending, Execution, ItemOutcome, Mode, NotRun, Observer,
-            PendingCount, Progress, RecordedItem, Replies, Retry, apply_batch, apply_batch_as,
-            apply_batch_observed, reset_users, trace_batch,
+            PendingCount, Progress, RecordedItem, Replies, Retry, reset_users, trace_batch,
         };
 
+        pub use crate::exports::frozen::apply::{
+            apply_batch, apply_batch_as, apply_batch_observed,
+        };
         pub use crate::forwarding::command::apply::*;
     }
     pub mod arakoon {
@@ -83,19 +87,19 @@ pub mod command {
     }
     pub mod batch {
         pub use arakoon_state::command::batch::{
-            Batch, BatchError, Call, EXPIRED_PER_CLOCK_MAX, Item, Items, LEVEL_BOUNDED, LEVEL_MAX,
-            OnceMark, RoundMark, ScriptReference, Watch, add_victims, encode_answers, encode_clock,
-            encode_close_round, encode_cluster, encode_command, encode_confirm_skips, encode_jobs,
-            encode_level, encode_once, encode_real_time, encode_reference, encode_returnable,
-            encode_round, encode_scripts, encode_seed, encode_seed_users, encode_snapshot,
-            encode_tentative, encode_transaction, encode_user, range_of_argument, seal, seal_in_us,
-            set_following,
+            BatchError, Call, EXPIRED_PER_CLOCK_MAX, LEVEL_BOUNDED, LEVEL_MAX, OnceMark, RoundMark,
+            ScriptReference, Watch, add_victims, encode_answers, encode_clock, encode_close_round,
+            encode_cluster, encode_command, encode_confirm_skips, encode_jobs, encode_level,
+            encode_once, encode_real_time, encode_reference, encode_returnable, encode_round,
+            encode_scripts, encode_seed, encode_seed_users, encode_snapshot, encode_tentative,
+            encode_transaction, encode_user, range_of_argument, seal, seal_in_us, set_following,
         };
 
+        pub use crate::exports::frozen::batch::{Batch, Item, Items};
         pub use crate::forwarding::command::batch::*;
     }
     pub mod batch_keys {
-        pub use arakoon_state::command::batch_keys::first_keys;
+        pub use crate::exports::frozen::batch::first_keys;
     }
     pub mod collection {
         pub use arakoon_state::command::collection::{

@@ -199,6 +199,8 @@ pub enum Item {
     CloseRound(Round),
     /// Like [`Item::Clock`], but hurries the background jobs or leaves some out.
     Jobs(JobOrder),
+    /// Changes the subscription table, after the last item of its entry.
+    Subscriptions(Box<Update>),
 }
 
 /// The payload of a log entry is corrupt or too new for this node. The node must stop, because it
@@ -300,8 +302,7 @@ pub fn encode_close_round(out: &mut BytesMut, round: &Round) {
     put_round(out, round);
 }
 
-/// Appends an encoded update of the subscription table, which needs cluster version 6. [`Item`] cannot
-/// gain a variant, so it is decoded as a clock item that deletes no key.
+/// Appends an [`Item::Subscriptions`] with an encoded update. It needs cluster version 6.
 pub fn encode_subscriptions(out: &mut BytesMut, update: &[u8]) {
     out.put_u8(SUBSCRIPTIONS);
     put_string(out, update);
@@ -589,11 +590,6 @@ impl Batch {
         self.items.round.take()
     }
 
-    /// Takes the update that the most recently decoded operation stands for; see [`encode_subscriptions`].
-    pub(super) fn take_subscriptions(&mut self) -> Option<Box<Update>> {
-        self.items.subscriptions.take()
-    }
-
     /// Takes the answers of the most recently decoded operation; see [`encode_answers`].
     pub fn take_answers(&mut self) -> Option<Answers> {
         self.items.answers.take()
@@ -616,7 +612,6 @@ pub struct Items {
     once: Option<OnceMark>,
     answers: Option<Answers>,
     round: Option<RoundMark>,
-    subscriptions: Option<Box<Update>>,
     references: Vec<ScriptReference>,
 }
 
@@ -635,7 +630,6 @@ impl Items {
             once,
             answers: None,
             round: None,
-            subscriptions: None,
             references: Vec::new(),
         }
     }
@@ -730,9 +724,7 @@ impl Items {
             }
             SUBSCRIPTIONS => {
                 let update = Update::decode(&self.string()?).map(Box::new);
-                self.subscriptions =
-                    Some(update.ok_or(BatchError::Damaged("invalid subscriptions"))?);
-                Item::Clock { expired_keys_max: 0 }
+                Item::Subscriptions(update.ok_or(BatchError::Damaged("invalid subscriptions"))?)
             }
             SNAPSHOT => Item::Snapshot,
             CLUSTER => {

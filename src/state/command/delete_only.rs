@@ -24,7 +24,7 @@ pub fn only_deletes(items: Bytes, count: u32) -> bool {
     (0..count).all(|_| match items.next_item() {
         Ok(Some(Item::Command(call))) => passes(&call),
         Ok(Some(Item::Transaction { calls, .. })) => calls.iter().all(passes),
-        Ok(Some(Item::Clock { .. } | Item::CloseRound(_))) => true,
+        Ok(Some(Item::Clock { .. } | Item::CloseRound(_) | Item::Subscriptions(_))) => true,
         _ => false,
     })
 }

@@ -11,7 +11,7 @@ use resp::{Protocol, Reply, ReplyDecoder};
 use super::group::{BATCH_BYTES, Group};
 use super::scratch::Scratch;
 use super::undetermined::Imported;
-use crate::command::apply::{Ending, Mode, Replies, apply_batch_as};
+use crate::command::apply::{Ending, Mode, Options, Replies, apply_batch};
 use crate::command::batch::{encode_command, seal};
 use crate::keyspace::{CLUSTER_VERSION, DATABASES_MAX, DATABASES_MIN};
 use crate::store::{
@@ -191,7 +191,7 @@ fn apply(
     let (index, batch) = (store.applied() + 1, seal(stamp_ms, 0, 1, &[item]));
     let mut rows = store.entry();
     let mode = Mode { cluster_version: CLUSTER_VERSION, ..Mode::read(&rows, Replies::Wanted)? };
-    let mut effects = apply_batch_as(index, &batch, &mut rows, mode)?;
+    let mut effects = apply_batch(index, &batch, &mut rows, mode, Options::default())?;
     match effects.outcomes.pop().map(|outcome| outcome.ending) {
         Some(Ending::Applied(reply)) => Ok((reply, false, rows)),
         ending => {

@@ -12,7 +12,7 @@ use super::deferred::{self, Settled};
 use super::overhead::Overhead;
 use super::users::UsersNeeded;
 use crate::command::apply::{
-    ApplyError, Effects, Mode, Observer, Progress, Replies, apply_batch_with_debts,
+    ApplyError, Effects, Mode, Observer, Options, Progress, Replies, apply_batch,
 };
 use crate::command::subscribers::insert_counts;
 use crate::command::users::UserTable;
@@ -474,16 +474,9 @@ impl Applier {
         match &entry.value {
             Value::Batch(batch) => {
                 let on_script = |call| self.emit(NodeEvent::Script(call));
-                let observer = Observer { on_script: &on_script, progress };
-                return apply_batch_with_debts(
-                    entry.index.0,
-                    batch,
-                    rows,
-                    mode,
-                    &self.users,
-                    observer,
-                    debts,
-                );
+                let observer = Some(Observer { on_script: &on_script, progress });
+                let options = Options { users: Some(&self.users), observer, debts, tracer: None };
+                return apply_batch(entry.index.0, batch, rows, mode, options);
             }
             Value::Establish { members } => change_members(rows, |known| {
                 known.resize(known.len().max(members.len()), 0);

@@ -93,7 +93,7 @@ impl Parameters {
         let changes: Vec<_> =
             changes.map(|(name, (version, value))| (version, name, value)).collect();
         if let Some(link) = self.propagation.link.get().filter(|_| !changes.is_empty()) {
-            (link.broadcast)(PeerMessage::encode_parameters(&changes));
+            (link.broadcast)(PeerMessage::Parameters(changes).encode());
         }
     }
 

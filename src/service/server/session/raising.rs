@@ -13,7 +13,7 @@ use super::context::{Context, Wait};
 use super::data::long_read;
 use super::state::SessionState;
 use crate::command::admission::{Action, Admitted, NodePolicy, Origin, Resolved, admit};
-use crate::command::apply::{Effects, Mode, Replies, apply_batch_as};
+use crate::command::apply::{Effects, Mode, Options, Replies, apply_batch};
 use crate::command::arakoon::once;
 use crate::command::batch;
 use crate::command::connection::Connection;
@@ -199,7 +199,11 @@ fn try_out(rows: &dyn Rows, entries: &[Bytes], version: u16) -> Option<Effects> 
     let mode = Mode { cluster_version: version, ..Mode::read(rows, Replies::Wanted).ok()? };
     let (mut overlay, mut effects) = (Overlay::new(rows), None);
     for (index, entry) in (rows.index().unwrap_or_default() + 1..).zip(entries) {
-        effects = Some(contain(|| apply_batch_as(index, entry, &mut overlay, mode)).ok()?.ok()?);
+        effects = Some(
+            contain(|| apply_batch(index, entry, &mut overlay, mode, Options::default()))
+                .ok()?
+                .ok()?,
+        );
     }
     effects
 }

@@ -248,7 +248,7 @@ impl PeerLinks {
         let timings = self.handle.timings().clone();
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
             match PeerMessage::decode(&frame) {
-                Some(PeerMessage::Subscribers(message)) => {
+                Some(PeerMessage::Node(message)) if message.is_for_subscribers() => {
                     if matches!(message, NodeMessage::PublishLogged { .. }) {
                         inbox.push(Input::Message { from, incarnation, message: message.clone() });
                     }
@@ -261,13 +261,13 @@ impl PeerLinks {
                     let propose = move || receiver.pubsub.receive_report(from, &report);
                     shared.relay.run_for_message(frame.len(), propose);
                 }
-                Some(PeerMessage::HasUsers) => {
+                Some(PeerMessage::Node(NodeMessage::HasUsers)) => {
                     let receiver = shared.clone();
                     shared
                         .relay
                         .run_for_message(frame.len(), move || events::expect_users(&receiver));
                 }
-                Some(PeerMessage::KeysUsed(number, keys)) => {
+                Some(PeerMessage::Node(NodeMessage::KeysUsed { number, keys })) => {
                     let (eviction, now_ms) =
                         (handle.counts().eviction().clone(), handle.stamp_ms());
                     let record = move || eviction.add_report(from, number, &keys, now_ms);
@@ -283,9 +283,11 @@ impl PeerLinks {
                         );
                     });
                 }
-                Some(PeerMessage::ReportRequest) => reports.add_request(from),
-                Some(PeerMessage::Report(json)) => reports.add_report(from, json),
-                Some(PeerMessage::Consensus(message)) => {
+                Some(PeerMessage::Node(NodeMessage::ReportRequest)) => reports.add_request(from),
+                Some(PeerMessage::Node(NodeMessage::Report { json })) => {
+                    reports.add_report(from, json)
+                }
+                Some(PeerMessage::Node(message)) => {
                     timings.note_message(from, &message);
                     inbox.push(Input::Message { from, incarnation, message });
                 }

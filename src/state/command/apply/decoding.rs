@@ -4,7 +4,6 @@ use super::{ApplyError, spec_of};
 use crate::command::batch::{Batch, BatchError, Call, Item, OnceMark, RoundMark, ScriptReference};
 use crate::command::scripting::questions::Answers;
 use crate::keyspace::Keyspace;
-use crate::keyspace::subscribers::Update;
 use crate::store::RowList;
 
 /// The approximate number of rows that are prefetched into the CPU caches together. They fill only
@@ -29,7 +28,6 @@ pub(super) struct NextItem<'a> {
     pub once: Option<OnceMark>,
     pub answers: Option<Answers>,
     pub round: Option<RoundMark>,
-    pub subscriptions: Option<Box<Update>>,
     pub item: Item,
 }
 
@@ -69,7 +67,6 @@ impl<'a> Next<'a> {
                 once,
                 answers,
                 round,
-                subscriptions: batch.take_subscriptions(),
                 item,
             });
         }

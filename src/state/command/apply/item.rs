@@ -105,10 +105,6 @@ impl Applying<'_> {
                 self.once(next, |this| this.tentatively(next, |this| this.client_item(item)))?
             }
             Item::CloseRound(round) => Ending::Applied(self.close_round(round)?),
-            _ if let Some(update) = next.subscriptions.as_deref() => {
-                self.subscriptions.push(update.clone());
-                Ending::Applied(Reply::OK)
-            }
             _ => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
         };
         self.observer.progress.running.set(None);

@@ -194,30 +194,6 @@ impl Mode {
     }
 }
 
-/// Applies `batch`, the payload of the log entry at `index`. The caller commits the rows on
-/// success, and must discard them on an error.
-pub fn apply_batch(
-    index: u64,
-    batch: &Bytes,
-    rows: &mut dyn RowsMut,
-    replies: Replies,
-) -> Result<Effects, ApplyError> {
-    let mode = Mode::read(&*rows, replies)?;
-    apply_batch_as(index, batch, rows, mode)
-}
-
-/// Works like [`apply_batch`], with a [`Mode`] that the caller provides.
-pub fn apply_batch_as(
-    index: u64,
-    batch: &Bytes,
-    rows: &mut dyn RowsMut,
-    mode: Mode,
-) -> Result<Effects, ApplyError> {
-    let users = Arc::new(UserTable::read(&*rows)?);
-    let observer = Observer { on_script: &|_| (), progress: &Progress::default() };
-    apply_batch_observed(index, batch, rows, mode, &users, observer)
-}
-
 /// Tracks which command or transaction of a log entry is running. After a panic, the caller uses it
 /// to apply the entry again without the one that panicked.
 #[derive(Debug, Default)]
@@ -239,47 +215,34 @@ pub struct Observer<'a> {
     pub progress: &'a Progress,
 }
 
-/// Works like [`apply_batch_as`], and reports to `observer`. `users` must be the users in `rows`.
-pub fn apply_batch_observed(
-    index: u64,
-    batch: &Bytes,
-    rows: &mut dyn RowsMut,
-    mode: Mode,
-    users: &Arc<UserTable>,
-    observer: Observer,
-) -> Result<Effects, ApplyError> {
-    apply_batch_traced(index, batch, rows, mode, users, observer, Extras::default())
-}
-
-/// Works like [`apply_batch_observed`], and appends the debts of each item that runs to `debts`.
-pub fn apply_batch_with_debts(
-    index: u64,
-    batch: &Bytes,
-    rows: &mut dyn RowsMut,
-    mode: Mode,
-    users: &Arc<UserTable>,
-    observer: Observer,
-    debts: Option<&mut Vec<Debts>>,
-) -> Result<Effects, ApplyError> {
-    apply_batch_traced(index, batch, rows, mode, users, observer, Extras { tracer: None, debts })
-}
-
-/// What some callers learn about an entry besides its effects.
+/// What a caller of [`apply_batch`] already knows, or wants to learn besides the effects.
 #[derive(Default)]
-struct Extras<'a> {
-    tracer: Tracer<'a>,
-    debts: Option<&'a mut Vec<Debts>>,
+pub struct Options<'a> {
+    /// The users in the rows, which are read if this is `None`.
+    pub users: Option<&'a Arc<UserTable>>,
+    /// Follows the progress of the entry.
+    pub observer: Option<Observer<'a>>,
+    /// Receives the debts of each item that runs.
+    pub debts: Option<&'a mut Vec<Debts>>,
+    /// Is called between the writes of clients.
+    pub tracer: Tracer<'a>,
 }
 
-fn apply_batch_traced(
+/// Applies `batch`, the payload of the log entry at `index`. The caller commits the rows on
+/// success, and must discard them on an error.
+pub fn apply_batch(
     index: u64,
     batch: &Bytes,
     rows: &mut dyn RowsMut,
     mode: Mode,
-    users: &Arc<UserTable>,
-    observer: Observer,
-    Extras { tracer, debts }: Extras,
+    Options { users, observer, debts, tracer }: Options,
 ) -> Result<Effects, ApplyError> {
+    let users = match users {
+        Some(users) => users,
+        None => &Arc::new(UserTable::read(&*rows)?),
+    };
+    let unobserved = Observer { on_script: &|_| (), progress: &Progress::default() };
+    let observer = observer.unwrap_or(unobserved);
     let (payload, mut batch) = (&batch[..], Batch::open(batch)?);
     let (event_classes, notes_reads) = (mode.events, mode.notes_reads);
     let mut recorded = EntryEffects { event_classes, notes_reads, ..EntryEffects::default() };
@@ -454,7 +417,7 @@ impl<'a> Applying<'a> {
 
     /// Runs an item that a node has proposed itself.
     fn run_internal(&mut self, item: &Item) -> Result<(), ApplyError> {
-        let Applying { keyspace, done, .. } = self;
+        let Applying { keyspace, done, subscriptions, .. } = self;
         match *item {
             Item::ConfirmSkips { digest } => {
                 keyspace.confirm_skips(digest)?;
@@ -462,6 +425,7 @@ impl<'a> Applying<'a> {
             }
             Item::Clock { expired_keys_max } => done.add(keyspace.run_jobs(expired_keys_max)?),
             Item::Jobs(order) => done.add(keyspace.run_ordered_jobs(order)?),
+            Item::Subscriptions(ref update) => subscriptions.push(Update::clone(update)),
             Item::Snapshot => done.snapshot_requested = true,
             Item::Cluster(ref record) => {
                 keyspace.adopt_cluster(record)?;

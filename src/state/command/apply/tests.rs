@@ -12,16 +12,26 @@ use crate::command::batch::{
 use crate::keyspace::Version;
 use crate::store::Rows;
 
+fn apply(
+    index: u64,
+    batch: &Bytes,
+    rows: &mut dyn RowsMut,
+    replies: Replies,
+) -> Result<Effects, ApplyError> {
+    let mode = Mode::read(&*rows, replies)?;
+    apply_batch(index, batch, rows, mode, Options::default())
+}
+
 #[test]
 fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
     let before = {
         let mut rows = Map::default();
-        apply_batch(1, &batch(1, &["set a 1", "set b 1"]), &mut rows, Replies::Wanted).unwrap();
+        apply(1, &batch(1, &["set a 1", "set b 1"]), &mut rows, Replies::Wanted).unwrap();
         rows
     };
     let lines = ["set c 1", "halfdone a", "incr a", "MULTI incr b;halfdone b", "halfdone new"];
     let entry = batch(2, &lines);
-    let torn = apply_batch(2, &entry, &mut before.clone(), Replies::Wanted);
+    let torn = apply(2, &entry, &mut before.clone(), Replies::Wanted);
     assert!(matches!(torn, Err(ApplyError::FailedAfterChange("halfdone"))), "{torn:?}");
     let mut rows = before.clone();
     let events = EventClasses::NONE;
@@ -32,12 +42,12 @@ fn a_command_that_fails_after_a_change_is_rolled_back_alone() {
         notes_reads: false,
         undo_each_command: true,
     };
-    let applied = apply_batch_as(2, &entry, &mut rows, mode).unwrap();
+    let applied = apply_batch(2, &entry, &mut rows, mode, Options::default()).unwrap();
     let refused = || Reply::error(crate::command::outcome::FAILED_AFTER_CHANGE);
     let replies = [Reply::OK, refused(), Reply::Integer(2), refused(), refused()];
     assert_eq!(ItemOutcome::replies(&applied.outcomes), replies);
     let entry = batch(3, &["mget a b c new", "dbsize"]);
-    let applied = apply_batch(3, &entry, &mut rows, Replies::Wanted).unwrap();
+    let applied = apply(3, &entry, &mut rows, Replies::Wanted).unwrap();
     let values = ["2", "1", "1"].map(Reply::bulk).into_iter().chain([Reply::Null]).collect();
     assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::Array(values), Reply::Integer(3)]);
 }
@@ -119,13 +129,12 @@ fn batch(stamp_ms: u64, lines: &[&str]) -> Bytes {
 fn replies_to_each_item_and_reports_snapshots_and_expiry_times() {
     let mut rows = Map::default();
     let lines = ["SET a 1 PX 50", "incr a", "head", "GET a", "incr b"];
-    let applied = apply_batch(1, &batch(1000, &lines), &mut rows, Replies::Wanted).unwrap();
+    let applied = apply(1, &batch(1000, &lines), &mut rows, Replies::Wanted).unwrap();
     let replies = [Reply::OK, Reply::Integer(2), Reply::OK, Reply::bulk("2"), Reply::Integer(1)];
     assert_eq!(ItemOutcome::replies(&applied.outcomes), replies);
     assert!(applied.snapshot_requested);
     assert_eq!(applied.earliest_deadline_ms, Some(1050));
-    let applied =
-        apply_batch(2, &batch(1050, &["clock", "get a"]), &mut rows, Replies::Wanted).unwrap();
+    let applied = apply(2, &batch(1050, &["clock", "get a"]), &mut rows, Replies::Wanted).unwrap();
     assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::OK, Reply::Null]);
     assert_eq!((applied.stamp_ms, applied.earliest_deadline_ms), (1050, None));
 }
@@ -142,7 +151,7 @@ fn an_entry_of_many_items_is_applied_in_order() {
     lines.extend(["dbsize", "get k99", "get k98"].map(str::to_owned));
     let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
     let mut rows = Map::default();
-    let applied = apply_batch(1, &batch(1, &lines), &mut rows, Replies::Wanted).unwrap();
+    let applied = apply(1, &batch(1, &lines), &mut rows, Replies::Wanted).unwrap();
     for (round, replies) in ItemOutcome::replies(&applied.outcomes).chunks(202).take(3).enumerate()
     {
         let sums = (0..100).map(|n| Reply::Integer(round as i64 + n));
@@ -163,7 +172,7 @@ fn an_entry_of_many_items_is_applied_in_order() {
 #[test]
 fn a_transaction_runs_only_while_its_watched_versions_hold() {
     let mut rows = Map::default();
-    apply_batch(7, &batch(1, &["set x 1", "set a 1"]), &mut rows, Replies::Wanted).unwrap();
+    apply(7, &batch(1, &["set x 1", "set a 1"]), &mut rows, Replies::Wanted).unwrap();
     let transaction = |version| {
         let mut items = BytesMut::new();
         let watch = Watch { db: 0, key: Bytes::from("a"), version };
@@ -174,12 +183,12 @@ fn a_transaction_runs_only_while_its_watched_versions_hold() {
     };
     for version in [Version::ABSENT, Version { index: 7, position: 0 }] {
         let before = rows.clone();
-        let applied = apply_batch(8, &transaction(version), &mut rows, Replies::Wanted).unwrap();
+        let applied = apply(8, &transaction(version), &mut rows, Replies::Wanted).unwrap();
         assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::NullArray]);
         assert_eq!(rows, before);
     }
     let version = Version { index: 7, position: 1 };
-    let applied = apply_batch(8, &transaction(version), &mut rows, Replies::Wanted).unwrap();
+    let applied = apply(8, &transaction(version), &mut rows, Replies::Wanted).unwrap();
     let replies = [Reply::OK, Reply::Integer(1), Reply::OK, crate::command::parse::NOT_AN_INTEGER];
     assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::Array(replies.to_vec())]);
 }
@@ -187,7 +196,7 @@ fn a_transaction_runs_only_while_its_watched_versions_hold() {
 #[test]
 fn an_unknown_command_is_a_fatal_error() {
     let error =
-        apply_batch(1, &batch(1, &["nosuch a"]), &mut Map::default(), Replies::Wanted).unwrap_err();
+        apply(1, &batch(1, &["nosuch a"]), &mut Map::default(), Replies::Wanted).unwrap_err();
     assert!(matches!(&error, ApplyError::UnknownCommand(name) if name == "nosuch"), "{error}");
 }
 
@@ -258,11 +267,11 @@ proptest! {
             stamp_ms += pause_ms;
             let lines: Vec<&str> = lines.iter().map(String::as_str).collect();
             let batch = batch(stamp_ms, &lines);
-            let first = apply_batch(index as u64 + 1, &batch, &mut one, Replies::Wanted).unwrap();
+            let first = apply(index as u64 + 1, &batch, &mut one, Replies::Wanted).unwrap();
             // Apply a copy of the batch to the second store, as another node would have its own
             // copy of the bytes.
             let copy = Bytes::copy_from_slice(&batch);
-            let second = apply_batch(index as u64 + 1, &copy, &mut two, Replies::Unwanted).unwrap();
+            let second = apply(index as u64 + 1, &copy, &mut two, Replies::Unwanted).unwrap();
             let times = |applied: Effects| (applied.stamp_ms, applied.earliest_deadline_ms);
             prop_assert_eq!(times(first), times(second));
             prop_assert_eq!(&one, &two);
@@ -281,9 +290,9 @@ proptest! {
             let lines: Vec<&str> =
                 lines.iter().map(String::as_str).filter(|line| !line.ends_with("clock")).collect();
             let index = index as u64 * 2 + 1;
-            apply_batch(index, &batch(stamp_ms, &["clock"]), &mut eager, Replies::Wanted).unwrap();
-            let first = apply_batch(index + 1, &batch(stamp_ms, &lines), &mut eager, Replies::Wanted).unwrap();
-            let second = apply_batch(index + 1, &batch(stamp_ms, &lines), &mut lazy, Replies::Wanted).unwrap();
+            apply(index, &batch(stamp_ms, &["clock"]), &mut eager, Replies::Wanted).unwrap();
+            let first = apply(index + 1, &batch(stamp_ms, &lines), &mut eager, Replies::Wanted).unwrap();
+            let second = apply(index + 1, &batch(stamp_ms, &lines), &mut lazy, Replies::Wanted).unwrap();
             prop_assert_eq!(ItemOutcome::replies(&first.outcomes), ItemOutcome::replies(&second.outcomes));
         }
     }
@@ -297,7 +306,7 @@ fn run(rows: &mut Map, level: u8, transactions: &[&[Vec<Bytes>]], replies: Repli
         encode_level(&mut items, level);
         encode_transaction(&mut items, &[], calls.iter().map(|args| (0, &args[..])));
         let entry = seal(1, 0, 1, &[items]);
-        let applied = apply_batch(index as u64 + 1, &entry, rows, replies).unwrap();
+        let applied = apply(index as u64 + 1, &entry, rows, replies).unwrap();
         last = ItemOutcome::replies(&applied.outcomes).into_iter().next().unwrap();
     }
     last
@@ -396,11 +405,11 @@ fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
     let rows_after = |garbage_bytes| {
         let [mut before, mut items] = [(); 2].map(|()| BytesMut::new());
         eval(&mut before, "return 1", garbage_bytes);
-        apply_batch(1, &seal(1, 0, 1, &[before]), &mut Map::default(), Replies::Wanted).unwrap();
+        apply(1, &seal(1, 0, 1, &[before]), &mut Map::default(), Replies::Wanted).unwrap();
         eval(&mut items, script, 2 << 20);
         encode_command(&mut items, 0, &args("dbsize"));
         let mut rows = Map::default();
-        let applied = apply_batch(1, &seal(1, 0, 2, &[items]), &mut rows, Replies::Wanted).unwrap();
+        let applied = apply(1, &seal(1, 0, 2, &[items]), &mut rows, Replies::Wanted).unwrap();
         assert_eq!(ItemOutcome::replies(&applied.outcomes), [Reply::Null, Reply::Integer(50)]);
         rows
     };

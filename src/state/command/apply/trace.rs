@@ -7,7 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{
-    ApplyError, Applying, Ending, Extras, Mode, Observer, Progress, Replies, apply_batch_traced,
+    ApplyError, Applying, Ending, Mode, Observer, Options, Progress, Replies, apply_batch,
 };
 use crate::command::batch::{Batch, BatchError, Item};
 use crate::command::logged_writes::WritePosition;
@@ -18,7 +18,8 @@ use crate::store::Store;
 
 /// A point in the work on a client's item. Evictions and background work lie outside of any item.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Boundary {
+pub enum Boundary {
+    /// The item is about to run.
     Start,
     /// A command of a transaction has ended. A later one may still roll it back.
     Command,
@@ -39,7 +40,7 @@ impl Boundary {
     }
 }
 
-pub(super) type Tracer<'a> = Option<&'a dyn Fn(&Keyspace, Boundary, WritePosition)>;
+pub type Tracer<'a> = Option<&'a dyn Fn(&Keyspace, Boundary, WritePosition)>;
 
 impl Applying<'_> {
     #[inline]
@@ -145,15 +146,8 @@ fn trace<E: From<ApplyError>>(
             on_script: &|call| on_script(call.is_some()),
             progress: &Progress::default(),
         };
-        apply_batch_traced(
-            index,
-            batch,
-            &mut rows,
-            mode,
-            users,
-            observer,
-            Extras { tracer, debts: None },
-        )
+        let options = Options { users: Some(users), observer: Some(observer), debts: None, tracer };
+        apply_batch(index, batch, &mut rows, mode, options)
     };
     let outcomes = if splits.is_some() { run(None)?.outcomes } else { Vec::new() };
     let is_split = |item: usize| {

@@ -24,6 +24,7 @@ fn write(items: &[Item]) -> Bytes {
                 let calls = calls.iter().map(|call| (call.db, &call.args[..]));
                 encode_transaction(&mut out, watches, calls);
             }
+            Item::Subscriptions(update) => encode_subscriptions(&mut out, &update.encode()),
             Item::Jobs(order) => encode_jobs(&mut out, *order),
             Item::Clock { expired_keys_max } => encode_clock(&mut out, *expired_keys_max),
             Item::Snapshot => encode_snapshot(&mut out),
@@ -53,6 +54,7 @@ fn any_item() -> impl Strategy<Value = Item> {
         any_call().prop_map(Item::Command),
         (vec(watch, 0..4), vec(any_call(), 0..4))
             .prop_map(|(watches, calls)| Item::Transaction { watches, calls }),
+        Just(Item::Subscriptions(Box::new(Update::Open))),
         Just(Item::Clock { expired_keys_max: EXPIRED_PER_CLOCK_MAX }),
         (0..=EXPIRED_PER_CLOCK_MAX, any::<bool>(), any::<bool>()).prop_map(
             |(keys_max, hurries, only_deletes)| Item::Jobs(JobOrder {

@@ -283,7 +283,9 @@ impl Registrar {
             let is_replica = self.leadership.is_none();
             match roster.due_report(self.seed, is_replica && !is_counting, now_us) {
                 Some(report) if is_replica => {
-                    local.links.send_frame(master, PeerMessage::encode_subscriptions(report));
+                    local
+                        .links
+                        .send_frame(master, PeerMessage::Subscriptions(report.clone()).encode());
                 }
                 Some(report) => local.links.propose(report),
                 None => (),
