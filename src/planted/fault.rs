@@ -27,6 +27,12 @@ pub enum Fault {
     LoggedChangeIgnored,
     /// A new master deletes the subscriptions of proxies' clients, and still lets them continue.
     ReturningSubscriberNotCounted,
+    /// A node does not report the subscriptions that are older than their scope.
+    OlderSubscriptionNotReported,
+    /// The rows of a scope stay when it ends, and count again when it is next opened.
+    EndedScopeKeepsRows,
+    /// The replies to pipelined changes of subscriptions precede all pending messages.
+    RepliesOvertakeMessages,
     /// A replica drops the messages of an entry unless the latest announcement names it.
     UnannouncedMessagesDropped,
     /// A function library stays loaded although a call has changed its variables.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use arakoon::node::NodeMessage;
 use arakoon::paxos::{Incarnation, NodeId};
 use arakoon_replication::node::PeerMessage;
-use arakoon_service::server::events::attach_broker;
+use arakoon_service::server::events::{attach_broker, receive_scopes};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -52,7 +52,8 @@ impl Brokers {
                 };
                 shared.pubsub.connect(Vec::new(), Box::new(send));
                 if !machine.runs_witness() {
-                    attach_broker(&shared, &handle, members.own_id());
+                    let times = crate::counts::broker_times(&world.plan);
+                    attach_broker(&shared, &handle, members.own_id(), times);
                 }
             }
             let voters = members.iter().filter(|(_, member)| member.votes()).count();
@@ -72,17 +73,21 @@ impl Brokers {
                 let awake = world.machines.get(to).filter(|it| it.paused_until_us <= now_us);
                 let Some(process) = awake.and_then(|it| it.process.as_ref()) else { continue };
                 if world.blocked_until_us[*from][to][0] <= now_us {
-                    if let Some(PeerMessage::Subscriptions(report)) = PeerMessage::decode(&frame) {
-                        process
-                            .sessions
-                            .shared()
-                            .pubsub
-                            .receive_report(NodeId(*from as u8), &report);
-                        continue;
-                    }
-                    let message = NodeMessage::decode(&frame).expect("the frame is valid");
+                    let (shared, sender) = (process.sessions.shared(), NodeId(*from as u8));
+                    let message = match PeerMessage::decode(&frame) {
+                        Some(PeerMessage::Node(message)) => message,
+                        Some(PeerMessage::Subscriptions(report)) => {
+                            shared.pubsub.receive_report(sender, &report);
+                            continue;
+                        }
+                        Some(PeerMessage::Scopes { reported, needed }) => {
+                            receive_scopes(&shared, sender, reported, &needed);
+                            continue;
+                        }
+                        other => panic!("a broker has sent {other:?}"),
+                    };
                     let (from, incarnation) = (*from, *incarnation);
-                    process.sessions.shared().pubsub.receive(NodeId(from as u8), message.clone());
+                    shared.pubsub.receive(sender, message.clone());
                     if matches!(message, NodeMessage::PublishLogged { .. }) {
                         world.tally("entry announced");
                         world.after(0, Event::Deliver { to, from, incarnation, message });

@@ -6,6 +6,9 @@
 #[path = "../checker/counts.rs"]
 mod history;
 
+use std::time::Duration;
+
+use arakoon_service::server::events::BrokerTimes;
 use arakoon_state::keyspace::subscribers::Table;
 use resp::Reply;
 
@@ -26,6 +29,10 @@ const WRITE_EVERY_US: u64 = 1_300_000;
 const FINISH_US_MAX: u64 = 30_000_000;
 /// From this seed on, clients also subscribe in transactions.
 const TRANSACTIONS_FROM: u64 = 100;
+/// From this seed on, the callers pause so that scopes end, and clients pipeline mixed changes.
+const SCOPES_FROM: u64 = 1_000;
+/// The length of those pauses, and of the times between them.
+const PAUSE_US: u64 = 600_000;
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
@@ -48,6 +55,27 @@ pub fn plan(seed: u64) -> Plan {
 /// Like [`plan`], for the runs in which clients also subscribe in transactions.
 pub fn plan_with_transactions(seed: u64) -> Plan {
     plan(TRANSACTIONS_FROM + seed)
+}
+
+/// Like [`plan`], for the runs in which scopes begin and end.
+pub fn plan_with_scopes(seed: u64) -> Plan {
+    plan(SCOPES_FROM + seed)
+}
+
+fn ends_scopes(plan: &Plan) -> bool {
+    plan.features.contains(&Feature::Counts) && plan.seed >= SCOPES_FROM
+}
+
+/// Returns the times of a run's brokers. This scenario must open scopes between its failovers.
+pub fn broker_times(plan: &Plan) -> BrokerTimes {
+    let mut times = BrokerTimes::for_lease(Duration::from_micros(plan.lease_us));
+    if plan.features.contains(&Feature::Counts) {
+        times.settle_us = 100_000;
+    }
+    if ends_scopes(plan) {
+        times.review_us = PAUSE_US / 3;
+    }
+    times
 }
 
 /// Returns whether the clients of a run subscribe in transactions.
@@ -143,13 +171,18 @@ impl FeatureTest for CountsTest {
 fn is_table_empty(world: &World) -> bool {
     let master = world.master().and_then(|it| world.machines[it].process.as_ref());
     let summary = master.and_then(|it| Table(&it.store.read()).summary().ok()?);
-    summary.is_some_and(|it| it.patterns.is_empty() && it.groups.values().all(|it| it.rows == 0))
+    summary.is_some_and(|it| {
+        (it.scopes.is_empty() || !ends_scopes(&world.plan))
+            && it.patterns.is_empty()
+            && it.groups.values().all(|it| it.rows == 0)
+    })
 }
 
 impl CountsTest {
     fn poll_caller(&mut self, world: &mut World, caller: Option<Caller>) -> Option<Caller> {
-        let channels: Vec<_> =
-            self.subscribers.iter().flatten().map(|it| it.link.connection).collect();
+        let pauses = ends_scopes(&world.plan) && world.now_us / PAUSE_US % 2 == 1;
+        let subscribers = self.subscribers.iter().flatten().filter(|_| !pauses);
+        let channels: Vec<_> = subscribers.map(|it| it.link.connection).collect();
         let (mut link, mut sent) = match caller {
             Some(caller) => caller,
             None if channels.is_empty() => return None,
@@ -167,6 +200,13 @@ impl CountsTest {
             return None;
         }
         let mut pipeline = Vec::new();
+        if ends_scopes(&world.plan) {
+            pipeline.extend(["MULTI", "PUBSUB NUMSUB other:counted", "EXEC"].map(words));
+        } else if self.history.calls.iter().all(|call| call.result.is_none()) {
+            // The races need all channels to be counted from the start.
+            pipeline
+                .extend(["MULTI", "PUBSUB CHANNELS", "PUBSUB SHARDCHANNELS", "EXEC"].map(words));
+        }
         for _ in 0..world.rng.u8(1..4) {
             let writes = world.now_us >= self.write_at_us;
             if writes {
@@ -254,7 +294,20 @@ impl CountsTest {
             let star = if prefix == "P" { "*" } else { "" };
             let line = format!("{prefix}{un}SUBSCRIBE c{channel}.{star}");
             let mut requests = vec![words(&line)];
-            if has_transactions(&world.plan) && !is_active && prefix != "S" {
+            if ends_scopes(&world.plan) && world.rng.u8(..4) > 0 {
+                for _ in 0..world.rng.u8(..5) {
+                    let command = ["SUBSCRIBE", "UNSUBSCRIBE"][world.rng.usize(..2)];
+                    let name = ["other:counted", "other:free"][world.rng.usize(..2)];
+                    requests.insert(
+                        world.rng.usize(..=requests.len()),
+                        words(&format!("{command} {name}")),
+                    );
+                }
+                // Only a client without subscriptions can begin a transaction.
+                requests.extend(is_active.then(|| words("UNSUBSCRIBE other:counted other:free")));
+            } else if ends_scopes(&world.plan) && is_active {
+                requests.insert(0, words("UNSUBSCRIBE other:counted other:free"));
+            } else if has_transactions(&world.plan) && !is_active && prefix != "S" {
                 let command = ["INCR m", "GET n"][slot % 2];
                 requests = ["MULTI", command, line.as_str(), "EXEC"].map(words).into();
             }
@@ -274,6 +327,9 @@ impl CountsTest {
                 Reply::Error(_) => return false,
                 _ => continue,
             };
+            if matches!(parts.get(1), Some(Reply::Bulk(name)) if name.starts_with(b"other:")) {
+                continue;
+            }
             let latest =
                 &mut self.history.subscriptions[subscriber.latest.expect("it has subscribed")];
             if let Some(Reply::Bulk(text)) = parts.last() {
@@ -310,4 +366,11 @@ fn a_subscription_of_a_transaction_is_counted_exactly_if_it_is_served() {
     let Some(counts) = run_seeds(2, plan_with_transactions) else { return };
     let closed = counts.get("subscriber closed").copied().unwrap_or(0);
     assert!(5 * closed < counts["subscription changed"], "{counts:?}");
+}
+
+#[test]
+fn counts_stay_exact_while_scopes_begin_and_end_and_changes_share_entries() {
+    let Some(counts) = run_seeds(4, plan_with_scopes) else { return };
+    let closed = counts.get("subscriber closed").copied().unwrap_or(0);
+    assert!(10 * closed < counts["subscription changed"], "{counts:?}");
 }

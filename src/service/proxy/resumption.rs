@@ -5,7 +5,7 @@
 //!
 //! | Message | Trailer |
 //! |---|---|
-//! | `Restored` | `Option<Position>`, where a subscriber continues. It also announces this module. From 0.6.0 on, `InDoubt` follows. |
+//! | `Restored` | `Option<Position>`, where a subscriber continues. It also announces this module. From 0.6.0 on, `InDoubt` follows, and from 0.7.0 on `true`, which asks for `PACES_CHANGES`. |
 //! | `Begin` | The [`Place`] of the next request, if that has been blocked before. |
 //! | `CacheScript` | The latest [`Progress::ScriptsFlushed`] that the proxy knows. |
 //!
@@ -20,6 +20,10 @@ use super::protocol::{Message, NAME, encode};
 
 /// The longest time for which a new master delays PUBLISH while subscribers return.
 pub(crate) const PUBLISH_DELAY_US_MAX: u64 = 3_000_000;
+
+/// The byte behind the notes of a node that takes any mix of pipelined changes of subscriptions. After
+/// each logged batch, such a node stops at the next change until a `Begin` confirms the replies.
+pub(crate) const PACES_CHANGES: u8 = 1;
 
 /// Orders events that are not in the log. Each master begins with an entry of its own, so the places that
 /// it gives out follow those of all earlier masters.

@@ -6,17 +6,26 @@ use super::Shared;
 use super::blocking::waiters::Awaited;
 use super::discovery::sentinel_events::Event;
 use super::logins;
+pub use super::pubsub::registrar::BrokerTimes;
 use crate::command::scripting::trace;
 use crate::keyspace::Published;
+use crate::keyspace::subscribers::Scope;
 use crate::node::{Handle, NodeEvent};
 use crate::paxos::NodeId;
 
 /// Connects the broker to the log of the member `own_id`. It must precede the first client.
-pub fn attach_broker(shared: &Arc<Shared>, node: &Handle, own_id: NodeId) {
-    shared.pubsub.attach(node.clone(), own_id);
+pub fn attach_broker(shared: &Arc<Shared>, node: &Handle, own_id: NodeId, times: BrokerTimes) {
+    shared.pubsub.attach(node.clone(), own_id, times);
     let shared = Arc::downgrade(shared);
     node.counts()
         .count_receivers_with(move |message| shared.upgrade()?.pubsub.count_delivered(message));
+}
+
+/// Passes a [`crate::node::PeerMessage::Scopes`] to the broker.
+pub fn receive_scopes(shared: &Shared, from: NodeId, reported: u64, needed: &[Scope]) {
+    shared
+        .pubsub
+        .with_registrar(|registrar, local| registrar.receive_scopes(local, from, reported, needed));
 }
 
 /// Passes an event of the node to the part of the server that handles it. The node must call this

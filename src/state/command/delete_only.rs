@@ -28,3 +28,11 @@ pub fn only_deletes(items: Bytes, count: u32) -> bool {
         _ => false,
     })
 }
+
+/// Returns whether the encoded items have a message, which takes space in the log and frees none.
+pub fn has_messages(items: Bytes, count: u32) -> bool {
+    let publishes = |call: &Call| table::find_call(&call.args).is_some_and(Spec::publishes);
+    let mut items = Items::new(items, count);
+    std::iter::from_fn(|| items.next_item().ok()?)
+        .any(|mut item| item.calls_mut().iter().any(publishes))
+}

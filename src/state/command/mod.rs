@@ -44,6 +44,7 @@ mod murmur;
 pub mod outcome;
 pub mod parse;
 pub mod reply_builder;
+pub mod scopes;
 pub mod script_slots;
 pub mod scripting;
 pub mod search;

@@ -12,7 +12,8 @@ use super::context::ReadContext;
 use super::glob::matches_channel;
 use super::outcome::Outcome;
 use super::parse::is;
-use crate::keyspace::subscribers::{Kind, Summary, Table, literal_prefix};
+use super::scopes;
+use crate::keyspace::subscribers::{Kind, Scope, Summary, Table, literal_prefix};
 use crate::keyspace::{ChannelMessage, View};
 use crate::store::StoreError;
 
@@ -43,14 +44,31 @@ impl<'a> Query<'a> {
             () => is(word, "NUMPAT").then_some(Query::Patterns),
         }
     }
+
+    /// Returns the scopes that the table must count to answer it.
+    pub fn scopes(&self) -> Vec<Scope> {
+        match *self {
+            Query::Names(kind, pattern) => {
+                vec![Scope::new(kind, pattern.map_or(&[], |pattern| literal_prefix(pattern)), true)]
+            }
+            Query::Counts(kind, names) => {
+                names.iter().map(|name| Scope::new(kind, name, false)).collect()
+            }
+            Query::Patterns => vec![Scope::new(Kind::Pattern, b"", true)],
+        }
+    }
 }
 
-/// Returns the table's summary, if the table counts.
-fn counting(view: &View) -> Result<Option<Summary>, StoreError> {
+/// Returns the table's summary, if the table counts all of `scopes`.
+fn counting(view: &View, scopes: &[Scope]) -> Result<Option<Summary>, StoreError> {
     if !view.rules().has_subscription_table {
         return Ok(None);
     }
-    Ok(Table::of(view).summary()?.filter(|it| it.counts_after.is_some()))
+    let counts = |summary: &Summary| {
+        summary.scopes.iter().any(|state| state.counts_after.is_some())
+            && scopes.iter().all(|scope| summary.counts(scope))
+    };
+    Ok(Table::of(view).summary()?.filter(counts))
 }
 
 /// Returns the number of deliveries of a logged message, if the table counts. Like the delivery itself,
@@ -59,7 +77,8 @@ pub(super) fn count_receivers(
     view: &View,
     message: &ChannelMessage,
 ) -> Result<Option<Reply>, StoreError> {
-    let Some(summary) = counting(view)? else { return Ok(None) };
+    let scope = scopes::of_channel(message.sharded, &message.channel);
+    let Some(summary) = counting(view, &[scope])? else { return Ok(None) };
     let (table, channel) = (Table::of(view), &message.channel);
     let kind = if message.sharded { Kind::ShardChannel } else { Kind::Channel };
     let mut total = table.count(&(kind, channel.clone()))?;
@@ -80,9 +99,21 @@ pub fn is_query(call: Admitted) -> bool {
         && Query::of(call.args()).is_some()
 }
 
+/// Returns the scopes whose counts the reply to a call has.
+pub fn scopes_of(call: Admitted) -> Vec<Scope> {
+    match call.action() {
+        Action::Connection(command @ (Connection::Publish | Connection::SPublish)) => {
+            vec![scopes::of_channel(command == Connection::SPublish, &call.args()[1])]
+        }
+        _ => Query::of(call.args()).map(|query| query.scopes()).unwrap_or_default(),
+    }
+}
+
 /// Returns how a script or transaction runs a [`Query`]. It is an ordinary read if the table counts.
-pub fn action_of_query(view: &View) -> Result<Action, StoreError> {
-    Ok(if counting(view)?.is_some() {
+pub fn action_of_query(view: &View, call: Admitted) -> Result<Action, StoreError> {
+    let needed = scopes_of(call);
+    Ok(if counting(view, &needed)?.is_some() {
+        needed.iter().for_each(scopes::note_used);
         Action::Read(pubsub)
     } else {
         Action::Connection(Connection::PubSub)
@@ -123,7 +154,7 @@ fn pubsub(context: &ReadContext, args: &[Bytes]) -> Outcome {
 }
 
 /// Replaces the reply to each PUBLISH among the commands of an applied entry by the result of `count`,
-/// which gets the message without its content. It stops if that is `None`.
+/// which gets the message without its content. A reply stays if that is `None`.
 pub fn insert_counts(
     batch: &Bytes,
     outcomes: &mut [ItemOutcome],
@@ -142,7 +173,7 @@ pub fn insert_counts(
             {
                 let (sharded, channel) = (is(name, "SPUBLISH"), channel.clone());
                 let message = ChannelMessage { sharded, channel, payload: Bytes::new() };
-                let Some(count) = count(&message) else { return Ok(()) };
+                let Some(count) = count(&message) else { continue };
                 *reply = Reply::Integer(count as i64);
             }
         }

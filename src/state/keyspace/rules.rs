@@ -129,6 +129,8 @@ rules! {
     has_more_questions: V5,
     /// PUBLISH and PUBSUB read the subscription table once that counts, and transactions change it.
     has_subscription_table: V6,
+    /// That table may lack the names of a logged PUBSUB, which then rolls its transaction back.
+    has_subscription_scopes: V7,
     /// A key is not idle if it was written after the master measured its idle time.
     checks_idle_times: V6,
 

@@ -1,14 +1,16 @@
 //! The subscription table, from which scripts and transactions get their counts of subscribers.
 //!
-//! The table does not exist until a request needs a count. The master then opens it, the nodes report
-//! their subscriptions, and the master starts the counting. An [`Update`] takes effect at the end of its
-//! entry, and a [`TransactionChange`] at its place in its transaction.
+//! The table holds only the subscriptions in its [`Scope`]s. The master opens a scope when a request
+//! needs a count, the nodes report their subscriptions, and the master starts the counting. An
+//! [`Update`] takes effect at the end of its entry, and a [`TransactionChange`] at its place in its
+//! transaction.
 //!
 //! ```text
 //! row:  space 0, tag `p`                                               Summary
 //! row:  space 0, tag `p`, 1, group u16, subscriber u64, kind u8, name  Span
 //! row:  space 0, tag `p`, 2, kind u8, literal length u8, name          the number of subscribers
 //! row:  space 0, tag `p`, 3                                            see `Table::abandoned_at`
+//! row:  space 0, tag `p`, 4                                            the revision and the scopes
 //! ```
 //!
 //! Values and updates have postcard's encoding. The literal length is that of a pattern's prefix without
@@ -25,6 +27,7 @@ use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 5] = [0, 0, 0, 0, b'p'];
 const ABANDONED_ROW: [u8; 6] = [0, 0, 0, 0, b'p', 3];
+const SCOPES_ROW: [u8; 6] = [0, 0, 0, 0, b'p', 4];
 /// The length of the prefix of a group's rows, and of a count's row before its name.
 const PREFIX_BYTES: usize = ROW.len() + 3;
 /// A long name is stored as this many of its bytes and its hash. No pattern matches such a name.
@@ -53,6 +56,48 @@ impl Kind {
 /// A channel or pattern.
 pub type Name = (Kind, Bytes);
 
+/// One name, or all names with a prefix, whose subscribers are counted.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Scope {
+    /// The kind of the names.
+    pub kind: Kind,
+    /// The name or the prefix.
+    pub text: Bytes,
+    /// Whether `text` is a prefix.
+    pub is_prefix: bool,
+}
+
+impl Scope {
+    /// Creates a scope of bounded size. A long text is cut, and becomes a prefix.
+    pub fn new(kind: Kind, text: &[u8], is_prefix: bool) -> Scope {
+        let kept = &text[..text.len().min(LITERAL_BYTES_MAX)];
+        let is_prefix = is_prefix || kept.len() < text.len();
+        Scope { kind, text: Bytes::copy_from_slice(kept), is_prefix }
+    }
+
+    /// Returns whether this is one of its names.
+    pub fn has(&self, kind: Kind, name: &[u8]) -> bool {
+        kind == self.kind
+            && if self.is_prefix { name.starts_with(&self.text) } else { self.text == name }
+    }
+
+    /// Returns whether it has all names of `other`.
+    pub fn contains(&self, other: &Scope) -> bool {
+        self.has(other.kind, &other.text) && (self.is_prefix || !other.is_prefix)
+    }
+}
+
+/// What the table records about a scope.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScopeState {
+    /// Its names.
+    pub scope: Scope,
+    /// The [`Summary::revision`] from which on the nodes report its subscriptions.
+    pub opened: u64,
+    /// The entries after this index get their counts from the table.
+    pub counts_after: Option<u64>,
+}
+
 /// Subscribers that one node at a time reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Group {
@@ -76,12 +121,18 @@ pub struct GroupState {
 /// The state of the table as a whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
-    /// The entries after this index get their counts from the table.
-    pub counts_after: Option<u64>,
+    /// The index of [`Update::StartCounting`].
+    counts_after: Option<u64>,
     /// The groups that have reported.
     pub groups: BTreeMap<Group, GroupState>,
     /// The number of distinct patterns with each literal length.
     pub patterns: BTreeMap<u8, u64>,
+    /// The number of changes by [`Update::SetScopes`]. Before the first, the scopes have all names.
+    #[serde(skip)]
+    pub revision: u64,
+    /// The scopes, which may overlap.
+    #[serde(skip)]
+    pub scopes: Vec<ScopeState>,
 }
 
 /// The log entries that count a subscription.
@@ -120,9 +171,9 @@ pub struct Change {
 /// An operation on the table. Repeating one has no effect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Update {
-    /// Creates the table.
+    /// Creates the table for all names, in cluster version 6.
     Open,
-    /// Makes the later entries take their counts from the table.
+    /// Makes the later entries take their counts from such a table.
     StartCounting,
     /// Changes the subscriptions of a group.
     Report {
@@ -137,6 +188,17 @@ pub enum Update {
         /// The changes in their order.
         changes: Vec<Change>,
     },
+    /// Replaces the scopes. One that lies within an old one keeps its state, and the others are
+    /// opened. It needs cluster version 7.
+    SetScopes {
+        /// The update takes effect only if this is the table's revision.
+        follows: u64,
+        /// The new scopes.
+        scopes: Vec<Scope>,
+    },
+    /// Starts the counting for the scopes that were opened up to this revision. It needs cluster
+    /// version 7.
+    StartScopes(u64),
 }
 
 impl Update {
@@ -235,7 +297,12 @@ impl<'a> Table<'a> {
 
     /// Returns the summary, if the table exists.
     pub fn summary(self) -> Result<Option<Summary>, StoreError> {
-        read(self.0, &ROW)
+        let Some(summary) = read::<Summary>(self.0, &ROW)? else { return Ok(None) };
+        let counts_after = summary.counts_after;
+        let all = |kind| ScopeState { scope: Scope::new(kind, b"", true), opened: 0, counts_after };
+        let (revision, scopes) =
+            read(self.0, &SCOPES_ROW)?.unwrap_or_else(|| (0, Vec::from(Kind::ALL.map(all))));
+        Ok(Some(Summary { revision, scopes, ..summary }))
     }
 
     /// Returns the index of the last entry that has abandoned a subscription of a proxy's client, or 0.
@@ -349,6 +416,18 @@ impl Keyspace<'_> {
                     summary.apply(rows, group, &change, index)?;
                 }
             }
+            Update::SetScopes { follows, .. } if follows != summary.revision => return Ok(()),
+            Update::SetScopes { follows, scopes } => {
+                let states: Vec<_> =
+                    scopes.into_iter().map(|scope| summary.inherit(scope)).collect();
+                rows.put(&SCOPES_ROW, encode(&(follows + 1, states)));
+            }
+            Update::StartScopes(revision) => {
+                for state in summary.scopes.iter_mut().filter(|state| state.opened <= revision) {
+                    state.counts_after.get_or_insert(index);
+                }
+                rows.put(&SCOPES_ROW, encode(&(summary.revision, &summary.scopes)));
+            }
         }
         rows.put(&ROW, encode(&summary));
         Ok(())
@@ -356,6 +435,21 @@ impl Keyspace<'_> {
 }
 
 impl Summary {
+    /// Returns whether the table has exact counts for all names of `scope`.
+    pub fn counts(&self, scope: &Scope) -> bool {
+        self.scopes.iter().any(|state| state.counts_after.is_some() && state.scope.contains(scope))
+    }
+
+    /// Returns the state of `scope` in the next revision.
+    fn inherit(&self, scope: Scope) -> ScopeState {
+        let containing = self.scopes.iter().filter(|state| state.scope.contains(&scope));
+        // Scopes begin to count in the order in which they were opened.
+        match containing.min_by_key(|state| state.opened) {
+            Some(oldest) => ScopeState { scope, ..*oldest },
+            None => ScopeState { scope, opened: self.revision + 1, counts_after: None },
+        }
+    }
+
     /// Returns the state of a group, which is the default before its first report.
     pub fn group(&self, group: Group) -> GroupState {
         self.groups.get(&group).copied().unwrap_or_default()

@@ -11,15 +11,15 @@ use test_support::{Client, Cluster, Proxy, eventually, text};
 use super::{ask, connect};
 
 /// Returns a request whose script returns the reply to a call with these arguments.
-fn eval(arguments: &str) -> String {
+pub fn eval(arguments: &str) -> String {
     format!("EVAL return(redis.call({arguments})) 0")
 }
 
-fn next(subscriber: &mut Client) -> String {
+pub fn next(subscriber: &mut Client) -> String {
     text::of(&subscriber.receive().expect("the connection stays open"))
 }
 
-fn log_index(client: &mut Client) -> u64 {
+pub fn log_index(client: &mut Client) -> u64 {
     ask(client, "AK.TXID")[1..].parse().expect("the reply is a number")
 }
 
@@ -73,13 +73,14 @@ fn subscriptions_cost_no_entry_before_a_count_and_other_channels_none_afterwards
     assert_eq!(next(&mut subscriber), r#"["message", "user:1", "x"]"#);
 
     let dispatch = eval("'publish','user:'..redis.call('incr','n'),0");
-    assert_eq!(ask(&mut client, &dispatch), ":1");
+    // The fourth channel opens a scope for all of them.
+    (0..4).for_each(|_| assert_eq!(ask(&mut client, &dispatch), ":1"));
     let before = log_index(&mut client);
     (0..20).for_each(|_| assert_eq!(ask(&mut client, &dispatch), ":1"));
     // A slow machine can repeat an update of the table.
     assert!(log_index(&mut client) < before + 25);
 
-    (0..21).for_each(|_| assert!(next(&mut subscriber).contains("message")));
+    (0..24).for_each(|_| assert!(next(&mut subscriber).contains("message")));
     ask(&mut subscriber, &all("UNSUBSCRIBE"));
     assert!(log_index(&mut client) < before + CHANNELS as u64 / 10, "changes share their entries");
     assert_eq!(ask(&mut client, &dispatch), ":0");
@@ -267,10 +268,34 @@ fn a_subscription_whose_reply_the_proxy_has_lost_gets_its_messages_or_is_closed(
     assert_eq!(late.receive_until(":1"), "closed");
 
     let mut client = Relayed::connect(address, 2);
-    client.send("SUBSCRIBE a\r\nUNSUBSCRIBE a\r\n");
+    client.send("SUBSCRIBE a\r\n");
     publish_until(":1");
+    client.send("UNSUBSCRIBE a\r\n");
     client.reconnect();
     assert_eq!(client.receive_until(":0"), "subscribe a :1 message a m unsubscribe a :0");
+}
+
+#[test]
+fn a_mixed_batch_whose_replies_the_proxy_has_lost_keeps_its_place_among_the_messages() {
+    let cluster = Cluster::single_node();
+    let address = cluster.address(cluster.master());
+    let (mut publisher, mut client) = (connect(address), Relayed::connect(address, 1));
+    let channels = eval("'pubsub','channels'");
+    assert_eq!(ask(&mut publisher, &channels), "[]");
+    client.send("SUBSCRIBE a\r\n");
+    client.receive_until(":1");
+    let publish = ["a", "b", "c"].map(|name| eval(&format!("'publish','{name}','m'"))).join("; ");
+    assert_eq!(ask(&mut publisher, &publish), ":1 :0 :0");
+    client.send("SUBSCRIBE b\r\nUNSUBSCRIBE a\r\nUNSUBSCRIBE b\r\nSUBSCRIBE c\r\n");
+    eventually("it is logged", || (ask(&mut publisher, &channels) == r#"["c"]"#).then_some(()));
+    // The next batch must wait until the proxy has those replies.
+    client.send("UNSUBSCRIBE c\r\nPING\r\n");
+    assert_eq!(ask(&mut publisher, &publish), ":0 :0 :1");
+    client.reconnect();
+    assert_eq!(
+        client.receive_until("+PONG"),
+        "message a m subscribe b :2 unsubscribe a :1 unsubscribe b :0 subscribe c :1 message c m unsubscribe c :0 +PONG"
+    );
 }
 
 #[test]

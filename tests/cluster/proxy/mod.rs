@@ -6,6 +6,7 @@ mod documents;
 mod failover;
 mod more_databases;
 mod own;
+mod scopes;
 mod scripts;
 mod sockets;
 mod subscribers;

@@ -133,6 +133,12 @@ impl Driver {
         since_us.is_some_and(|since_us| self.now_us < since_us + REPORTS_WAIT_US + self.lease_us())
     }
 
+    /// Returns whether a deletion may log messages. The last half of the reserve is not for them.
+    pub(super) fn has_space_for_messages(&self) -> bool {
+        let exhausted = self.conditions.nodes(|condition| condition.disk == DiskSpace::Exhausted);
+        self.conditions.disk != DiskSpace::Exhausted && exhausted == NodeSet::EMPTY
+    }
+
     /// Returns the error for writes that need disk space, if there is too little.
     pub(super) fn refusal_for_space(&self) -> Option<Refusal> {
         if self.conditions.disk.is_short() {

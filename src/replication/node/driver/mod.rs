@@ -554,7 +554,11 @@ impl Driver {
     fn on_submission(&mut self, submission: Submission, environment: &dyn Environment) {
         self.clock_entries.note_load(self.now_us);
         let only_deletes = || {
-            !self.log_full && delete_only::only_deletes(submission.items.clone(), submission.count)
+            let Submission { items, count, .. } = &submission;
+            !self.log_full
+                && delete_only::only_deletes(items.clone(), *count)
+                && (self.has_space_for_messages() && environment.has_room_for(items.len() as u64)
+                    || !delete_only::has_messages(items.clone(), *count))
         };
         let too_large = (!environment.has_room_for(submission.items.len() as u64)).then_some(
             Refusal::Misconf("the disk has too little free space for a write of this size"),

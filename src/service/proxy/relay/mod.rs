@@ -197,6 +197,8 @@ pub struct Relay {
     position: Option<Position>,
     /// A log index from before the oldest SUBSCRIBE that was sent, but is not known to have succeeded.
     subscribing_since: Option<u64>,
+    /// See [`super::resumption::PACES_CHANGES`].
+    node_paces_changes: bool,
     /// Makes other clients wait for this one after a change of the master.
     claim: Option<Claim>,
 
@@ -261,6 +263,7 @@ impl Relay {
             round: None,
             position: None,
             subscribing_since: None,
+            node_paces_changes: false,
             claim: None,
             upstream: Upstream::Down(0),
             master: 0,

@@ -6,7 +6,7 @@ use super::requests::Queued;
 use super::scripts::ScriptUse;
 use super::{Blocked, Login, Relay, Upstream};
 use crate::proxy::protocol::{FRAME_TAG, HEADER_BYTES, Header, Note, Part, ROUND_REQUESTS_MAX};
-use crate::proxy::resumption::Progress;
+use crate::proxy::resumption::{PACES_CHANGES, Progress};
 use crate::proxy::symptoms::Trouble;
 
 /// The longest error that a node sends outside of a frame.
@@ -53,7 +53,12 @@ impl Relay {
         }
         let notes: Result<Vec<Note>, _> = match notes_bytes {
             0 => Ok(Vec::new()),
-            _ => postcard::from_bytes(&self.from_node.split_to(notes_bytes)),
+            _ => postcard::take_from_bytes(&self.from_node.split_to(notes_bytes)).map(
+                |(notes, trailer)| {
+                    self.node_paces_changes = trailer.first() == Some(&PACES_CHANGES);
+                    notes
+                },
+            ),
         };
         match notes {
             Ok(notes) if self.has_lost_state(header, &notes) => {

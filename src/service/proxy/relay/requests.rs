@@ -54,6 +54,12 @@ impl Queued {
         matches!(self.command, Some(Subscribe | PSubscribe | SSubscribe))
     }
 
+    /// Returns whether the request is SUBSCRIBE, UNSUBSCRIBE or one of their variants.
+    pub fn changes_subscriptions(&self) -> bool {
+        use Connection::{PUnsubscribe, SUnsubscribe, Unsubscribe};
+        self.subscribes() || matches!(self.command, Some(Unsubscribe | PUnsubscribe | SUnsubscribe))
+    }
+
     /// Returns true if the request may begin subscriptions, and false if it can only end them.
     fn subscription_change(&self) -> Option<bool> {
         use Connection::{Exec, PUnsubscribe, Reset, SUnsubscribe, Unsubscribe};
@@ -188,7 +194,7 @@ impl Requests {
     }
 
     /// Returns whether the request at `position` ends subscriptions while an earlier one begins some, or the
-    /// reverse. It must then wait, because the subscription table keeps only a client's last change.
+    /// reverse. It must then wait for a node of 0.6.0, which keeps only a client's last change.
     pub fn follows_opposite_change(&self, position: usize) -> bool {
         self.queue[position].subscription_change().is_some_and(|begins| {
             self.queue.range(..position).rev().find_map(Queued::subscription_change)

@@ -41,7 +41,7 @@ impl Relay {
                 .any(|it| matches!(it.command, Some(Connection::Publish | Connection::SPublish)));
         let in_doubt = InDoubt { subscribing_since: self.subscribing_since, awaits_count };
         let position = self.position.filter(|_| self.is_subscriber());
-        restored.encode_with(&(position, in_doubt), &mut self.to_node);
+        restored.encode_with(&(position, in_doubt, true), &mut self.to_node);
     }
 
     /// Sends the scripts that the open transaction names. A node of 0.3.0 takes scripts only now, so after
@@ -87,12 +87,18 @@ impl Relay {
             self.begin(now_us, since, first);
         }
         let (scripts, holder) = (&self.context.scripts, self.open_holder());
-        let unsent = self.requests.unanswered().iter().take(self.window).skip(self.sent);
+        // The node must get a repeated batch of changes whole, however small the window is.
+        let joins = |request: &&Queued| {
+            request.changes_subscriptions() || request.command == Some(Connection::Ping)
+        };
+        let batch = self.requests.unanswered().iter().take_while(joins);
+        let window = self.window.max(if self.begins_with_change() { batch.count() } else { 0 });
+        let unsent = self.requests.unanswered().iter().take(window).skip(self.sent);
         for request in
             unsent.take_while(|it| it.class == Class::Harmless && first != Class::Unrepeatable)
         {
             if self.to_node.len() >= OUTPUT_BYTES_MAX
-                || self.requests.follows_opposite_change(self.sent)
+                || !self.node_paces_changes && self.requests.follows_opposite_change(self.sent)
             {
                 break;
             }
@@ -106,6 +112,13 @@ impl Relay {
         }
     }
 
+    /// Returns whether the first unanswered request begins a batch of changes of subscriptions.
+    fn begins_with_change(&self) -> bool {
+        self.node_paces_changes
+            && !self.is_in_transaction()
+            && self.requests.first().is_some_and(Queued::changes_subscriptions)
+    }
+
     /// Announces and sends the requests up to the last one that may write.
     fn begin(&mut self, now_us: u64, since: u64, first: Class) {
         let unanswered = self.requests.unanswered();
@@ -113,6 +126,9 @@ impl Relay {
         // of the writes behind them.
         let has_user = self.is_logged_in() || plants(Bug::RoundBeginsBeforeLogin);
         let (mut count, mut bytes, window) = (0, 0, if has_user { self.window } else { 1 });
+        // A round would end after the first change, which could then not share its log entry.
+        let is_change = self.begins_with_change();
+        let window = if is_change { 0 } else { window };
         for (position, request) in unanswered.iter().take(window).enumerate() {
             let resets = request.command == Some(Connection::Reset);
             if resets || request.class == Class::Unrepeatable || bytes >= ROUND_BYTES_MAX {
@@ -131,7 +147,7 @@ impl Relay {
         for request in unanswered.iter().take(count) {
             offer_scripts(scripts, holder, request, &mut self.offered, &mut self.to_node);
         }
-        if std::mem::take(&mut self.needs_begin) || round.is_some() {
+        if std::mem::take(&mut self.needs_begin) || round.is_some() || is_change {
             let waited_ms = self.blocked.map_or(0, |it| now_us.saturating_sub(it.since_us) / 1000);
             let begin = Message::Begin { round, waited_ms };
             match self.blocked.and_then(|blocked| blocked.place) {

@@ -8,12 +8,13 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
 use crate::client_memory::PIECE_BYTES;
 use crate::command::acl::User;
 pub(in crate::server) use crate::keyspace::subscribers::Kind;
+use crate::keyspace::subscribers::Name;
 use crate::proxy::resumption::Position;
 use crate::server::clients::limits::{OutputWatch, SharedOutputLimits};
 use crate::server::clients::registry::{Client, Counts};
@@ -39,6 +40,14 @@ impl Push {
         Arc::new(Push { reply: Reply::Push(parts), bytes, counted_in: OnceLock::new() })
     }
 
+    /// Returns the subscription for which the message is sent.
+    fn subscription(&self) -> Option<Name> {
+        let Reply::Push(parts) = &self.reply else { return None };
+        let [Reply::Bulk(word), Reply::Bulk(name), ..] = &parts[..] else { return None };
+        let kind = ["message", "pmessage", "smessage"].iter().position(|known| word == known)?;
+        Some((Kind::ALL[kind], name.clone()))
+    }
+
     fn count_in(&self, counts: &Arc<Counts>) {
         self.counted_in.get_or_init(|| {
             counts.message_bytes.fetch_add(self.bytes + PUSH_BYTES, Ordering::Relaxed);
@@ -55,13 +64,13 @@ impl Drop for Push {
     }
 }
 
-/// The change of a client's subscriptions that waits for the log.
+/// The stage of a batch of changes to a client's subscriptions, which take effect together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::server) enum Changing {
-    /// Its replies precede the pending messages.
-    Subscribing = 1,
-    /// It ends at least one subscription, so its replies follow the pending messages.
-    Unsubscribing = 2,
+    /// Further commands may join it.
+    Collecting = 1,
+    /// It waits for the log.
+    Submitted = 2,
 }
 
 /// The subscriptions and pending messages of one client.
@@ -84,6 +93,8 @@ pub(in crate::server) struct Mailbox {
     is_exempt: AtomicBool,
     /// A [`Changing`], or 0. Only the client's session uses this field.
     changing: AtomicU8,
+    /// The subscriptions that the batch begins or ends. Two changes of one name cancel each other.
+    changed: Mutex<BTreeSet<Name>>,
     /// Whether the messages wait for a SUBSCRIBE that the proxy must repeat, or for a transaction's change.
     is_withheld: AtomicBool,
     /// The user whose key permissions decide which key names a message may reveal; `None` while the
@@ -198,15 +209,48 @@ impl Mailbox {
 
     pub fn changing(&self) -> Option<Changing> {
         let number = self.changing.load(Ordering::Relaxed);
-        [Changing::Subscribing, Changing::Unsubscribing].into_iter().find(|it| *it as u8 == number)
+        [Changing::Collecting, Changing::Submitted].into_iter().find(|it| *it as u8 == number)
     }
 
-    pub fn begin_change(&self, change: Changing) {
-        self.changing.fetch_max(change as u8, Ordering::Relaxed);
+    pub fn set_changing(&self, stage: Option<Changing>) {
+        self.changing.store(stage.map_or(0, |stage| stage as u8), Ordering::Relaxed);
     }
 
-    pub fn end_change(&self) {
-        self.changing.store(0, Ordering::Relaxed);
+    pub fn changed(&self) -> MutexGuard<'_, BTreeSet<Name>> {
+        self.changed.lock()
+    }
+
+    /// Like [`Mailbox::has`], but without the changes that are still being collected.
+    pub fn has_submitted(&self, name: &Name) -> bool {
+        let is_collected =
+            self.changing() == Some(Changing::Collecting) && self.changed().contains(name);
+        self.has(name.0, &name.1) != is_collected
+    }
+
+    /// Ends a batch that has taken effect, and returns how many pending messages precede its
+    /// replies. Those include all of ended subscriptions, and none of new ones. Returns `None` if
+    /// such messages are withheld.
+    pub fn end_change(&self) -> Option<usize> {
+        self.set_changing(None);
+        let changed = std::mem::take(&mut *self.changed());
+        let has = |name: &Name| self.has(name.0, &name.1);
+        let is_ended = |push: &Arc<Push>| push.subscription().is_some_and(|name| !has(&name));
+        let is_new = |push: &Arc<Push>| {
+            push.subscription().is_some_and(|name| changed.contains(&name) && has(&name))
+        };
+        let pushes = &mut self.waiting.lock().pushes;
+        if self.is_withheld() {
+            let mut names = pushes.iter().filter_map(|push| push.subscription());
+            return names.all(|name| has(&name) || !changed.contains(&name)).then_some(0);
+        }
+        // Only a transaction or a repeated batch can put a new subscription's message first.
+        let end = pushes.iter().rposition(is_ended).map_or(0, |last| last + 1);
+        pushes.make_contiguous()[..end].sort_by_cached_key(is_new);
+        Some(pushes.iter().position(is_new).unwrap_or(pushes.len()))
+    }
+
+    pub fn is_withheld(&self) -> bool {
+        self.is_withheld.load(Ordering::Relaxed)
     }
 
     pub fn withhold(&self, is_withheld: bool) {
@@ -215,7 +259,7 @@ impl Mailbox {
 
     /// Returns whether the messages wait for the reply to a change of the subscriptions.
     pub fn holds_messages(&self) -> bool {
-        self.changing().is_some() || self.is_withheld.load(Ordering::Relaxed)
+        self.changing().is_some() || self.is_withheld()
     }
 
     /// Sets the client's user.

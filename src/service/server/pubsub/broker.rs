@@ -10,9 +10,11 @@
 //! A client's message on one of Sentinel's channels reaches nobody. Admission refuses it where it
 //! can, but an import, a script below cluster version 3 or an older master may still bring one.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::history::messages_in;
@@ -21,10 +23,11 @@ use super::legacy;
 use super::links::Links;
 pub use super::links::SendFrame;
 use super::outgoing::{InFlight, Outgoing, Received};
-use super::registrar::{Local, Registrar};
+use super::registrar::{BrokerTimes, Local, Registrar};
 use super::sequence::{NotResumed, Sequence};
 use super::subscriptions::Subscriptions;
-use crate::keyspace::subscribers::{Group, Update};
+use crate::command::scopes;
+use crate::keyspace::subscribers::{Group, Scope, Summary, Update};
 use crate::keyspace::{ChannelMessage, V5};
 use crate::node::{Handle, NodeMessage, Publication, Role, Status};
 use crate::paxos::{Ballot, NodeId};
@@ -39,7 +42,7 @@ pub struct Broker {
     pub(super) links: Links,
     pub(super) outgoing: Mutex<Outgoing>,
     incoming: Mutex<Incoming>,
-    is_counting: AtomicBool,
+    has_scopes: AtomicBool,
     /// A copy of [`Registrar::knows_subscribers`], which saves PUBLISH the lock.
     knows_subscribers: AtomicBool,
 }
@@ -93,10 +96,10 @@ impl Broker {
     }
 
     /// Gives the broker its node, before any client connects.
-    pub(in crate::server) fn attach(&self, node: Handle, own_id: NodeId) {
+    pub(in crate::server) fn attach(&self, node: Handle, own_id: NodeId, times: BrokerTimes) {
         self.with_incoming(|incoming, local| {
             self.links.node.get_or_init(|| node);
-            incoming.attach(local, own_id);
+            incoming.attach(local, own_id, times);
         });
     }
 
@@ -105,9 +108,38 @@ impl Broker {
         self.links.node.get().is_some()
     }
 
-    /// Returns whether all further entries take their counts from the subscription table.
-    pub(in crate::server) fn is_counting(&self) -> bool {
-        self.is_counting.load(Ordering::SeqCst)
+    /// Returns whether the subscription table covers any subscription.
+    pub(in crate::server) fn has_scopes(&self) -> bool {
+        self.has_scopes.load(Ordering::SeqCst)
+    }
+
+    /// Returns whether the next entries take some counts, and all of `scopes`, from the table.
+    pub(in crate::server) fn counts(&self, scopes: &[Scope]) -> bool {
+        !scopes.is_empty() && self.has_scopes() && self.incoming.lock().registrar.counts(scopes)
+    }
+
+    /// Keeps the scopes in the table whose counts this thread has just read.
+    pub(in crate::server) fn keep_used_scopes(&self) {
+        let used = scopes::take_used();
+        if !used.is_empty() {
+            self.incoming.lock().registrar.note_needed(&used);
+        }
+    }
+
+    /// Returns the names in `scope` and their numbers of subscribers, by the nodes' latest reports.
+    pub(in crate::server) fn reported_counts(&self, scope: &Scope) -> BTreeMap<Bytes, u64> {
+        let mut counts = BTreeMap::new();
+        let mut add = |name: &Bytes, count: u64| {
+            let is_wanted = scope.has(scope.kind, name);
+            if is_wanted {
+                let total: &mut u64 = counts.entry(name.clone()).or_default();
+                *total = total.saturating_add(count);
+            }
+            is_wanted
+        };
+        self.subscriptions().visit_counts(scope.kind, &scope.text, &mut add);
+        self.outgoing.lock().census.visit_counts(scope.kind, &scope.text, &mut add);
+        counts
     }
 
     /// Returns whether this node is a new master to which uncounted subscribers may still return.
@@ -122,7 +154,7 @@ impl Broker {
         let mut incoming = self.incoming.lock();
         let result = work(&mut incoming, local);
         incoming.deliver_ready(local);
-        self.is_counting.store(incoming.registrar.is_counting(), Ordering::SeqCst);
+        self.has_scopes.store(!incoming.registrar.scopes().is_empty(), Ordering::SeqCst);
         self.knows_subscribers.store(incoming.registrar.knows_subscribers(), Ordering::Relaxed);
         result
     }
@@ -201,7 +233,7 @@ impl Broker {
     /// got, unless the subscription table has counted them.
     pub(in crate::server) fn count_delivered(&self, message: &ChannelMessage) -> Option<u64> {
         let channel = (message.sharded, message.channel.clone());
-        self.outgoing.lock().delivered.as_ref().map(|it| it.get(&channel).copied().unwrap_or(0))
+        self.outgoing.lock().delivered.get(&channel).copied().unwrap_or(Some(0))
     }
 
     /// Publishes on all nodes without asking for acknowledgements. Returns the number of deliveries.
@@ -235,21 +267,28 @@ impl Broker {
             let (ballot, version) = (incoming.ballot.take(), incoming.read_version(links));
             if let Some(outgoing) = &mut outgoing {
                 outgoing.version = outgoing.version.max(version);
-                let count = || outgoing.count_channels(self.subscriptions(), &publication.items);
-                let delivered = (!incoming.registrar.is_counting()).then(count);
-                outgoing.delivered = delivered;
+                let table = incoming.summary.as_ref();
+                outgoing.delivered =
+                    outgoing.count_channels(self.subscriptions(), &publication.items, table);
                 match ballot.filter(|_| !legacy::sends_content(version, &publication.items)) {
                     Some(ballot) => outgoing.announce(links, ballot, index, false),
                     None => outgoing.send_to_interested(links, messages_in(&publication.items)),
                 }
             }
+            let used = scopes::take_used();
+            if publication.is_proposer {
+                incoming.registrar.note_needed(&used);
+            }
             let has_changed = incoming.add_entry(local, publication);
-            ballot.filter(|_| has_changed)
+            let is_for_all = |table: &Summary| table.scopes != incoming.registrar.scopes();
+            ballot
+                .filter(|_| has_changed)
+                .map(|ballot| (ballot, incoming.summary.as_ref().is_some_and(is_for_all)))
         });
         // A subscription on a replica would otherwise wait for the next heartbeat.
-        if let Some(ballot) = changed_table {
+        if let Some((ballot, is_for_all)) = changed_table {
             let mut outgoing = outgoing.unwrap_or_else(|| self.outgoing.lock());
-            outgoing.announce(links, ballot, index, !self.is_counting());
+            outgoing.announce(links, ballot, index, is_for_all);
         }
     }
 
@@ -282,8 +321,8 @@ impl Broker {
     pub fn receive(&self, from: NodeId, message: NodeMessage) {
         match message {
             NodeMessage::LoggedRequest { index } => self.resend_logged(from, index),
-            NodeMessage::WantsMessages { .. } => {
-                self.incoming.lock().registrar.note_alive(from);
+            NodeMessage::WantsMessages { is_wanted, .. } => {
+                self.incoming.lock().registrar.note_alive(from, is_wanted);
                 self.outgoing.lock().receive(&self.links, from, message);
             }
             NodeMessage::Received { .. }
@@ -302,7 +341,7 @@ impl Broker {
         if let Some(Update::Report { group, .. }) = Update::decode(report)
             && group == Group::Node(from.0)
         {
-            self.incoming.lock().registrar.note_alive(from);
+            self.incoming.lock().registrar.note_report(from);
             self.links.propose(report);
         }
     }

@@ -1,6 +1,6 @@
 //! Tells the master about the subscribers of the other nodes.
 //!
-//! Until the subscription table counts, a logged PUBLISH gets its count from here. Each node
+//! Outside of the subscription table's scopes, a logged PUBLISH gets its count from here. Each node
 //! reports the counts that have changed, in numbered messages. A master that misses one asks for all
 //! counts again, and it forgets a node that stays silent.
 

@@ -59,6 +59,8 @@ pub(super) struct Forwarded {
     /// The time of the previous check, and the value of `applied` then.
     checked: (u64, u64),
     stalled_checks: u32,
+    /// A stall of up to this time never makes the queue stuck.
+    pub lease_us: u64,
 }
 
 fn memory_bytes(messages: &[ChannelMessage]) -> usize {
@@ -105,7 +107,9 @@ impl Forwarded {
 
     /// Returns whether the subscribers should no longer wait for this node's log.
     pub fn is_stuck(&self) -> bool {
-        self.stalled_checks >= STALLED_CHECKS_MAX || self.bytes > BYTES_MAX
+        let stalled_us = u64::from(self.stalled_checks) * CHECK_EVERY_US;
+        self.stalled_checks >= STALLED_CHECKS_MAX && stalled_us > self.lease_us
+            || self.bytes > BYTES_MAX
     }
 
     /// Removes what is next, unless it must wait. Nothing waits on a node without subscribers.

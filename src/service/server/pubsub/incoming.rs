@@ -10,7 +10,7 @@ use super::history::messages_in;
 use super::interest::Interest;
 use super::legacy;
 use super::links::Links;
-use super::registrar::{Local, Registrar};
+use super::registrar::{BrokerTimes, Local, Registrar};
 use super::subscriptions::Audience;
 use crate::keyspace::subscribers::Summary;
 use crate::keyspace::{ChannelMessage, ClusterRecord, Published, V6};
@@ -27,7 +27,7 @@ pub(super) struct Incoming {
     forwarded: Forwarded,
     /// The cluster version, up to 6, and the subscription table's summary after the last applied entry.
     version: u16,
-    summary: Option<Summary>,
+    pub summary: Option<Summary>,
 }
 
 fn from_parts(messages: Vec<(bool, Bytes, Bytes)>) -> Vec<ChannelMessage> {
@@ -41,8 +41,9 @@ impl Incoming {
     }
 
     /// Begins at the present state of the store.
-    pub fn attach(&mut self, local: Local, own_id: NodeId) {
-        self.registrar.set_own_id(own_id);
+    pub fn attach(&mut self, local: Local, own_id: NodeId, times: BrokerTimes) {
+        self.registrar.attach(own_id, times);
+        self.forwarded.lease_us = times.lease_us;
         self.skip_to_store(local);
     }
 
@@ -115,7 +116,7 @@ impl Incoming {
                 Ready::Batch(batch) => deliver_batch(local, batch),
                 Ready::Entry(Entry { publication, is_from_log, summary }) => {
                     if !local.sequence.pass(&publication) {
-                        let switches = self.registrar.observe_changes(&publication.items);
+                        let switches = self.registrar.observe_changes(local, &publication.items);
                         local.sequence.add_entry(publication, is_from_log, &switches);
                     }
                     if let Some(summary) = summary {
@@ -149,8 +150,7 @@ impl Incoming {
         let own = local.subscriptions();
         self.interest
             .tick(master, own.awaits_clients(), now_us, &|to, it| local.links.send(to, it));
-        let counter = master.filter(|_| !self.registrar.is_counting());
-        let is_due = self.reporter.tick(own, counter, now_us);
+        let is_due = self.reporter.tick(own, master, now_us);
         self.report_counts(local, is_due);
         self.registrar.tick(local, now_us);
     }
@@ -174,8 +174,8 @@ impl Incoming {
             }
             NodeMessage::PublishLogged { index, .. } => {
                 self.forwarded.announce(index.0);
-                // With a table, the log itself orders subscriptions and messages.
-                if self.summary.is_none() && !local.subscriptions().awaits_clients() {
+                // The log itself orders the messages and the subscriptions of the table.
+                if !self.registrar.has_subscribers() && !local.subscriptions().awaits_clients() {
                     self.forwarded.skip_announced();
                 }
             }

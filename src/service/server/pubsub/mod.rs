@@ -4,7 +4,7 @@
 //! | Message | Route | Count | Guarantee |
 //! |---|---|---|---|
 //! | Not logged | The master sends its content (`outgoing.rs`). | The nodes' acknowledgements. | At most once. |
-//! | Logged | Each node takes it from its own log (`incoming.rs`). | The subscription table (`registrar/`). Before that counts, the nodes' latest reports (`census.rs`). | Exactly once, or the connection is closed. |
+//! | Logged | Each node takes it from its own log (`incoming.rs`). | The subscription table (`registrar/`). Outside of its scopes, the nodes' latest reports (`census.rs`). | Exactly once, or the connection is closed. |
 //! | Missed while a proxy reconnects | The master replays its history (`sequence.rs`). | As above. | As above. |
 //!
 //! `docs/internals/subscriptions.md` explains the design.

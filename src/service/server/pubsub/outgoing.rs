@@ -24,6 +24,8 @@ use super::history::messages_in;
 use super::links::Links;
 use super::sequence::Sequence;
 use super::subscriptions::Subscriptions;
+use crate::command::scopes::of_channel;
+use crate::keyspace::subscribers::Summary;
 use crate::keyspace::{ChannelMessage, Published, V5, V6};
 use crate::node::NodeMessage;
 use crate::paxos::{Ballot, Index, NodeId};
@@ -52,7 +54,7 @@ pub(super) struct Outgoing {
     pub census: Census,
     /// The deliveries for each channel of this node's last entry with messages, unless the subscription table
     /// has counted them. The flag marks a shard channel.
-    pub delivered: Option<BTreeMap<(bool, Bytes), u64>>,
+    pub delivered: BTreeMap<(bool, Bytes), Option<u64>>,
     /// The nodes that want only the messages that they must acknowledge.
     pub uninterested: HashSet<NodeId>,
     next: u64,
@@ -169,11 +171,16 @@ impl Outgoing {
         &self,
         own: &Subscriptions,
         items: &[Published],
-    ) -> BTreeMap<(bool, Bytes), u64> {
+        table: Option<&Summary>,
+    ) -> BTreeMap<(bool, Bytes), Option<u64>> {
         let mut counts = BTreeMap::new();
         for message in messages_in(items) {
             let count = || own.count_receivers(message) + self.census.count_receivers(message);
-            counts.entry((message.sharded, message.channel.clone())).or_insert_with(count);
+            let lacks =
+                |table: &Summary| !table.counts(&of_channel(message.sharded, &message.channel));
+            counts
+                .entry((message.sharded, message.channel.clone()))
+                .or_insert_with(|| table.is_none_or(lacks).then(count));
         }
         counts
     }

@@ -176,13 +176,15 @@ impl Sequence {
 
     /// Makes a client resumable whose subscriptions have just been restored. Its mailbox then has exactly the
     /// messages that follow `from`. `toggled` has the subscriptions that have begun or ended without the
-    /// proxy's knowledge, in order, each with the index of the entry at whose end that happened.
+    /// proxy's knowledge, in order, each with the index of the entry at whose end that happened. No row shows
+    /// whether the entries up to `scope_ended_at` have counted the client.
     pub(super) fn resume(
         &self,
         (client, mailbox): (u64, &Arc<Mailbox>),
         user: &[u8],
         from: Position,
         toggled: &[(u64, Name)],
+        scope_ended_at: u64,
     ) -> Result<(), NotResumed> {
         let own = Subscriptions::default();
         let mut names = mailbox.all_names();
@@ -212,6 +214,11 @@ impl Sequence {
                 delivery.set_listening(name, client, mailbox, begins(name));
             }
             delivery.post_item(item, Audience::Resumable);
+            if place <= Place::of_entry(scope_ended_at) && delivery.has_matched() {
+                return Err(NotResumed::Inexact(
+                    "a message that it missed may not have counted it",
+                ));
+            }
             if place.index < rules_since && delivery.has_matched() {
                 return Err(NotResumed::Inexact(
                     "its user has changed since a message that it missed",

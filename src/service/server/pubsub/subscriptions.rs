@@ -15,7 +15,8 @@ use parking_lot::{Mutex, MutexGuard};
 use resp::Reply;
 
 use crate::command::glob::matches_channel;
-use crate::keyspace::subscribers::Name;
+use crate::command::scopes::covers;
+use crate::keyspace::subscribers::{Name, Scope};
 use crate::keyspace::{ChannelMessage, Published};
 use crate::proxy::resumption::Position;
 use crate::server::clients::mailbox::{Kind, Mailbox, Posted, Push};
@@ -151,6 +152,31 @@ impl Subscriptions {
         for (kind, names) in Kind::ALL.into_iter().zip(&index.names) {
             let all = names.iter().filter(|it| is_for_clients(kind, it.0)).flat_map(|it| it.1);
             found.extend(all.filter(|it| !it.1.is_exempt()).map(|(id, it)| (*id, it.clone())));
+        }
+        found
+    }
+
+    /// Returns the subscriptions that `scope` covers, with their clients.
+    pub(super) fn covered_by(&self, scope: &Scope) -> Vec<(Name, u64, Arc<Mailbox>)> {
+        let (index, mut found) = (self.index.lock(), Vec::new());
+        let mut add = |kind, (name, subscribers): (&Bytes, &Subscribers)| {
+            let is_covered = covers(scope, kind, name);
+            if is_covered {
+                found.extend(
+                    subscribers
+                        .iter()
+                        .map(|(client, mailbox)| ((kind, name.clone()), *client, mailbox.clone())),
+                );
+            }
+            is_covered
+        };
+        index.names[scope.kind as usize]
+            .range(scope.text.clone()..)
+            .all(|entry| add(scope.kind, entry));
+        if scope.kind == Kind::Channel {
+            for entry in &index.names[Kind::Pattern as usize] {
+                add(Kind::Pattern, entry);
+            }
         }
         found
     }

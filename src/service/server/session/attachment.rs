@@ -34,6 +34,10 @@ pub struct Attachment {
     pub flags: Flags,
     /// Whether a write has been applied whose reply is in no frame yet.
     pub has_unsent_write: bool,
+    /// Whether the proxy leaves it to this node to keep only one batch of changes in doubt.
+    pub paces_changes: bool,
+    /// Whether the log has a batch of changes whose replies the proxy is not known to have.
+    pub has_logged_change: bool,
     pub is_irreplaceable: bool,
     /// Whether the node has ended the connection so that the proxy opens another.
     pub is_refused: bool,

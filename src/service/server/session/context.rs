@@ -13,7 +13,8 @@ use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
 use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
-use crate::keyspace::{ChannelMessage, V3, V6};
+use crate::keyspace::subscribers::Scope;
+use crate::keyspace::{ChannelMessage, V3, V6, V7};
 use crate::node::ReplySlot;
 use crate::server::backend::refusal;
 use crate::server::blocking::waiters::Awaited;
@@ -29,7 +30,7 @@ use crate::status::{NodeInfo, NodeRole};
 const READ_LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How often a request checks whether the subscription table has begun to count.
-const COUNTS_POLL_INTERVAL: Duration = Duration::from_millis(10);
+pub const COUNTS_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The result of a command handler. After `Err`, the request stays at the front of the queue and is
 /// handled again once the wait is over.
@@ -134,7 +135,13 @@ impl Context<'_> {
     /// Returns whether a script or transaction that publishes `message` must go through the log. Only the
     /// log can tell a proxy whether a message has been sent, and keep it for a proxy's subscriber.
     pub fn must_log(&self, message: &ChannelMessage) -> bool {
-        self.client.is_proxied() || self.shared.pubsub.subscriptions().reaches_resumable(message)
+        (self.client.is_proxied() || self.shared.pubsub.subscriptions().reaches_resumable(message))
+            && !self.lacks_disk_space()
+    }
+
+    /// Returns whether the rest of the disk is kept for deletions. Messages then stay out of the log.
+    pub fn lacks_disk_space(&self) -> bool {
+        matches!(self.backend.may_write(), Err(ClientRefusal::Misconf(_)))
     }
 
     /// Returns whether the connection is about to close, so that the session must not wait.
@@ -147,19 +154,25 @@ impl Context<'_> {
         self.shared.pubsub.is_attached() && self.has_cluster_version(V6)
     }
 
-    /// Opens the subscription table, and makes a request wait until it counts. The request passes if this
-    /// node cannot open the table.
-    pub fn await_counts(&self) -> Result<(), Wait> {
-        let broker = &self.shared.pubsub;
-        if broker.is_counting()
-            || !self.counts_by_table()
-            || self.is_closing()
-            || self.check_writable().is_err()
-        {
-            return Ok(());
-        }
-        broker.with_registrar(|it, local| it.open_table(local));
-        Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL)))
+    /// Makes a request wait until the subscription table counts `scopes`. The request passes if this
+    /// node cannot have them opened.
+    pub fn await_counts(&self, scopes: &[Scope]) -> Result<(), Wait> {
+        let may_open = || match self.check_writable() {
+            Ok(()) => true,
+            Err(ClientRefusal::Moved { .. }) => {
+                self.may_read_on_replica() && self.has_cluster_version(V7)
+            }
+            Err(_) => false,
+        };
+        let waits = !scopes.is_empty()
+            && self.counts_by_table()
+            && may_open()
+            && self
+                .shared
+                .pubsub
+                .with_registrar(|registrar, local| registrar.awaits(local, scopes))
+            && !self.is_closing();
+        if waits { Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL))) } else { Ok(()) }
     }
 
     /// Makes the PUBLISH of a proxy's client wait while subscribers return to a new master. They get its

@@ -7,7 +7,7 @@ use resp::Reply;
 
 use super::context::{Context, Wait};
 use super::data::legacy::PredictedCounts;
-use super::data::questions::{Asking, Inquiry, is_about_subscribers};
+use super::data::questions::{Asking, Inquiry, is_about_subscribers, scopes_for};
 use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
 use super::round::CurrentRound;
@@ -18,6 +18,7 @@ use crate::command::parse::{command_bytes, is};
 use crate::command::scripting::questions::Question;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::command::spec::Behaviour;
+use crate::keyspace::subscribers::Scope;
 use crate::keyspace::{Round, V3};
 use crate::node::TrackingClients;
 use crate::server::blocking::phases::Access;
@@ -411,10 +412,9 @@ impl Pipeline {
         inquiry.unanswered = Some(questions);
     }
 
-    /// Returns whether the batch in flight has asked about subscribers in vain.
-    pub fn lacks_counts(&self) -> bool {
-        let unanswered = self.inquiry.as_ref().and_then(|it| it.unanswered.as_ref());
-        unanswered.is_some_and(|questions| questions.iter().any(is_about_subscribers))
+    /// If the batch in flight lacks answers, returns the scopes whose counts it has asked for.
+    pub fn lacked_scopes(&self) -> Option<Vec<Scope>> {
+        self.inquiry.as_ref()?.unanswered.as_deref().map(scopes_for)
     }
 
     /// If the in-flight batch lacks answers, returns it with them, or the error that is its reply.

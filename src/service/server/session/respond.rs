@@ -58,9 +58,6 @@ impl Responder<'_> {
                 replies.into_iter().for_each(|reply| self.reply(reply));
             }
             Response::RepliesAmongMessages { earlier, mut replies } => {
-                if earlier > 0 && self.client.is_changing_subscriptions() {
-                    self.deliver_oldest(earlier);
-                }
                 self.deliver_around(earlier, &mut replies);
                 replies.into_iter().for_each(|reply| self.reply(reply));
             }
@@ -379,7 +376,7 @@ impl Responder<'_> {
     }
 
     /// Sends the oldest pending messages. [`Responder::deliver`] must follow.
-    fn deliver_oldest(&mut self, count: usize) {
+    pub fn deliver_oldest(&mut self, count: usize) {
         self.send_messages(self.client.mailbox().take_oldest(count));
     }
 

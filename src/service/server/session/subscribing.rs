@@ -1,14 +1,14 @@
 //! Holds the replies to a change of subscriptions until the log has it (`pubsub/registrar/`).
 //!
-//! Consecutive commands that all subscribe, or all unsubscribe, share that wait. Any other request waits
-//! behind them.
+//! Consecutive changes form a batch, which takes effect at one point. Any other request but PING
+//! waits behind it.
 
 use std::time::Duration;
 
 use resp::Request;
 
 use super::commands::subscribe::{needs_log, queued_change};
-use super::context::{Context, Wait};
+use super::context::{COUNTS_POLL_INTERVAL, Context, Wait};
 use super::respond::Responder;
 use super::state::SessionState;
 use super::transaction::TransactionState;
@@ -17,9 +17,11 @@ use crate::command::acl::Budget;
 use crate::command::admission::Admitted;
 use crate::command::connection::Connection;
 use crate::command::spec::{Kind, Spec};
-use crate::command::subscribers::is_query;
+use crate::command::subscribers::{is_query, scopes_of};
 use crate::command::table;
-use crate::keyspace::subscribers::Name;
+use crate::keyspace::subscribers::{Name, Scope};
+use crate::planted::{Fault, has_fault};
+use crate::proxy::protocol::Note;
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Changing;
 use crate::server::pubsub::registrar::Confirmation;
@@ -29,15 +31,16 @@ const HELD_BYTES_MAX: usize = 256 << 10;
 /// How often a waiting client of a proxy checks that its node is still the master.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-fn change_of(request: &Request) -> Option<Changing> {
-    use Connection::{PSubscribe, PUnsubscribe, SSubscribe, SUnsubscribe, Subscribe, Unsubscribe};
-    match table::find_call(&request.arguments)?.kind {
-        Kind::Connection(Subscribe | PSubscribe | SSubscribe) => Some(Changing::Subscribing),
-        Kind::Connection(Unsubscribe | PUnsubscribe | SUnsubscribe) => {
-            Some(Changing::Unsubscribing)
-        }
-        _ => None,
+/// Returns the most subscriptions that a request changes, if it can join a batch.
+fn count_changes(cx: Context, request: &Request) -> Option<usize> {
+    let spec = table::find_call(&request.arguments)?;
+    if matches!(spec.kind, Kind::Connection(Connection::Ping)) {
+        return Some(0);
     }
+    spec.changes_subscriptions().then(|| match request.arguments.len() {
+        1 => cx.client.mailbox().counts().iter().sum(),
+        length => length - 1,
+    })
 }
 
 /// Returns the refusal of a command whose change of subscriptions would wait for the log in vain.
@@ -48,24 +51,30 @@ pub fn refusal_of(cx: Context, call: Admitted) -> Option<ClientRefusal> {
     cx.backend.may_write().err().filter(|it| matches!(it, ClientRefusal::NoReplicas { .. }))
 }
 
-/// Returns whether a transaction must wait until the subscription table counts.
-pub fn awaits_table(cx: Context, transaction: &TransactionState) -> bool {
-    let broker = &cx.shared.pubsub;
-    if broker.is_counting() {
-        return false;
-    }
-    if transaction.calls(0).any(|(_, call)| is_query(call)) {
-        return true;
-    }
-    let publishes = transaction.has_queued(Spec::publishes);
+/// Makes a transaction wait until the subscription table has the scopes that it needs.
+pub fn await_table(cx: Context, transaction: &TransactionState) -> Result<(), Wait> {
+    let (broker, calls) = (&cx.shared.pubsub, || transaction.calls(0).map(|(_, call)| call));
+    let mut scopes: Vec<Scope> = calls().flat_map(scopes_of).collect();
     if transaction.has_queued(Spec::changes_subscriptions) {
-        return publishes || broker.with_registrar(|it, _| it.has_table());
+        if may_wait(cx)
+            && cx.check_writable().is_ok()
+            && broker.with_registrar(|registrar, _| registrar.has_queued(cx.client))
+        {
+            return Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL)));
+        }
+        // A script may count any of these, and they must then have changed at their place.
+        if transaction.has_queued(Spec::runs_lua) {
+            let names = calls().filter_map(queued_change);
+            scopes.extend(names.map(|((kind, name), _)| Scope::new(kind, &name, false)));
+        }
+    } else if !scopes.is_empty() && cx.counts_by_table() && !calls().any(is_query) {
+        // Only the table puts the count into a reply that the log stores.
+        let is_stored = cx.client.is_proxied() || transaction.runs_once();
+        if !is_stored && broker.with_registrar(|registrar, local| registrar.count_alone(local)) {
+            return Ok(());
+        }
     }
-    // Only the table puts the count into a reply that the log stores.
-    let is_stored = || cx.client.is_proxied() || transaction.runs_once();
-    publishes
-        && cx.counts_by_table()
-        && (is_stored() || !broker.with_registrar(|it, local| it.count_alone(local)))
+    cx.await_counts(&scopes)
 }
 
 /// Makes a transaction that only reads wait until the log has its changes of subscriptions. It then misses
@@ -77,7 +86,7 @@ pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
         return Ok(());
     }
     let may_write = state.transaction.has_queued(Spec::is_write) && cx.check_master().is_ok();
-    if !cx.shared.pubsub.is_counting() || may_write || !may_wait(cx) {
+    if !cx.shared.pubsub.has_scopes() || may_write || !may_wait(cx) {
         return Ok(());
     }
     state.pipeline.require_empty()?;
@@ -155,21 +164,31 @@ pub fn settle(cx: Context, responder: &mut Responder, next: Option<&Request>) ->
 
 fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Option<Step> {
     let (mailbox, state) = (cx.client.mailbox(), &mut *responder.state);
-    let change = mailbox.changing()?;
-    if next.and_then(change_of) == Some(change) && state.unconfirmed.len() < HELD_BYTES_MAX {
-        return None;
-    }
-    match cx.shared.pubsub.with_registrar(|it, local| it.confirm(local, cx.client)) {
-        Confirmation::Done => mailbox.end_change(),
+    let count = next
+        .and_then(|request| count_changes(cx, request))
+        .filter(|_| state.unconfirmed.len() < HELD_BYTES_MAX);
+    let confirmation = cx.shared.pubsub.with_registrar(|registrar, local| {
+        let joins = count.is_some_and(|count| registrar.may_join(cx.client, count));
+        (!joins).then(|| registrar.confirm(local, cx.client))
+    });
+    match confirmation? {
+        Confirmation::Done => (),
         Confirmation::Pending if may_wait(cx) => return Some(Step::Park(Some(POLL_INTERVAL))),
         Confirmation::Pending | Confirmation::Failed => {
             state.attachment.iter_mut().for_each(|it| it.refuse(ClientRefusal::Uncertain));
             return Some(Step::Close);
         }
     }
+    if let Some(attachment) = &mut state.attachment {
+        attachment.has_logged_change |= mailbox.changing() == Some(Changing::Submitted);
+    }
+    let Some(earlier) = mailbox.end_change() else {
+        state.attachment.iter_mut().for_each(|attachment| attachment.end_with(Note::Goodbye));
+        return Some(Step::Close);
+    };
     let replies = std::mem::take(&mut state.unconfirmed);
-    if change == Changing::Unsubscribing {
-        responder.deliver();
+    if earlier > 0 && !has_fault(Fault::RepliesOvertakeMessages) {
+        responder.deliver_oldest(earlier);
     }
     responder.out.extend_from_slice(&replies);
     responder.deliver();

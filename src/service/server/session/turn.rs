@@ -61,8 +61,8 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
         requests.clear();
         return Step::Close;
     }
-    if responder.state.pipeline.lacks_counts()
-        && let Err(Wait::Park(_, longest)) = cx.await_counts()
+    if let Some(scopes) = responder.state.pipeline.lacked_scopes()
+        && let Err(Wait::Park(_, longest)) = cx.await_counts(&scopes)
     {
         return Step::Park(longest);
     }

@@ -199,7 +199,13 @@ impl Server {
         );
         let backend = Arc::new(backend.with_settings(settings.clone()));
         if !options.membership.own().is_witness() {
-            super::events::attach_broker(&shared, node.handle(), options.membership.own_id());
+            let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
+            super::events::attach_broker(
+                &shared,
+                node.handle(),
+                options.membership.own_id(),
+                times,
+            );
         }
         master_events.attach(backend.clone(), shared.clone());
         loaded.mode.apply(&shared, &backend).await?;

@@ -261,6 +261,11 @@ impl PeerLinks {
                     let propose = move || receiver.pubsub.receive_report(from, &report);
                     shared.relay.run_for_message(frame.len(), propose);
                 }
+                Some(PeerMessage::Scopes { reported, needed }) => {
+                    let receiver = shared.clone();
+                    let record = move || events::receive_scopes(&receiver, from, reported, &needed);
+                    shared.relay.run_for_message(frame.len(), record);
+                }
                 Some(PeerMessage::Node(NodeMessage::HasUsers)) => {
                     let receiver = shared.clone();
                     shared

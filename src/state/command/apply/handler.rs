@@ -25,6 +25,9 @@ use crate::store::StoreError;
 /// measured.
 const LIBRARY_LOAD_STEPS: u64 = 40_000;
 
+const SCOPE_ENDED: &str =
+    "TRYAGAIN the cluster stopped counting these subscribers while the transaction waited";
+
 impl Applying<'_> {
     /// Runs a command. It asks for a rollback if it hits a limit, or returns an error after it has
     /// changed data.
@@ -91,7 +94,7 @@ impl Applying<'_> {
         let disabled = v4_options::disabled(&call.args, keyspace.rules());
         let args = disabled.as_deref().unwrap_or(&call.args);
         let action = match subscribers::is_query(admitted) {
-            true => subscribers::action_of_query(&keyspace.view())?,
+            true => subscribers::action_of_query(&keyspace.view(), admitted)?,
             false => admitted.action(),
         };
         let mut outcome = match action {
@@ -115,6 +118,9 @@ impl Applying<'_> {
             }
             Action::Connection(_) if is_time && keyspace.rules().times_items => {
                 Ok(self.scripts.time(keyspace.clock()))
+            }
+            Action::Connection(Connection::PubSub) if keyspace.rules().has_subscription_scopes => {
+                Err(Failure::Limit(Reply::error(SCOPE_ENDED)))
             }
             Action::Connection(_) => {
                 let message = admitted.message().ok_or_else(|| unknown(call))?;

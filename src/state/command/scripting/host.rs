@@ -25,8 +25,8 @@ use crate::command::parse::{
     NOT_AN_INTEGER, check_command, command_bytes, integer, parse_db_below, wrong_arity,
 };
 use crate::command::spec::{Behaviour, Spec};
-use crate::command::subscribers;
 use crate::command::users::Caller;
+use crate::command::{scopes, subscribers};
 use crate::keyspace::{ChannelMessage, Meter, Quota, ReplicatedClock, Rules, ScriptLimits, View};
 use crate::lua::{Host, KillCheck, Stopped};
 use crate::planted::{Bug, noise};
@@ -144,7 +144,7 @@ fn ask(
     Some((answer, steps))
 }
 
-/// Returns the reply to a PUBLISH whose script reads it. Without a subscription table, the node is asked.
+/// Returns the reply to a PUBLISH whose script reads it. Outside of the table's scopes, it asks.
 fn count_receivers(
     view: &View,
     scripts: &ScriptState,
@@ -152,6 +152,7 @@ fn count_receivers(
 ) -> Result<Reply, StoreError> {
     if let Some(count) = subscribers::count_receivers(view, message)? {
         scripts.note_count();
+        scopes::note_used(&scopes::of_channel(message.sharded, &message.channel));
         return Ok(count);
     }
     let ask = || questions::ask(&questions::of_count(message.sharded, message.channel.clone()));
@@ -309,7 +310,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
         self.context.scripts().note_use(Some(self.context.selected()), call);
         let rules = self.context.rules();
         let action = match subscribers::is_query(call) {
-            true => subscribers::action_of_query(&self.context.view())?,
+            true => subscribers::action_of_query(&self.context.view(), call)?,
             false => call.action(),
         };
         let outcome = match action {
@@ -579,7 +580,7 @@ impl Admitting for OnView<'_, '_> {
             }
         }
         let action = match subscribers::is_query(call) {
-            true => subscribers::action_of_query(self.context),
+            true => subscribers::action_of_query(self.context, call),
             false => Ok(call.action()),
         };
         match action.map_err(|it| self.stop(StopReason::Failed(it.into())))? {

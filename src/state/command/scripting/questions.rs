@@ -9,8 +9,8 @@
 //! | `SCAN cursor` | The position of a cursor of the node, or null |
 //! | `IDLETIME space key`, `FREQ space key` | The reply of that subcommand of `OBJECT`. From cluster version 6 on, an idle time comes with the log index up to which it includes the writes. |
 //!
-//! From cluster version 6 on, the master answers no question about subscribers. It opens the subscription
-//! table instead (`command/subscribers.rs`), and scripts no longer ask.
+//! From cluster version 6 on, the master answers no question about subscribers. It opens a scope
+//! of the subscription table instead (`command/subscribers.rs`), which the next attempt reads.
 //!
 //! A question without an answer gets an empty reply, and the script continues, so that one attempt
 //! finds as many questions as possible. That attempt is discarded. The session adds the answers and

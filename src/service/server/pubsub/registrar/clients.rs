@@ -5,10 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::roster::Subscriber;
-use super::{GRACE_US, Local, Registrar};
+use super::roster::{CHANGES_MAX, Purpose, Subscriber, toggle};
+use super::{Local, Registrar, covering};
+use crate::command::scopes::covers;
 use crate::keyspace::subscribers::{
-    Change, Edit, Group, Kind, Name, Span, TransactionChange, stored_name,
+    Change, Edit, Group, Kind, Name, ScopeState, Span, TransactionChange, stored_name,
 };
 use crate::planted::{Fault, has_fault};
 use crate::proxy::resumption::{Place, Position};
@@ -59,26 +60,65 @@ impl Registrar {
         }
     }
 
-    /// Returns whether a client has or had subscriptions in the table.
+    /// Returns whether a client has rows in the table.
     pub fn knows(&self, client: &ClientState) -> bool {
         let (group, id) = self.id_of(client.id(), client.mailbox());
         self.rosters.get(&group).is_some_and(|it| it.subscribers.contains_key(&id))
     }
 
-    /// Reports subscriptions that a client already has.
-    pub(super) fn add_missing(&mut self, client: u64, mailbox: &Arc<Mailbox>, names: Vec<Name>) {
+    /// Reports those subscriptions of a client that the table covers but lacks.
+    pub(super) fn add_missing(
+        &mut self,
+        client: u64,
+        mailbox: &Arc<Mailbox>,
+        names: impl IntoIterator<Item = Name>,
+    ) {
         let (group, id) = self.id_of(client, mailbox);
-        let roster = self.roster(group);
-        for name in names.into_iter().filter(|it| is_for_clients(it.0, &it.1)) {
-            let new = || Subscriber::new(client, mailbox);
-            let missing = roster.count_queued(id) + 1;
-            roster.subscribers.entry(id).or_insert_with(new).missing = missing;
-            roster.push(id, name, Edit::Add);
+        for name in names {
+            if !self.needs_log(mailbox, name.0, &name.1)
+                || !mailbox.has_submitted(&name)
+                || mailbox.is_cut_off()
+            {
+                continue;
+            }
+            let roster = self.roster(group);
+            let known = roster.enroll(id, client, mailbox);
+            if !known.active.contains(&name) && !known.unclaimed.contains(&name) {
+                roster.push(id, name, Edit::Add, Purpose::Scope);
+            }
         }
     }
 
-    /// Begins or ends a subscription. If that needs the log, the mailbox is [`Changing`] afterwards, and
-    /// the session must hold its replies until [`Registrar::confirm`] succeeds.
+    /// Begins a batch of changes if any of `names` needs the log. The session must then hold its
+    /// replies until [`Registrar::confirm`] succeeds.
+    pub fn begin_batch<'a>(
+        &self,
+        client: &ClientState,
+        mut names: impl Iterator<Item = (Kind, &'a Bytes)>,
+    ) {
+        let mailbox = client.mailbox_for_subscribing();
+        if mailbox.holds_messages() || names.any(|(kind, name)| self.needs_log(mailbox, kind, name))
+        {
+            mailbox.set_changing(Some(Changing::Collecting));
+        }
+    }
+
+    /// Returns whether a command with `count` changes may join a client's batch.
+    pub fn may_join(&self, client: &ClientState, count: usize) -> bool {
+        let mailbox = client.mailbox();
+        let ((group, id), changed) = (self.id_of(client.id(), mailbox), mailbox.changed());
+        let known = self.rosters.get(&group).and_then(|roster| roster.subscribers.get(&id));
+        // A later command must not cancel a change that has already taken effect.
+        let claims_all = known.is_some_and(|known| {
+            (mailbox.is_withheld() || !known.unclaimed.is_empty())
+                && known.unclaimed.is_subset(&changed)
+        });
+        mailbox.changing() == Some(Changing::Collecting)
+            && changed.len() + count <= CHANGES_MAX
+            && !claims_all
+    }
+
+    /// Begins or ends a subscription, at once or in the batch of [`Registrar::begin_batch`].
     pub fn change(
         &mut self,
         local: Local,
@@ -87,7 +127,7 @@ impl Registrar {
         subscribes: bool,
     ) {
         let (client, mailbox) = (client.id(), client.mailbox_for_subscribing());
-        if !self.needs_log(mailbox, kind, name) {
+        if mailbox.changing().is_none() {
             return match subscribes {
                 true => local.subscriptions().subscribe(kind, name, client, mailbox),
                 false => local.subscriptions().unsubscribe(kind, name, client, mailbox),
@@ -96,45 +136,67 @@ impl Registrar {
         if mailbox.has(kind, name) == subscribes {
             return;
         }
-        let is_first = mailbox.changing().is_none();
-        mailbox.begin_change(if subscribes {
-            Changing::Subscribing
-        } else {
-            Changing::Unsubscribing
-        });
-        if mailbox.is_cut_off() {
-            return;
-        }
         let name = (kind, Bytes::copy_from_slice(name));
         if subscribes {
             mailbox.add(kind, name.1.clone());
         } else if mailbox.remove(kind, &name.1) && has_fault(Fault::UnsubscribedBeforeLog) {
             local.subscriptions().set_listening(&name, client, mailbox, false);
         }
-        let (group, id) = self.id_of(client, mailbox);
+        toggle(&mut mailbox.changed(), name);
+    }
+
+    /// Queues a client's batch. Returns false if it has taken effect without the table.
+    fn submit(&mut self, local: Local, client: u64, mailbox: &Arc<Mailbox>) -> bool {
+        let ((group, id), now_us) = (self.id_of(client, mailbox), self.now_us);
+        let describe = |name: &Name| {
+            let is_logged = self.needs_log(mailbox, name.0, &name.1);
+            let purpose = if is_logged { Purpose::Requested } else { Purpose::Unlogged };
+            (name.clone(), edit_of(group, mailbox.has(name.0, &name.1)), purpose)
+        };
+        let changed = mailbox.changed().clone();
+        let changes: Vec<_> = changed.iter().map(describe).collect();
         let roster = self.roster(group);
-        let subscriber =
-            roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
-        let mut outdated =
-            if is_first { std::mem::take(&mut subscriber.ended) } else { Vec::new() };
-        outdated.retain(|it| !subscriber.unclaimed.contains_key(it));
-        let edit = edit_of(group, subscribes);
-        if edit == Edit::End {
-            subscriber.ended.push(name.clone());
+        let known = roster.enroll(id, client, mailbox);
+        let (claimed, mut changes): (Vec<_>, Vec<_>) =
+            changes.into_iter().partition(|(name, ..)| known.unclaimed.remove(name));
+        let needs_log = changes.iter().any(|(.., purpose)| *purpose == Purpose::Requested);
+        let uses_table = needs_log || !claimed.is_empty() || mailbox.is_withheld();
+        known.has_transaction = false;
+        // The proxy has the replies to the previous batch, so its ended rows are no longer needed.
+        let mut outdated = Vec::new();
+        if uses_table {
+            known.changed_us = now_us;
+            outdated.extend(known.ended.difference(&changed).cloned());
+            outdated.retain(|name| !known.unclaimed.contains(name));
         }
-        if !subscriber.claim(&name) {
-            roster.push(id, name, edit);
-        } else if subscriber.unclaimed.is_empty() {
+        if known.unclaimed.is_empty() {
             roster.deadlines_us.remove(&id);
             mailbox.withhold(false);
-            if !subscribes && !roster.has_queued(id) {
-                // The index forgets a resumable subscriber only once its mailbox has no name.
-                local.subscriptions().set_listening(&name, client, mailbox, false);
-            }
         }
-        for name in outdated.into_iter().filter(|it| !mailbox.has(it.0, &it.1)) {
-            roster.push(id, name, Edit::Delete);
+        if needs_log {
+            roster.push_batch(id, std::mem::take(&mut changes));
         }
+        // The index forgets a resumable subscriber only once its mailbox has no name.
+        let mut delivery = local.subscriptions().begin_delivery();
+        for (name, edit, _) in
+            changes.iter().chain(claimed.iter().filter(|_| !roster.has_queued(id)))
+        {
+            delivery.set_listening(name, client, mailbox, *edit == Edit::Add);
+        }
+        drop(delivery);
+        for (name, ..) in claimed.into_iter().filter(|(.., purpose)| *purpose == Purpose::Unlogged)
+        {
+            roster.push(id, name, Edit::Delete, Purpose::Scope);
+        }
+        outdated.into_iter().for_each(|name| roster.push(id, name, Edit::Delete, Purpose::Cleanup));
+        roster.forget_if_unused(id);
+        uses_table
+    }
+
+    /// Returns whether a report has yet to change a client's rows. A transaction could overtake it.
+    pub fn has_queued(&self, client: &ClientState) -> bool {
+        let (group, id) = self.id_of(client.id(), client.mailbox());
+        self.rosters.get(&group).is_some_and(|roster| roster.has_queued(id))
     }
 
     /// Returns a change as a logged transaction holds it, if it belongs there. [`Registrar::change`] must
@@ -146,14 +208,11 @@ impl Registrar {
         subscribes: bool,
     ) -> Option<TransactionChange> {
         let (client, mailbox) = (client.id(), client.mailbox_for_subscribing());
-        if !self.is_counting() || !self.needs_log(mailbox, name.0, &name.1) {
+        if !self.needs_log(mailbox, name.0, &name.1) {
             return None;
         }
         let (group, id) = self.id_of(client, mailbox);
-        self.roster(group)
-            .subscribers
-            .entry(id)
-            .or_insert_with(|| Subscriber::new(client, mailbox));
+        self.roster(group).enroll(id, client, mailbox).has_transaction = true;
         let change = Change { subscriber: id, name, edit: edit_of(group, subscribes) };
         Some(TransactionChange { group, change })
     }
@@ -167,8 +226,8 @@ impl Registrar {
         (kind, name): (Kind, &[u8]),
         subscribes: bool,
     ) -> bool {
-        let (client, mailbox, now_us) =
-            (client.id(), client.mailbox_for_subscribing(), self.now_us);
+        let (client, mailbox) = (client.id(), client.mailbox_for_subscribing());
+        let deadline_us = self.now_us + self.times.grace_us();
         if !self.needs_log(mailbox, kind, name)
             || mailbox.has(kind, name) == subscribes
             || mailbox.is_cut_off()
@@ -177,29 +236,35 @@ impl Registrar {
         }
         let (group, id) = self.id_of(client, mailbox);
         let (roster, name) = (self.roster(group), (kind, Bytes::copy_from_slice(name)));
-        roster.deadlines_us.insert(id, now_us + GRACE_US);
+        roster.deadlines_us.insert(id, deadline_us);
         mailbox.withhold(true);
-        let subscriber =
-            roster.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox));
-        let is_new = subscriber.unclaimed.insert(name.clone(), 1).is_none();
+        let is_new = roster.enroll(id, client, mailbox).unclaimed.insert(name.clone());
         if is_new {
-            roster.push(id, name, edit_of(group, subscribes));
+            roster.push(id, name, edit_of(group, subscribes), Purpose::Requested);
         }
         is_new
     }
 
-    fn needs_log(&self, mailbox: &Mailbox, kind: Kind, name: &[u8]) -> bool {
-        self.summary.is_some() && !mailbox.is_exempt() && is_for_clients(kind, name)
+    /// Returns whether a change of this subscription goes through the log.
+    pub fn needs_log(&self, mailbox: &Mailbox, kind: Kind, name: &[u8]) -> bool {
+        covering(self.scopes(), kind, name).next().is_some()
+            && !mailbox.is_exempt()
+            && is_for_clients(kind, name)
     }
 
     /// Sends a client's changes to the log, and returns whether they have taken effect.
     pub fn confirm(&mut self, local: Local, client: &ClientState) -> Confirmation {
+        let mailbox = client.mailbox();
+        if mailbox.changing() == Some(Changing::Collecting) && !mailbox.is_cut_off() {
+            if !self.submit(local, client.id(), mailbox) {
+                return Confirmation::Done;
+            }
+            mailbox.set_changing(Some(Changing::Submitted));
+        }
         self.advance(local);
-        let (group, id) = self.id_of(client.id(), client.mailbox());
-        if client.mailbox().is_cut_off() {
+        if mailbox.is_cut_off() {
             Confirmation::Failed
-        } else if self.roster(group).has_queued(id) && !has_fault(Fault::SubscriptionConfirmedEarly)
-        {
+        } else if self.has_queued(client) && !has_fault(Fault::SubscriptionConfirmedEarly) {
             Confirmation::Pending
         } else {
             Confirmation::Done
@@ -210,12 +275,16 @@ impl Registrar {
     pub fn leave(&mut self, local: Local, client: &ClientState, departure: Departure) {
         let (client, mailbox, now_us) = (client.id(), client.mailbox(), self.now_us);
         local.subscriptions().unsubscribe_all(client, mailbox);
+        let changed = std::mem::take(&mut *mailbox.changed());
+        for name in &changed {
+            local.subscriptions().set_listening(name, client, mailbox, false);
+        }
         let (group, id) = self.id_of(client, mailbox);
         let Some(roster) = self.rosters.get_mut(&group) else { return };
         let own = roster.subscribers.get_mut(&id).filter(|it| Arc::ptr_eq(&it.mailbox, mailbox));
         let Some(subscriber) = own else { return };
-        (subscriber.is_absent, subscriber.missing) = (true, 0);
-        for name in &subscriber.rows {
+        subscriber.is_absent = true;
+        for name in subscriber.rows() {
             local.subscriptions().set_listening(name, client, mailbox, false);
         }
         match (group, departure) {
@@ -223,7 +292,7 @@ impl Registrar {
                 roster.deadlines_us.insert(id, now_us + RECONNECT_US);
             }
             (Group::Proxies, Departure::Temporary) => {
-                roster.deadlines_us.insert(id, now_us + GRACE_US);
+                roster.deadlines_us.insert(id, now_us + self.times.grace_us());
             }
             _ => roster.remove(local, id, Edit::Delete),
         }
@@ -234,13 +303,11 @@ impl Registrar {
     pub fn resume_without_position(&mut self, client: &ClientState) -> Result<(), NotResumed> {
         let mailbox = client.mailbox();
         mailbox.end_resumable();
-        if self.is_counting() && client.is_subscribed() {
+        if mailbox.all_names().iter().any(|name| counted_after(self.scopes(), name).is_some()) {
             return Err(NotResumed::Inexact("its proxy runs 0.3.0"));
         }
         mailbox.set_exempt(false);
-        if self.summary.is_some() {
-            self.add_missing(client.id(), mailbox, mailbox.all_names());
-        }
+        self.add_missing(client.id(), mailbox, mailbox.all_names());
         Ok(())
     }
 
@@ -255,7 +322,7 @@ impl Registrar {
     ) -> Result<(), NotResumed> {
         let (id, mailbox, start) = (client.id(), client.mailbox(), local.sequence.start());
         let spans = self.read_spans(local, id)?;
-        if let Some(since) = subscribing_since.filter(|_| self.is_counting())
+        if let Some(since) = subscribing_since.filter(|_| self.summary.is_some())
             && since < local.links.read(|it| it.abandoned_at()).ok_or(NotResumed::Behind)?
         {
             return Err(NotResumed::Inexact("its unconfirmed SUBSCRIBE may have been counted"));
@@ -265,19 +332,17 @@ impl Registrar {
             mailbox.set_exempt(false);
             return Ok(());
         }
-        if self.has_counted_alone && spans.is_empty() {
-            // With the table, its next subscriptions survive a reconnection.
-            self.open_table(local);
+        if from.is_some_and(|from| Some(from.entry) <= self.counted_alone_at) {
             return Err(NOT_COUNTED);
         }
         let mailbox = client.mailbox_for_subscribing();
-        let counts_after = self.summary.as_ref().and_then(|it| it.counts_after);
-        let Comparison { subscriber, toggled, missing } =
-            compare(client, spans, from, counts_after)?;
+        let Comparison { mut subscriber, toggled, uncovered } =
+            compare(client, spans, from, self.scopes())?;
         let first = toggled.first().map(|(index, _)| *index);
         let at = |entry| Position { entry, direct: Place::of_entry(entry), ..start };
         let from = from.or(first.map(at)).unwrap_or(start);
-        if let Err(error) = local.sequence.resume((id, mailbox), user, from, &toggled) {
+        let ended_at = self.last_end_of_scope(mailbox, from.entry);
+        if let Err(error) = local.sequence.resume((id, mailbox), user, from, &toggled, ended_at) {
             toggled
                 .iter()
                 .for_each(|it| local.subscriptions().set_listening(&it.1, id, mailbox, false));
@@ -290,13 +355,28 @@ impl Registrar {
         if self.summary.is_some() {
             // No message may precede the reply to its SUBSCRIBE.
             mailbox.withhold(toggled.iter().any(|(_, it)| !mailbox.has(it.0, &it.1)));
+            subscriber.changed_us = now_us;
+            let deadline_us = now_us + self.times.grace_us();
             let roster = self.roster(Group::Proxies);
             roster.subscribers.insert(id, subscriber);
             roster.deadlines_us.remove(&id);
-            roster.deadlines_us.extend(first.map(|_| (id, now_us + GRACE_US)));
-            self.add_missing(id, mailbox, missing);
+            roster.deadlines_us.extend(first.map(|_| (id, deadline_us)));
+            for name in uncovered {
+                roster.push(id, name, Edit::Delete, Purpose::Scope);
+            }
+            roster.forget_if_unused(id);
+            self.add_missing(id, mailbox, mailbox.all_names());
         }
         Ok(())
+    }
+
+    /// Returns the last index after `since` at which a scope of a client's subscriptions ended, or 0.
+    fn last_end_of_scope(&self, mailbox: &Mailbox, since: u64) -> u64 {
+        let names = mailbox.all_names();
+        let mut recent = self.ended_scopes.iter().rev().take_while(|(index, _)| *index > since);
+        let found =
+            recent.find(|(_, scope)| names.iter().any(|(kind, name)| covers(scope, *kind, name)));
+        found.map_or(0, |(index, _)| *index)
     }
 
     /// Returns the rows of a proxy's client, once its last connection's changes have taken effect.
@@ -322,41 +402,45 @@ struct Comparison {
     subscriber: Subscriber,
     /// The logged changes whose replies the proxy lacks, in order, with their log indexes.
     toggled: Vec<(u64, Name)>,
-    /// The subscriptions without rows.
-    missing: Vec<Name>,
+    /// The rows whose scopes have ended.
+    uncovered: Vec<Name>,
+}
+
+/// Returns the index after which the entries have counted by a subscription's row.
+fn counted_after(scopes: &[ScopeState], (kind, name): &Name) -> Option<u64> {
+    let indexes = covering(scopes, *kind, name).filter_map(|state| state.counts_after);
+    indexes.min().filter(|_| is_for_clients(*kind, name))
 }
 
 fn compare(
     client: &ClientState,
     mut spans: BTreeMap<Name, Span>,
     from: Option<Position>,
-    counts_after: Option<u64>,
+    scopes: &[ScopeState],
 ) -> Result<Comparison, NotResumed> {
     let mut subscriber = Subscriber::new(client.id(), client.mailbox());
-    let (mut toggled, mut missing) = (Vec::new(), Vec::new());
-    let counts_after = counts_after.filter(|_| !has_fault(Fault::ReturningSubscriberNotCounted));
-    let needed_after = counts_after.map(|index| index.max(from.map_or(0, |it| it.entry)));
-    for name in client.mailbox().all_names().into_iter().filter(|it| is_for_clients(it.0, &it.1)) {
+    let is_uncovered = |name: &&Name| covering(scopes, name.0, &name.1).next().is_none();
+    let uncovered: Vec<Name> = spans.keys().filter(is_uncovered).cloned().collect();
+    spans.retain(|name, _| uncovered.binary_search(name).is_err());
+    let mut toggled = Vec::new();
+    for name in client.mailbox().all_names() {
+        let needed_after = counted_after(scopes, &name)
+            .filter(|_| !has_fault(Fault::ReturningSubscriberNotCounted))
+            .map(|index| index.max(from.map_or(0, |from| from.entry)));
         match spans.remove(&stored_name(&name)) {
             Some(span) if needed_after.is_none_or(|index| span.after <= index) => {
-                toggled.extend(span.last.map(|index| (index, name.clone())));
-                subscriber.rows.insert(name);
+                subscriber.note(&name, edit_of(Group::Proxies, span.last.is_none()));
+                toggled.extend(span.last.map(|index| (index, name)));
             }
-            None if counts_after.is_none() => missing.push(name),
+            None if needed_after.is_none() => (),
             _ => return Err(NOT_COUNTED),
         }
     }
-    let has_ended_any = !toggled.is_empty();
     for (name, span) in spans {
-        match span.last {
-            Some(_) => subscriber.ended.push(name.clone()),
-            // The messages would have to precede one reply and follow another.
-            None if has_ended_any => return Err(NOT_COUNTED),
-            None => toggled.push((span.after, name.clone())),
-        }
-        subscriber.rows.insert(name);
+        subscriber.note(&name, edit_of(Group::Proxies, span.last.is_none()));
+        toggled.extend(span.last.is_none().then_some((span.after, name)));
     }
     toggled.sort_unstable();
-    subscriber.unclaimed = toggled.iter().map(|(_, name)| (name.clone(), 1)).collect();
-    Ok(Comparison { subscriber, toggled, missing })
+    subscriber.unclaimed = toggled.iter().map(|(_, name)| name.clone()).collect();
+    Ok(Comparison { subscriber, toggled, uncovered })
 }

@@ -1,48 +1,85 @@
 //! Keeps this node's subscriptions in step with the subscription table
 //! ([`crate::keyspace::subscribers`]).
 //!
-//! Without a table, a subscription changes at once. With one, the change goes through the log, and this
-//! node starts or stops the delivery when it has applied that entry. The client's reply waits until then.
+//! A subscription that no scope covers changes at once. Any other change goes through the log, and
+//! this node starts or stops the delivery when it has applied that entry. The reply waits until then.
 //!
-//! Invariant: once the table counts, a connected subscriber gets a logged message exactly if the table had
-//! its subscription at that point. A subscriber for which that may not hold is closed. Timeouts decide only
-//! which subscribers are closed, and how long those that have gone are still counted.
+//! Invariant: while a scope counts, a connected subscriber gets a logged message of that scope exactly
+//! if the table had its subscription at that point. A subscriber for which that may not hold is closed.
+//! Timeouts decide only which subscribers are closed, and how long those that have gone are counted.
 //!
-//! `clients.rs` has what sessions call, and `roster.rs` the reports of one group.
+//! `clients.rs` has what sessions call, `roster.rs` the reports of one group, and `demand.rs` opens
+//! and ends the scopes.
 
 mod clients;
+mod demand;
 mod roster;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
 pub(in crate::server) use self::clients::{Confirmation, Departure};
+use self::demand::Demand;
 use self::roster::Roster;
 use super::links::Links;
 use super::sequence::{Sequence, Switch};
 use super::subscriptions::Subscriptions;
+use crate::command::scopes::covers;
 use crate::keyspace::Published;
-use crate::keyspace::subscribers::{Group, Summary, TransactionChange, Update};
+use crate::keyspace::subscribers::{Group, Kind, Scope, ScopeState, Summary, TransactionChange};
 use crate::node::{PeerMessage, Role, Status};
 use crate::paxos::{Ballot, NodeId};
 use crate::planted::{Fault, has_fault};
 use crate::proxy::resumption::PUBLISH_DELAY_US_MAX;
 
-/// The master counts the subscribers of a silent node, and those that a proxy has yet to bring back, for
-/// this long.
-const GRACE_US: u64 = 5_000_000;
-/// Each subscriber that returns to a new master extends the wait for the others, up to this time.
-const RETURN_US_MAX: u64 = 6 * GRACE_US;
-/// A new master starts the counting only after this time, in which proxies bring their subscribers.
-const SETTLE_US: u64 = 1_000_000;
-/// Without the table, a new master delays PUBLISH until no subscriber has returned for this long.
+/// A running node reports to the master within this time.
+const REPORT_GAP_US: u64 = 2_000_000;
+/// A new master delays an uncounted PUBLISH until no subscriber has returned for this long.
 const QUIET_US: u64 = 300_000;
-/// The start of the counting does not wait for a node that has been silent for this long.
-const SILENT_US: u64 = 3_000_000;
 /// A longer time between two ticks counts as this much, because this process was then paused.
 const TICK_US_MAX: u64 = 1_000_000;
-/// The master repeats an update of its own after this time.
-const REPEAT_US: u64 = 500_000;
+/// So many ended scopes are remembered for the subscribers that return late.
+const ENDED_SCOPES_MAX: usize = 1024;
+
+/// The times on which the timeouts of subscribers depend.
+#[derive(Clone, Copy, Default)]
+pub struct BrokerTimes {
+    /// The cluster's lease. A shorter pause of a node closes no subscriber.
+    pub lease_us: u64,
+    /// How often the master ends the scopes that no request has needed since the last time.
+    pub review_us: u64,
+    /// How long a new scope waits for the subscribers that proxies bring to a new master, and for
+    /// a node that has had none.
+    pub settle_us: u64,
+}
+
+impl BrokerTimes {
+    /// Returns the times for a cluster with this lease.
+    pub fn for_lease(lease: Duration) -> BrokerTimes {
+        BrokerTimes {
+            lease_us: lease.as_micros() as u64,
+            review_us: 10_000_000,
+            settle_us: 1_000_000,
+        }
+    }
+
+    /// Returns for how long a node that is only paused can be silent.
+    fn pause_us(self) -> u64 {
+        self.lease_us.max(1_000_000) + REPORT_GAP_US
+    }
+
+    /// Returns for how long the master counts the subscribers of a silent node, and those that a
+    /// proxy has yet to bring back.
+    fn grace_us(self) -> u64 {
+        self.pause_us().max(5_000_000)
+    }
+
+    /// Returns the limit on a wait that is extended while subscribers return or are reported.
+    fn wait_us_max(self) -> u64 {
+        6 * self.grace_us()
+    }
+}
 
 /// The parts of the broker that need no lock of it.
 #[derive(Clone, Copy)]
@@ -66,6 +103,12 @@ struct Leadership {
     /// When a proxy last brought a subscriber of an earlier connection.
     returned_us: u64,
     heard_us: BTreeMap<u8, u64>,
+    /// The nodes for which a new scope waits only briefly, because they have no subscriber to lose.
+    idle: BTreeSet<u8>,
+    /// When each node last sent a report.
+    reporting_us: BTreeMap<u8, u64>,
+    /// The revision of the scopes for which each node has reported its subscriptions.
+    reported: BTreeMap<u8, u64>,
 }
 
 impl Leadership {
@@ -80,23 +123,32 @@ pub(in crate::server) struct Registrar {
     /// It differs between nodes and between their starts.
     seed: u64,
     own_id: u8,
+    times: BrokerTimes,
     /// The table as of the last delivered entry.
     summary: Option<Summary>,
     rosters: BTreeMap<Group, Roster>,
     /// The node that logs the reports, and its ballot.
     master: Option<(NodeId, Ballot)>,
-    has_known_master: bool,
+    last_master: Option<NodeId>,
     leadership: Option<Leadership>,
     /// The time for which this process has run, on which all other times are based.
     now_us: u64,
     /// The monotonic clock at the last tick.
     ticked_us: u64,
-    /// When this node learned of the table.
-    opened_us: u64,
-    /// When the master may next propose an update of its own.
-    propose_at_us: u64,
-    /// Whether [`Registrar::count_alone`] has succeeded.
-    has_counted_alone: bool,
+    demand: Demand,
+    /// The scopes that have ended, oldest first, each with the index of its last entry.
+    ended_scopes: VecDeque<(u64, Scope)>,
+    /// The last delivered entry when [`Registrar::count_alone`] last succeeded.
+    counted_alone_at: Option<u64>,
+}
+
+/// Returns those of `scopes` that cover a subscription.
+fn covering<'a>(
+    scopes: &'a [ScopeState],
+    kind: Kind,
+    name: &'a [u8],
+) -> impl Iterator<Item = &'a ScopeState> {
+    scopes.iter().filter(move |state| covers(&state.scope, kind, name))
 }
 
 fn mix(one: u64, other: u64) -> u64 {
@@ -109,24 +161,28 @@ impl Registrar {
         Registrar { seed, ..Registrar::default() }
     }
 
-    pub(super) fn set_own_id(&mut self, NodeId(id): NodeId) {
-        (self.own_id, self.seed) = (id, mix(self.seed, id.into()));
+    pub(super) fn attach(&mut self, NodeId(id): NodeId, times: BrokerTimes) {
+        (self.own_id, self.seed, self.times) = (id, mix(self.seed, id.into()), times);
     }
 
-    pub(super) fn is_counting(&self) -> bool {
-        self.summary.as_ref().is_some_and(|it| it.counts_after.is_some())
+    pub(super) fn scopes(&self) -> &[ScopeState] {
+        self.summary.as_ref().map_or(&[], |summary| &summary.scopes)
+    }
+
+    /// Returns whether any client of this node is in the table, or on its way there.
+    pub(super) fn has_subscribers(&self) -> bool {
+        self.rosters.values().any(|roster| !roster.subscribers.is_empty())
     }
 
     pub(super) fn leads(&self) -> bool {
         self.leadership.is_some()
     }
 
-    /// Returns whether the table counts, or the proxies have had time to bring their subscribers here.
+    /// Returns whether the proxies have had time to bring their subscribers here.
     pub(super) fn knows_subscribers(&self) -> bool {
         let due_us =
             |it: &Leadership| (it.returned_us + QUIET_US).min(it.began_us + PUBLISH_DELAY_US_MAX);
-        self.is_counting()
-            || self.leadership.as_ref().is_some_and(|it| it.is_first || self.now_us >= due_us(it))
+        self.leadership.as_ref().is_some_and(|it| it.is_first || self.now_us >= due_us(it))
     }
 
     pub(super) fn awaits_subscribers(&mut self, local: Local) -> bool {
@@ -136,12 +192,7 @@ impl Registrar {
 
     fn roster(&mut self, group: Group) -> &mut Roster {
         let state = self.summary.as_ref().map(|it| it.group(group)).unwrap_or_default();
-        self.rosters.entry(group).or_insert_with(|| Roster::new(group, state))
-    }
-
-    /// Returns whether the table exists, even if it does not count yet.
-    pub fn has_table(&self) -> bool {
-        self.summary.is_some()
+        self.rosters.entry(group).or_insert_with(|| Roster::new(group, state, self.times))
     }
 
     /// Returns whether this node's deliveries are an exact count, because no other node and no proxy has
@@ -149,60 +200,84 @@ impl Registrar {
     pub fn count_alone(&mut self, local: Local) -> bool {
         let status = local.links.node.get().and_then(|node| node.status());
         let is_alone = status.is_some_and(|it| it.membership.other_ids().next().is_none())
-            && local.subscriptions().count_resumable() == 0;
-        self.has_counted_alone |= is_alone;
+            && local.subscriptions().count_resumable() == 0
+            && self.summary.as_ref().is_none_or(|summary| summary.group(Group::Proxies).rows == 0);
+        if is_alone {
+            self.counted_alone_at = Some(local.sequence.position().entry);
+        }
         is_alone
-    }
-
-    /// Opens the table, unless it exists. The cluster must have version 6.
-    pub fn open_table(&mut self, local: Local) {
-        if self.summary.is_none() {
-            self.propose(local, &Update::Open);
-        }
-    }
-
-    fn propose(&mut self, local: Local, update: &Update) {
-        if self.now_us >= self.propose_at_us {
-            self.propose_at_us = self.now_us + REPEAT_US;
-            local.links.propose(&update.encode());
-        }
     }
 
     /// Takes the changes of an entry's transactions, before its messages are delivered. Returns those that
     /// concern this node's clients, by their positions in `items`.
-    pub(super) fn observe_changes(&mut self, items: &[Published]) -> BTreeMap<usize, Switch> {
+    pub(super) fn observe_changes(
+        &mut self,
+        local: Local,
+        items: &[Published],
+    ) -> BTreeMap<usize, Switch> {
         let observe = |(position, item): (usize, &Published)| {
             let TransactionChange { group, change } = TransactionChange::at(item)?;
             let position =
                 if has_fault(Fault::LoggedChangeIgnored) { usize::MAX } else { position };
-            Some((position, self.rosters.get_mut(&group)?.observe_change(change, self.now_us)?))
+            Some((
+                position,
+                self.rosters.get_mut(&group)?.observe_change(local, change, self.now_us)?,
+            ))
         };
         items.iter().enumerate().filter_map(observe).collect()
     }
 
     /// Takes the table's summary after an entry whose messages have been delivered.
     pub(super) fn observe(&mut self, local: Local, summary: Summary) {
-        let was_counting = self.is_counting();
         for (group, roster) in &mut self.rosters {
             roster.observe(local, summary.group(*group));
         }
-        if self.summary.replace(summary).is_none() {
-            (self.opened_us, self.propose_at_us) = (self.now_us, 0);
-            self.roster(Group::Node(self.own_id));
-            self.roster(Group::Proxies);
-            for (client, mailbox) in local.subscriptions().subscribers_of_clients() {
-                self.add_missing(client, &mailbox, mailbox.all_names());
+        let revision = summary.revision;
+        let old = self.summary.replace(summary).unwrap_or_default();
+        if old.revision != revision || old.scopes != self.scopes() {
+            self.demand.observe(old.revision != revision, self.now_us);
+            self.follow_scopes(local, &old);
+        }
+        self.advance(local);
+    }
+
+    /// Makes the rows of this node's subscribers follow a change of the scopes.
+    fn follow_scopes(&mut self, local: Local, old: &Summary) {
+        let scopes = self.scopes().to_vec();
+        let is_outside = |scope: &Scope, all: &[ScopeState]| {
+            !all.iter().any(|state| state.scope.contains(scope))
+        };
+        let ended = old.scopes.iter().filter(|state| is_outside(&state.scope, &scopes));
+        let (has_shrunk, index) = (ended.clone().next().is_some(), local.sequence.position().entry);
+        self.ended_scopes.extend(ended.map(|state| (index, state.scope.clone())));
+        self.ended_scopes.drain(..self.ended_scopes.len().saturating_sub(ENDED_SCOPES_MAX));
+        let mut older = Vec::new();
+        for state in scopes.iter().filter(|state| is_outside(&state.scope, &old.scopes)) {
+            older.extend(local.subscriptions().covered_by(&state.scope));
+        }
+        for group in [Group::Node(self.own_id), Group::Proxies] {
+            let roster = self.roster(group);
+            older.extend(roster.unlogged_changes());
+            if has_shrunk && !has_fault(Fault::EndedScopeKeepsRows) {
+                roster.delete_uncovered(&scopes);
             }
         }
-        if self.is_counting() && !was_counting {
-            let close = |roster: &mut Roster| roster.drop_where(local, |_, it| it.missing > 0);
-            if let count @ 1.. = self.rosters.values_mut().map(close).sum::<usize>() {
+        if !has_fault(Fault::OlderSubscriptionNotReported) {
+            for (name, client, mailbox) in older {
+                self.add_missing(client, &mailbox, [name]);
+            }
+        }
+        let mut started = scopes;
+        started.retain(|state| state.counts_after.is_some() && !old.counts(&state.scope));
+        for roster in self.rosters.values_mut() {
+            let late: BTreeSet<u64> = roster.unreported(&started).collect();
+            if !late.is_empty() {
+                let count = roster.drop_where(local, |id, _| late.contains(&id));
                 tracing::warn!(
                     "closed {count} subscribers, because the cluster began to count subscribers before this node had reported them"
                 );
             }
         }
-        self.advance(local);
     }
 
     /// Closes all subscribers of the table.
@@ -213,9 +288,19 @@ impl Registrar {
     }
 
     /// Records that another node still serves its subscribers.
-    pub(super) fn note_alive(&mut self, NodeId(node): NodeId) {
+    pub(super) fn note_alive(&mut self, NodeId(node): NodeId, has_subscribers: bool) {
         if let Some(leadership) = &mut self.leadership {
             leadership.heard_us.insert(node, self.now_us);
+            leadership.idle.remove(&node);
+            leadership.idle.extend((!has_subscribers).then_some(node));
+        }
+    }
+
+    /// Records that another node has sent a report.
+    pub(super) fn note_report(&mut self, node: NodeId) {
+        self.note_alive(node, true);
+        if let Some(leadership) = &mut self.leadership {
+            leadership.reporting_us.insert(node.0, self.now_us);
         }
     }
 
@@ -235,13 +320,18 @@ impl Registrar {
         let (status, now_us) = (local.links.node.get()?.status()?, self.now_us);
         let own = (status.role == Role::Master).then_some(status.ballot);
         if own != self.leadership.as_ref().map(|it| it.ballot) {
-            let heard_us = BTreeMap::new();
+            self.demand = Demand::new(now_us, self.times);
+            // The last master has been silent for a lease, or has handed over and reports at once.
+            let former = self.last_master.map(|NodeId(node)| node);
             self.leadership = own.map(|ballot| Leadership {
                 ballot,
                 began_us: now_us,
-                is_first: !self.has_known_master,
+                is_first: self.last_master.is_none(),
                 returned_us: now_us,
-                heard_us,
+                heard_us: BTreeMap::new(),
+                reporting_us: BTreeMap::new(),
+                idle: former.into_iter().collect(),
+                reported: BTreeMap::new(),
             });
             // The absent subscribers may be on their way to the next master, whose sweep waits for them.
             if let Some(roster) = self.rosters.get_mut(&Group::Proxies) {
@@ -250,7 +340,7 @@ impl Registrar {
         }
         let other = status.master.filter(|it| it.0 != self.own_id);
         let master = own.map(|_| NodeId(self.own_id)).or(other).map(|it| (it, status.ballot));
-        self.has_known_master |= master.is_some();
+        self.last_master = master.map(|(node, _)| node).or(self.last_master);
         if std::mem::replace(&mut self.master, master) != master {
             self.rosters.values_mut().for_each(|roster| roster.repeat_now(now_us));
         }
@@ -259,20 +349,25 @@ impl Registrar {
 
     /// Sends the reports and updates that are due.
     fn advance(&mut self, local: Local) {
-        let Some(summary) = &self.summary else { return };
         // The master sweeps the group of a silent node.
-        for (group, state) in &summary.groups {
-            self.rosters.entry(*group).or_insert_with(|| Roster::new(*group, *state));
+        for (group, state) in self.summary.iter().flat_map(|summary| &summary.groups) {
+            self.rosters.entry(*group).or_insert_with(|| Roster::new(*group, *state, self.times));
         }
         let Some(status) = self.follow_master(local) else { return };
         let Some((master, _)) = self.master else { return };
-        let (now_us, is_counting) = (self.now_us, self.is_counting());
+        let (now_us, times) = (self.now_us, self.times);
+        // In cluster version 6, only a report tells the master that a group is complete.
+        let is_awaited = self.opening().any(|state| state.opened == 0);
         for (group, roster) in &mut self.rosters {
             let sweeps = match (*group, &self.leadership) {
                 (Group::Node(node), _) if node == self.own_id => true,
-                (Group::Node(node), Some(it)) if it.silent_us(node, now_us) >= GRACE_US => true,
+                (Group::Node(node), Some(it)) if it.silent_us(node, now_us) >= times.grace_us() => {
+                    true
+                }
                 (Group::Proxies, Some(it)) => {
-                    now_us >= (it.returned_us + GRACE_US).min(it.began_us + RETURN_US_MAX)
+                    now_us
+                        >= (it.returned_us + times.grace_us())
+                            .min(it.began_us + times.wait_us_max())
                         || has_fault(Fault::ReturningSubscriberNotCounted)
                 }
                 _ => continue,
@@ -281,7 +376,7 @@ impl Registrar {
                 roster.sweep(local);
             }
             let is_replica = self.leadership.is_none();
-            match roster.due_report(self.seed, is_replica && !is_counting, now_us) {
+            match roster.due_report(self.seed, is_replica && is_awaited, now_us) {
                 Some(report) if is_replica => {
                     local
                         .links
@@ -291,29 +386,6 @@ impl Registrar {
                 None => (),
             }
         }
-        if !is_counting && self.has_all_reports(&status) {
-            self.propose(local, &Update::StartCounting);
-        }
-    }
-
-    /// Returns whether this node is the master, and need not wait for further subscriptions.
-    fn has_all_reports(&self, status: &Status) -> bool {
-        let (Some(summary), Some(leadership)) = (&self.summary, &self.leadership) else {
-            return false;
-        };
-        let members = &status.membership;
-        let is_overdue = self.now_us >= self.opened_us.max(leadership.began_us) + GRACE_US;
-        let is_awaited = |id: NodeId| {
-            let state = summary.group(Group::Node(id.0));
-            members.get(id).is_some_and(|it| !it.is_witness())
-                && !state.is_complete
-                && leadership.silent_us(id.0, self.now_us) < SILENT_US
-                // A node that has begun to report many subscriptions gets more time.
-                && (!is_overdue || state.rows > 0 && self.now_us < self.opened_us + RETURN_US_MAX)
-        };
-        let settled_us = leadership.returned_us.min(leadership.began_us + GRACE_US) + SETTLE_US;
-        (members.count() == 1 || self.now_us >= settled_us)
-            && !members.other_ids().any(is_awaited)
-            && self.rosters.values().all(Roster::is_complete)
+        self.advance_scopes(local, &status, master);
     }
 }

@@ -8,55 +8,89 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{GRACE_US, Local};
+use super::{BrokerTimes, Local, covering};
 use crate::keyspace::subscribers::{
-    Change, Edit, Group, GroupState, Kind, Name, Update, stored_name,
+    Change, Edit, Group, GroupState, Kind, Name, ScopeState, Update, stored_name,
 };
 use crate::server::clients::mailbox::Mailbox;
 use crate::server::pubsub::sequence::Switch;
 
-/// The most changes in a report, and the most rows that one step of a sweep reads.
-const CHANGES_MAX: usize = 2048;
-/// A report ends with the name that reaches this size.
+/// A report ends with the batch that reaches so many changes, and a larger batch is divided. It is
+/// also the most rows that one step of a sweep reads.
+pub const CHANGES_MAX: usize = 2048;
+/// A report ends with the batch that reaches this size.
 const REPORT_BYTES: usize = 256 << 10;
 /// A report is repeated after this time plus half of its age.
 const REPEAT_US: u64 = 200_000;
-/// The subscribers that wait for a report are closed after this time.
-const REPORT_US_MAX: u64 = 2 * GRACE_US;
 
-/// A client that has or had subscriptions in the table.
+/// Adds `name` to a set that lacks it, and otherwise removes it.
+pub(super) fn toggle(names: &mut BTreeSet<Name>, name: Name) {
+    if !names.remove(&name) {
+        names.insert(name);
+    }
+}
+
+/// A client that has rows in the table.
+#[derive(Default)]
 pub(super) struct Subscriber {
     pub client: u64,
     pub mailbox: Arc<Mailbox>,
-    /// The names that have rows, or will have them.
-    pub rows: BTreeSet<Name>,
-    /// Those whose subscriptions have ended.
-    pub ended: Vec<Name>,
+    /// The names that the table counts once it has the queued changes.
+    pub active: BTreeSet<Name>,
+    /// The names whose rows then only say when they ended.
+    pub ended: BTreeSet<Name>,
     /// The names whose change was logged before its request, by an earlier master or for a transaction.
-    /// Each has the number of its changes.
-    pub unclaimed: BTreeMap<Name, usize>,
+    pub unclaimed: BTreeSet<Name>,
+    /// When its last batch was submitted.
+    pub changed_us: u64,
+    /// Whether a transaction may be about to change its rows.
+    pub has_transaction: bool,
     /// Whether the table has had any of its subscriptions.
     pub is_listed: bool,
-    /// How many of its queued changes the table needs to have its subscriptions from before the table.
-    pub missing: usize,
     /// Whether its connection has ended, so that only its proxy can bring it back.
     pub is_absent: bool,
 }
 
 impl Subscriber {
     pub fn new(client: u64, mailbox: &Arc<Mailbox>) -> Subscriber {
-        let (rows, ended, unclaimed, is_listed, missing, is_absent) = Default::default();
-        let mailbox = mailbox.clone();
-        Subscriber { client, mailbox, rows, ended, unclaimed, is_listed, missing, is_absent }
+        Subscriber { client, mailbox: mailbox.clone(), ..Subscriber::default() }
     }
 
-    /// Takes one change of `name` that the log already has. Returns false if there is none.
-    pub fn claim(&mut self, name: &Name) -> bool {
-        let Some((name, count)) = self.unclaimed.remove_entry(name) else { return false };
-        if count > 1 {
-            self.unclaimed.insert(name, count - 1);
-        }
-        true
+    pub fn rows(&self) -> impl Iterator<Item = &Name> {
+        self.active.iter().chain(&self.ended)
+    }
+
+    pub fn note(&mut self, name: &Name, edit: Edit) {
+        self.active.remove(name);
+        self.ended.remove(name);
+        self.active.extend((edit == Edit::Add).then(|| name.clone()));
+        self.ended.extend((edit == Edit::End).then(|| name.clone()));
+    }
+}
+
+/// Why a change is queued.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// A client has requested it, so it also starts or stops the delivery.
+    Requested,
+    /// The same outside of the scopes. It is not logged, and only waits for the rest of its batch.
+    Unlogged,
+    /// It adds or deletes a subscription whose scope has begun or ended.
+    Scope,
+    /// It deletes a row that no connected subscriber is counted by.
+    Cleanup,
+}
+
+struct Queued {
+    change: Change,
+    purpose: Purpose,
+    /// Whether it must be in the same report as the previous one.
+    is_joined: bool,
+}
+
+impl Queued {
+    fn changes_delivery(&self) -> bool {
+        matches!(self.purpose, Purpose::Requested | Purpose::Unlogged)
     }
 }
 
@@ -72,10 +106,13 @@ struct Report {
 pub(super) struct Roster {
     group: Group,
     state: GroupState,
+    grace_us: u64,
+    /// When the rows of ended subscriptions are next deleted.
+    clean_at_us: u64,
     pub subscribers: BTreeMap<u64, Subscriber>,
     /// When the subscribers that are absent or have unclaimed changes are removed.
     pub deadlines_us: BTreeMap<u64, u64>,
-    queue: VecDeque<Change>,
+    queue: VecDeque<Queued>,
     /// The number of each subscriber's changes in the queue.
     queued: BTreeMap<u64, usize>,
     in_flight: Option<Report>,
@@ -86,45 +123,111 @@ pub(super) struct Roster {
 const FIRST_ROW: (u64, Name) = (0, (Kind::Channel, Bytes::new()));
 
 impl Roster {
-    pub fn new(group: Group, state: GroupState) -> Roster {
+    pub fn new(group: Group, state: GroupState, times: BrokerTimes) -> Roster {
         let (subscribers, deadlines_us, queue, queued, in_flight) = Default::default();
         let sweep = Some(FIRST_ROW);
-        Roster { group, state, subscribers, deadlines_us, queue, queued, in_flight, sweep }
+        Roster {
+            group,
+            state,
+            grace_us: times.grace_us(),
+            clean_at_us: 0,
+            subscribers,
+            deadlines_us,
+            queue,
+            queued,
+            in_flight,
+            sweep,
+        }
     }
 
-    pub fn push(&mut self, subscriber: u64, name: Name, edit: Edit) {
-        if let (Edit::Add, Some(known)) = (edit, self.subscribers.get_mut(&subscriber)) {
-            known.rows.insert(name.clone());
+    /// Returns the subscriber `id`, which is added if it is unknown.
+    pub fn enroll(&mut self, id: u64, client: u64, mailbox: &Arc<Mailbox>) -> &mut Subscriber {
+        self.subscribers.entry(id).or_insert_with(|| Subscriber::new(client, mailbox))
+    }
+
+    /// Forgets a subscriber without rows, so that nothing that happens to the table closes it.
+    pub fn forget_if_unused(&mut self, id: u64) {
+        let is_unused =
+            |known: &Subscriber| known.rows().next().is_none() && !known.has_transaction;
+        if self.subscribers.get(&id).is_some_and(is_unused)
+            && !self.has_queued(id)
+            && !self.deadlines_us.contains_key(&id)
+        {
+            self.subscribers.remove(&id);
+        }
+    }
+
+    pub fn push(&mut self, subscriber: u64, name: Name, edit: Edit, purpose: Purpose) {
+        if purpose != Purpose::Unlogged
+            && let Some(known) = self.subscribers.get_mut(&subscriber)
+        {
+            known.note(&name, edit);
         }
         *self.queued.entry(subscriber).or_default() += 1;
-        self.queue.push_back(Change { subscriber, name, edit });
+        let change = Change { subscriber, name, edit };
+        self.queue.push_back(Queued { change, purpose, is_joined: false });
     }
 
-    pub fn count_queued(&self, subscriber: u64) -> usize {
-        self.queued.get(&subscriber).copied().unwrap_or(0)
+    /// Queues changes that take effect in one entry, unless they are too many.
+    pub fn push_batch(&mut self, subscriber: u64, changes: Vec<(Name, Edit, Purpose)>) {
+        let (first, fits) = (self.queue.len(), changes.len() <= CHANGES_MAX);
+        for (name, edit, purpose) in changes {
+            self.push(subscriber, name, edit, purpose);
+        }
+        self.queue.range_mut(first..).skip(1).for_each(|queued| queued.is_joined = fits);
     }
 
     pub fn has_queued(&self, subscriber: u64) -> bool {
         self.queued.contains_key(&subscriber)
     }
 
-    /// Returns whether the table has all subscriptions that are older than it.
-    pub fn is_complete(&self) -> bool {
-        self.subscribers.values().all(|it| it.missing == 0)
+    /// Returns the subscribers whose rows in `scopes` may differ from their deliveries.
+    pub fn unreported(&self, scopes: &[ScopeState]) -> impl Iterator<Item = u64> {
+        self.queue.iter().filter_map(move |Queued { change, purpose, .. }| {
+            let differs = matches!(purpose, Purpose::Scope | Purpose::Unlogged)
+                && covering(scopes, change.name.0, &change.name.1).next().is_some()
+                && self.subscribers.contains_key(&change.subscriber);
+            differs.then_some(change.subscriber)
+        })
+    }
+
+    /// Returns the subscriptions that are about to change without the log, with their clients.
+    pub fn unlogged_changes(&self) -> impl Iterator<Item = (Name, u64, Arc<Mailbox>)> {
+        self.queue.iter().filter(|queued| queued.purpose == Purpose::Unlogged).filter_map(
+            |queued| {
+                let known = self.subscribers.get(&queued.change.subscriber)?;
+                Some((queued.change.name.clone(), known.client, known.mailbox.clone()))
+            },
+        )
+    }
+
+    /// Deletes the rows that none of `scopes` covers. Their subscriptions continue.
+    pub fn delete_uncovered(&mut self, scopes: &[ScopeState]) {
+        self.delete_rows(Purpose::Scope, |known| {
+            let is_uncovered = |name: &&Name| covering(scopes, name.0, &name.1).next().is_none();
+            known.rows().filter(is_uncovered).cloned().collect()
+        });
+    }
+
+    /// Deletes the rows that `select` returns, except those that a client has yet to learn of.
+    fn delete_rows(&mut self, purpose: Purpose, select: impl Fn(&Subscriber) -> Vec<Name>) {
+        let mut rows = Vec::new();
+        for (id, known) in self.subscribers.iter().filter(|(_, known)| !known.is_absent) {
+            let names = select(known).into_iter().filter(|name| !known.unclaimed.contains(name));
+            rows.extend(names.map(|name| (*id, name)));
+        }
+        rows.into_iter().for_each(|(id, name)| self.push(id, name, Edit::Delete, purpose));
     }
 
     /// Forgets a subscriber, and deletes its rows by `edit`. It is closed unless it is absent.
     pub fn remove(&mut self, local: Local, id: u64, edit: Edit) {
         self.deadlines_us.remove(&id);
-        let Some(Subscriber { client, mailbox, rows, is_absent, .. }) =
-            self.subscribers.remove(&id)
-        else {
-            return;
-        };
-        if !is_absent {
-            local.subscriptions().cut_off(client, &mailbox, rows.iter().cloned());
+        let Some(known) = self.subscribers.remove(&id) else { return };
+        if !known.is_absent {
+            let names = known.rows().chain(&known.unclaimed).cloned();
+            local.subscriptions().cut_off(known.client, &known.mailbox, names);
         }
-        rows.into_iter().for_each(|name| self.push(id, name, edit));
+        known.rows().for_each(|name| self.push(id, name.clone(), edit, Purpose::Cleanup));
     }
 
     /// Closes and forgets some subscribers without a report, and leaves their rows to a new sweep.
@@ -134,10 +237,11 @@ impl Roster {
         let dropped: Vec<u64> = dropped.collect();
         dropped.iter().for_each(|id| self.remove(local, *id, Edit::Abandon));
         let unsent = self.queue.split_off(self.in_flight.as_ref().map_or(0, |it| it.count));
-        let kept = unsent.into_iter().filter(|it| self.subscribers.contains_key(&it.subscriber));
+        let kept =
+            unsent.into_iter().filter(|it| self.subscribers.contains_key(&it.change.subscriber));
         self.queue.extend(kept);
         self.queued.clear();
-        for change in &self.queue {
+        for Queued { change, .. } in &self.queue {
             *self.queued.entry(change.subscriber).or_default() += 1;
         }
         self.sweep = Some(FIRST_ROW);
@@ -159,44 +263,54 @@ impl Roster {
             }
             return;
         };
-        for Change { subscriber: id, name, edit } in self.queue.drain(..report.count) {
+        // No message may come between the changes of a batch.
+        let (mut delivery, mut finished) = (local.subscriptions().begin_delivery(), Vec::new());
+        for queued in self.queue.drain(..report.count) {
+            let Change { subscriber: id, ref name, edit } = queued.change;
             let left = self.queued.remove(&id).map_or(0, |count| count - 1);
             self.queued.extend((left > 0).then_some((id, left)));
-            let Some(it) = self.subscribers.get_mut(&id).filter(|it| !it.is_absent) else {
+            let Some(known) = self.subscribers.get_mut(&id).filter(|known| !known.is_absent) else {
                 continue;
             };
-            local.subscriptions().set_listening(&name, it.client, &it.mailbox, edit == Edit::Add);
-            (it.is_listed, it.missing) = (true, it.missing.saturating_sub(1));
-            if matches!(edit, Edit::Delete | Edit::Abandon)
-                && (!it.mailbox.has(name.0, &name.1) || it.unclaimed.contains_key(&name))
-            {
-                it.rows.remove(&name);
+            if queued.changes_delivery() {
+                delivery.set_listening(name, known.client, &known.mailbox, edit == Edit::Add);
             }
-            if left == 0 {
-                it.mailbox.connection().into_iter().for_each(|connection| connection.notify());
+            known.is_listed = true;
+            finished.extend((left == 0).then(|| (id, known.mailbox.clone())));
+        }
+        drop(delivery);
+        for (id, mailbox) in finished {
+            self.forget_if_unused(id);
+            if mailbox.holds_messages()
+                && let Some(connection) = mailbox.connection()
+            {
+                connection.notify();
             }
         }
     }
 
     /// Takes a change that a transaction has made, and returns what it means for the delivery. The
     /// subscriber is closed unless its session learns that outcome and claims the change.
-    pub fn observe_change(&mut self, change: Change, now_us: u64) -> Option<Switch> {
+    pub fn observe_change(&mut self, local: Local, change: Change, now_us: u64) -> Option<Switch> {
         let Change { subscriber: id, name, edit } = change;
+        // If the scopes have changed while the transaction waited, a report could undo its change.
+        let conflicts =
+            |queued: &Queued| queued.change.subscriber == id && queued.change.name == name;
+        if self.has_queued(id) && self.queue.iter().any(conflicts) {
+            self.remove(local, id, Edit::Abandon);
+        }
         let Some(it) = self.subscribers.get_mut(&id) else {
             self.sweep = Some(FIRST_ROW);
             return None;
         };
-        match edit {
-            Edit::Add | Edit::End => it.rows.insert(name.clone()),
-            Edit::Delete | Edit::Abandon => it.rows.remove(&name),
-        };
+        it.note(&name, edit);
         if it.is_absent {
             return None;
         }
         it.is_listed = true;
-        *it.unclaimed.entry(name.clone()).or_default() += 1;
+        toggle(&mut it.unclaimed, name.clone());
         it.mailbox.withhold(true);
-        self.deadlines_us.insert(id, now_us + GRACE_US);
+        self.deadlines_us.insert(id, now_us + self.grace_us);
         Some(Switch {
             name,
             client: it.client,
@@ -205,18 +319,28 @@ impl Roster {
         })
     }
 
-    /// Gives up the subscribers that have waited, or have been awaited, for too long.
+    /// Gives up the subscribers that have waited, or have been awaited, for too long. Also deletes
+    /// the rows of ended subscriptions, once a proxy has had time to get their replies.
     pub fn expire(&mut self, local: Local, now_us: u64) {
         let due = self.deadlines_us.iter().filter(|it| *it.1 <= now_us).map(|it| *it.0);
         for id in due.collect::<Vec<_>>() {
             self.remove(local, id, Edit::Abandon);
         }
         if let Some(report) =
-            self.in_flight.as_mut().filter(|it| now_us >= it.began_us + REPORT_US_MAX)
+            self.in_flight.as_mut().filter(|it| now_us >= it.began_us + 2 * self.grace_us)
         {
             report.began_us = now_us;
-            let waiting = self.queued.clone();
-            self.drop_where(local, |id, _| waiting.contains_key(&id));
+            let requested = self.queue.iter().filter(|queued| queued.changes_delivery());
+            let waiting: BTreeSet<u64> = requested.map(|queued| queued.change.subscriber).collect();
+            self.drop_where(local, |id, _| waiting.contains(&id));
+        }
+        if now_us >= self.clean_at_us {
+            let grace_us = self.grace_us;
+            self.clean_at_us = now_us + grace_us;
+            self.delete_rows(Purpose::Cleanup, |known| {
+                let is_idle = now_us >= known.changed_us + grace_us && !known.has_transaction;
+                known.ended.iter().take_while(|_| is_idle).cloned().collect()
+            });
         }
     }
 
@@ -230,7 +354,8 @@ impl Roster {
         let Some(mut page) = page else { return };
         self.sweep = if page.len() > CHANGES_MAX { page.pop() } else { None };
         page.retain(|(id, _)| !self.subscribers.contains_key(id));
-        page.into_iter().for_each(|(id, name)| self.push(id, name, Edit::Abandon));
+        page.into_iter()
+            .for_each(|(id, name)| self.push(id, name, Edit::Abandon, Purpose::Cleanup));
     }
 
     /// Makes the report in flight due, because the master has changed.
@@ -254,16 +379,19 @@ impl Roster {
     }
 
     fn next_report(&self, seed: u64, now_us: u64) -> Report {
-        let (mut changes, mut bytes) = (Vec::new(), 0);
-        for change in self.queue.iter().take(CHANGES_MAX) {
-            let name = stored_name(&change.name);
-            bytes += name.1.len();
-            changes.push(Change { name, ..*change });
-            if bytes >= REPORT_BYTES {
+        let (mut changes, mut bytes, mut count) = (Vec::new(), 0, 0);
+        for Queued { change, purpose, is_joined } in &self.queue {
+            if !is_joined && (count >= CHANGES_MAX || bytes >= REPORT_BYTES) {
                 break;
             }
+            count += 1;
+            if *purpose != Purpose::Unlogged {
+                let name = stored_name(&change.name);
+                bytes += name.1.len();
+                changes.push(Change { name, ..*change });
+            }
         }
-        let (group, follows, count) = (self.group, self.state.report, changes.len());
+        let (group, follows) = (self.group, self.state.report);
         let (id, is_complete) = (super::mix(seed, follows), count == self.queue.len());
         let encoded = Update::Report { group, follows, id, is_complete, changes }.encode();
         Report { id, count, encoded, began_us: now_us, due_us: now_us }

@@ -124,6 +124,9 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Cluster => cluster::cluster(cx, args),
         Connection::Sentinel => Ok(cluster::sentinel(cx, None, args)),
         Connection::Failover => Ok(failover::failover(args, backend)),
+        Connection::PubSub if matches!(place, DeniedIn::Transaction) => {
+            Ok(subscribe::pubsub_without_table(cx, args))
+        }
         Connection::PubSub => Ok(subscribe::pubsub(cx.shared.pubsub.subscriptions(), args)),
         Connection::Wait => wait::without_waiting(cx, args, false),
         Connection::WaitAof => wait::without_waiting(cx, args, true),

@@ -2,20 +2,23 @@
 //!
 //! Every node accepts them, so a subscription survives a change of master.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use resp::Reply;
 
 use super::help::{self, help, subcommand_syntax};
 use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
+use crate::command::glob::matches_channel;
 use crate::command::parse::is;
 use crate::command::subscribers::Query;
-use crate::keyspace::ChannelMessage;
 use crate::keyspace::subscribers::Name;
-use crate::server::clients::mailbox::Kind;
+use crate::server::clients::mailbox::{Changing, Kind};
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::subscriptions::Subscriptions;
+use crate::server::session::context::Context;
 
 /// Returns the kind of the subscriptions that a command changes, and whether they begin.
 fn effect_of(call: Admitted) -> (Kind, bool) {
@@ -62,6 +65,7 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
     };
     let mut replies = Vec::with_capacity(names.len().max(1));
     broker.with_registrar(|registrar, local| {
+        registrar.begin_batch(client, names.iter().chain(&all).map(|name| (kind, name)));
         for name in names.iter().chain(&all) {
             registrar.change(local, client, (kind, &name[..]), subscribes);
             replies.push(reply(Reply::Bulk(name.clone())));
@@ -75,13 +79,15 @@ pub fn change(broker: &Broker, client: &ClientState, call: Admitted) -> Vec<Repl
 
 /// Returns whether a command that changes subscriptions is likely to wait for the log.
 pub fn needs_log(broker: &Broker, client: &ClientState, call: Admitted) -> bool {
-    let is_for_clients = |name: &Bytes| !ChannelMessage::is_reserved(name);
-    broker.is_counting()
-        && !client.mailbox().is_exempt()
-        && match &call.args()[1..] {
-            [] => client.mailbox().all_names().iter().any(|(_, name)| is_for_clients(name)),
-            names => names.iter().any(is_for_clients),
-        }
+    let ((kind, _), mailbox) = (effect_of(call), client.mailbox());
+    broker.has_scopes()
+        && broker.with_registrar(|registrar, _| {
+            let is_logged = |name: &Bytes| registrar.needs_log(mailbox, kind, name);
+            match &call.args()[1..] {
+                [] => mailbox.names(kind).iter().any(is_logged),
+                names => names.iter().any(is_logged),
+            }
+        })
 }
 
 /// Like [`change`], but inside a transaction, where the command must name exactly one channel or
@@ -90,6 +96,10 @@ pub fn change_in_transaction(broker: &Broker, client: &ClientState, call: Admitt
     if matches!(call.action(), Action::Connection(Connection::SSubscribe)) {
         return Reply::error("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
     }
+    // A later command of the transaction may need the log, and hold this reply back.
+    if broker.has_scopes() {
+        client.mailbox_for_subscribing().set_changing(Some(Changing::Collecting));
+    }
     change(broker, client, call).swap_remove(0)
 }
 
@@ -97,10 +107,38 @@ pub fn change_in_transaction(broker: &Broker, client: &ClientState, call: Admitt
 pub fn unsubscribe_all(broker: &Broker, client: &ClientState) {
     if client.is_subscribed() {
         broker.with_registrar(|registrar, local| {
-            for (kind, name) in client.mailbox().all_names() {
+            let names = client.mailbox().all_names();
+            registrar.begin_batch(client, names.iter().map(|(kind, name)| (*kind, name)));
+            for (kind, name) in names {
                 registrar.change(local, client, (kind, &name[..]), false);
             }
         });
+    }
+}
+
+/// Implements PUBSUB for a script or transaction that cannot have its scopes opened. The master
+/// includes the latest reports of the other nodes.
+pub fn pubsub_without_table(cx: Context, args: &[Bytes]) -> Reply {
+    let broker = &cx.shared.pubsub;
+    let Some(query) = Query::of(args).filter(|_| cx.counts_by_table()) else {
+        return pubsub(broker.subscriptions(), args);
+    };
+    let counts: BTreeMap<Bytes, u64> =
+        query.scopes().iter().flat_map(|scope| broker.reported_counts(scope)).collect();
+    match query {
+        Query::Names(_, pattern) => {
+            let matches =
+                |name: &Bytes| pattern.is_none_or(|pattern| matches_channel(pattern, name));
+            Reply::Array(counts.into_keys().filter(matches).map(Reply::Bulk).collect())
+        }
+        Query::Counts(_, names) => {
+            let count =
+                |name: &Bytes| Reply::Integer(counts.get(name).copied().unwrap_or(0) as i64);
+            Reply::Array(
+                names.iter().flat_map(|name| [Reply::Bulk(name.clone()), count(name)]).collect(),
+            )
+        }
+        Query::Patterns => Reply::Integer(counts.len() as i64),
     }
 }
 

@@ -61,7 +61,10 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
             let _running = scripts::register_running(cx, call, &scripts, budget);
             let outcome = on_view(call, &ReadContext::new(&view, caller.as_ref(), &scripts));
             denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
-            let reply = outcome.map(settle).transpose()?.filter(|_| !scripts.must_log_messages());
+            let reply = outcome
+                .map(settle)
+                .transpose()?
+                .filter(|_| !scripts.must_log_messages() || cx.lacks_disk_space());
             script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
             // A script that has run out of its budget runs again, and may then ask about these keys.
             if reply.is_some() && Observed::of(&view).exceeded.is_none() {

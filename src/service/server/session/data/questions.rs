@@ -12,16 +12,17 @@ use resp::Reply;
 use super::reader::{NoResult, Observed, ReadAt};
 use super::{Reader, legacy};
 use crate::command::admission::{Admitted, NodePolicy};
-use crate::command::batch;
 use crate::command::limits::limit_reply;
 use crate::command::parse::command_bytes;
 use crate::command::scripting::code_of;
 use crate::command::scripting::questions::{Answers, Question, Topic, appear_in, key_of};
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::{batch, scopes};
+use crate::keyspace::subscribers::Scope;
 use crate::keyspace::{ChannelMessage, V5, V6, View};
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{COUNTS_POLL_INTERVAL, Context, Wait};
 use crate::server::session::parked::wait;
 use crate::server::session::pipeline::Pipeline;
 
@@ -78,7 +79,7 @@ pub(super) fn answer(cx: Context, question: &Question) -> Reply {
     match Topic::of(question) {
         Some(Topic::Info(sections)) => commands::info(cx, sections),
         Some(Topic::Wait) => wait::in_script(cx, question).unwrap_or_else(|error| error),
-        Some(Topic::PubSub(_)) => subscribe::pubsub(cx.shared.pubsub.subscriptions(), question),
+        Some(Topic::PubSub(_)) => subscribe::pubsub_without_table(cx, question),
         Some(Topic::Receivers(is_sharded, channel)) => {
             count(cx.shared.pubsub.count_receivers(&ChannelMessage::new(is_sharded, channel, &[])))
         }
@@ -138,12 +139,16 @@ pub fn view<T>(
                 true => (Ok(value), observed),
                 false => (Err(questions), Observed::default()),
             })
-        })?;
-        match attempt {
+        });
+        cx.shared.pubsub.keep_used_scopes();
+        match attempt? {
             Ok(value) => return Ok(value),
             Err(questions) => {
-                if questions.iter().any(is_about_subscribers) {
-                    cx.await_counts().map_err(NoResult::Retry)?;
+                let scopes = scopes_for(&questions);
+                cx.await_counts(&scopes).map_err(NoResult::Retry)?;
+                // The counting may have begun after the view.
+                if cx.shared.pubsub.counts(&scopes) && !cx.is_closing() {
+                    return Err(NoResult::Retry(Wait::Park(None, Some(COUNTS_POLL_INTERVAL))));
                 }
                 let questions = answered.answers.widen(questions);
                 answered.add(cx, questions, ON_VIEW_BYTES_MAX).map_err(NoResult::OverLimit)?;
@@ -159,7 +164,19 @@ pub(super) fn is_about_receivers(question: &Question) -> bool {
 
 /// Returns whether the subscription table makes a question unnecessary.
 pub fn is_about_subscribers(question: &Question) -> bool {
-    is_about_receivers(question) || matches!(Topic::of(question), Some(Topic::PubSub(Some(_))))
+    is_about_receivers(question) || !scopes_for(std::slice::from_ref(question)).is_empty()
+}
+
+/// Returns the scopes of the subscription table that make some of `questions` unnecessary.
+pub fn scopes_for(questions: &[Question]) -> Vec<Scope> {
+    let of_question = |question: &Question| match Topic::of(question) {
+        Some(Topic::Receivers(is_sharded, channel)) => {
+            vec![scopes::of_channel(is_sharded, channel)]
+        }
+        Some(Topic::PubSub(Some(query))) => query.scopes(),
+        _ => Vec::new(),
+    };
+    questions.iter().flat_map(of_question).collect()
 }
 
 /// How a request gets its answers in the log. A script is named by the hash of the request's first one.
@@ -260,7 +277,8 @@ impl Inquiry {
                 known.mark_asking(script, now_us);
             }
         }
-        if !questions.is_empty() && questions.iter().all(|it| key_of(it).is_some()) {
+        // This includes an attempt that has lacked only scopes.
+        if questions.iter().all(|it| key_of(it).is_some()) {
             let (count, began_us) = self.key_rounds.get_or_insert((0, cx.now_us()));
             *count += 1;
             if *count <= KEY_ROUNDS_MAX && cx.now_us() < *began_us + KEY_ROUNDS_US_MAX {

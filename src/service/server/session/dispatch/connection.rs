@@ -61,7 +61,7 @@ pub fn run(
         if cx.client.is_changing_subscriptions() {
             if let Err(refusal @ ClientRefusal::NoReplicas { .. }) = cx.backend.may_write() {
                 // The log cannot take the change, but a closed connection may stay counted.
-                cx.client.mailbox().end_change();
+                cx.client.mailbox().set_changing(None);
                 let is_quit = command == Connection::Quit;
                 let reply = if is_quit { Reply::OK } else { cx.refuse(&refusal, None) };
                 return Ok(Response::Close(Some(reply)));

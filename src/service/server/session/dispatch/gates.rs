@@ -11,6 +11,7 @@ use crate::command::admission::{Admitted, Resolved};
 use crate::command::connection::Connection;
 use crate::command::scripting;
 use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::command::subscribers::scopes_of;
 use crate::keyspace::{ChannelMessage, View};
 use crate::server::ClientRefusal;
 use crate::server::blocking::waiters::Awaited;
@@ -201,10 +202,13 @@ pub fn wait_for_messages(cx: Context, state: &SessionState, call: Admitted) -> R
 pub fn wait_for_counts(cx: Context, state: &SessionState, call: Admitted) -> Result<(), Wait> {
     use Connection::{Exec, Publish, SPublish};
     let known = match call.spec().kind {
-        Kind::Connection(Exec) if subscribing::awaits_table(cx, &state.transaction) => {
-            cx.await_counts()
+        Kind::Connection(Exec) => subscribing::await_table(cx, &state.transaction),
+        Kind::Connection(Publish | SPublish) if cx.client.is_proxied() => {
+            match cx.await_subscribers() {
+                Err(_) if cx.shared.pubsub.counts(&scopes_of(call)) => Ok(()),
+                known => known,
+            }
         }
-        Kind::Connection(Publish | SPublish) if cx.client.is_proxied() => cx.await_subscribers(),
         _ => Ok(()),
     };
     if known.is_err() {

@@ -158,7 +158,7 @@ fn run(
             transaction::exec::run(data, transaction, call, lookahead, accounting.sampler())
         }
         Action::Connection(_) if spec.publishes() && data.pipeline.round.is_active() => {
-            Ok(transaction::exec::publish_through_log(data, call))
+            transaction::exec::publish_through_log(data, call)
         }
         Action::Connection(Connection::Watch) => transaction.watch(data, &call.args()[1..]),
         Action::Connection(Connection::Time)

@@ -7,6 +7,7 @@ use bytes::BytesMut;
 
 use super::{mirror, resumption};
 use crate::proxy::protocol::{self, Flags, HEADER_BYTES, Header, Note};
+use crate::proxy::resumption::PACES_CHANGES;
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::respond::Responder;
@@ -71,7 +72,8 @@ pub fn close(responder: Responder, start: usize) {
     }
     header.output_bytes = (out.len() - output_start) as u64 + state.reader.spooled.bytes();
     if !attachment.notes.is_empty() {
-        let notes = protocol::encode(&std::mem::take(&mut attachment.notes));
+        let mut notes = protocol::encode(&std::mem::take(&mut attachment.notes));
+        notes.extend(attachment.paces_changes.then_some(PACES_CHANGES));
         header.notes_bytes = notes.len() as u32;
         out.extend_from_slice(&notes);
     }

@@ -55,7 +55,8 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             state.pipeline.round.begin(round, count.min(ROUND_REQUESTS_MAX));
             state.pipeline.round.waited_ms = waited_ms;
             state.pipeline.round.place = Message::trailer(args);
-            attachment.phase = Phase::Serving;
+            // A proxy begins only when it has the replies to all that this session has handled.
+            (attachment.phase, attachment.has_logged_change) = (Phase::Serving, false);
         }
         (Some(Message::CacheScript(script)), _) => {
             if script.len() > SHORT_TEXT_BYTES_MAX {

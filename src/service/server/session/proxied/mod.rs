@@ -94,7 +94,16 @@ pub fn before_request(
     let valid = spec.filter(|spec| spec.more.waits.is_some() && spec.check_arity(args).is_ok());
     let blocks = !transaction.is_open() && valid.is_some_and(|spec| spec.waits(args).is_some());
     let round = &pipeline.round;
-    if round.is_active() && round.must_end() {
+    // The rows of a subscriber describe only its last batch of changes.
+    let begins_batch = |spec: &Spec| match spec.kind {
+        Kind::Connection(Connection::Reset | Connection::Quit) => cx.client.is_subscribed(),
+        _ => spec.changes_subscriptions() && !transaction.is_open(),
+    };
+    let awaits_proxy = attachment.has_logged_change
+        && attachment.paces_changes
+        && attachment.phase == Phase::Serving
+        && spec.is_some_and(begins_batch);
+    if round.is_active() && round.must_end() || awaits_proxy {
         pipeline.require_empty()?;
         pipeline.round.begin(Default::default(), 0);
         attachment.notes.push(Note::Stopped);

@@ -19,6 +19,8 @@ pub fn begin(cx: Context, attachment: &mut Attachment, args: &[Bytes]) {
         None => broker.with_registrar(|it, _| it.resume_without_position(cx.client)),
         Some(from) => {
             attachment.resumption = Some(Resumption::default());
+            attachment.paces_changes = Message::trailer::<(Option<Position>, InDoubt, bool)>(args)
+                .is_some_and(|(.., is_paced)| is_paced);
             attachment.report(Progress::Welcome { process: cx.shared.seed });
             broker.resume(cx.client, from, InDoubt::of(args).subscribing_since)
         }

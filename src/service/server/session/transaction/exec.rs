@@ -13,9 +13,9 @@ use crate::command::delete_only::adds_nothing;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::size_estimate::of_multi_key_read;
 use crate::command::spec::{Behaviour, Spec};
+use crate::command::subscribers::scopes_of;
 use crate::keyspace::View;
 use crate::planted::{Bug, plants};
-use crate::server::Backend;
 use crate::server::parameters::NewSettings;
 use crate::server::session::commands::cluster;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
@@ -24,6 +24,7 @@ use crate::server::session::data::write::{once_mark, unless_deleting};
 use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
 use crate::server::session::sampling::Sampler;
+use crate::server::{Backend, ClientRefusal};
 
 pub fn run(
     data: &mut DataContext,
@@ -61,16 +62,25 @@ pub fn run(
 }
 
 /// Adds the PUBLISH of a proxy's client to the batch, as a transaction of one command. The log then decides
-/// whether the proxy may send it again.
-pub fn publish_through_log(data: &mut DataContext, call: Admitted) -> Response {
+/// whether the proxy may send it again. On a nearly full disk, the message is sent without the log.
+pub fn publish_through_log(data: &mut DataContext, call: Admitted) -> Handled {
     let cx = data.cx;
-    let writable = unless_deleting(data.pipeline.check_writable(cx), || true);
-    let writable = writable.map_err(|refusal| cx.refuse(&refusal, None));
-    if let Err(error) = check_command(command_bytes(call.args())).and(writable) {
-        return error.into();
+    if let Err(error) = check_command(command_bytes(call.args())) {
+        return Ok(error.into());
     }
-    push_single(data, call);
-    Response::Batched { is_last: false }
+    let refusal = match data.pipeline.check_writable(cx) {
+        Ok(()) => {
+            push_single(data, call);
+            return Ok(Response::Batched { is_last: false });
+        }
+        Err(ClientRefusal::Misconf(_)) => {
+            data.pipeline.require_empty()?;
+            cx.confirm_read(u64::MAX)?.err()
+        }
+        Err(refusal) => Some(refusal),
+    };
+    let publish = || Reply::Integer(cx.shared.pubsub.publish_all(call.message().as_slice()) as i64);
+    Ok(refusal.map_or_else(publish, |refusal| cx.refuse(&refusal, None)).into())
 }
 
 /// Adds a command that [`tentative::needs_only_order`] to the batch, as a transaction of its own.
@@ -100,13 +110,13 @@ fn is_like_write(cx: Context, transaction: &Transaction) -> bool {
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
 fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
-    let counts_in_log =
-        || cx.shared.pubsub.is_counting() || cx.counts_by_table() && cx.check_writable().is_ok();
-    if transaction
-        .calls()
-        .filter_map(|call| call.message())
-        .any(|it| counts_in_log() || cx.must_log(&it))
-    {
+    let counts_in_log = |call| {
+        cx.counts_by_table() && cx.check_writable().is_ok()
+            || cx.shared.pubsub.counts(&scopes_of(call)) && !cx.lacks_disk_space()
+    };
+    if transaction.calls().any(|call| {
+        call.message().is_some_and(|message| counts_in_log(call) || cx.must_log(&message))
+    }) {
         return false;
     }
     let mut writes = transaction.calls().filter(|call| call.spec().is_write());

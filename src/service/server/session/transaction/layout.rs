@@ -15,8 +15,9 @@ use crate::command::admission::{Admitted, NodePolicy, OwnedCall};
 use crate::command::connection::Connection;
 use crate::command::limits::{Rollback, rolled_back};
 use crate::command::parse::is;
+use crate::command::scopes::of_channel;
 use crate::command::spec::{Behaviour, Kind};
-use crate::command::subscribers::is_query;
+use crate::command::subscribers::{is_query, scopes_of};
 use crate::command::users::Change;
 use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
 use crate::planted::{Bug, plants};
@@ -231,7 +232,7 @@ impl Layout {
             let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
             let source = match spec.kind {
                 Kind::Connection(Connection::Time) if cx.has_cluster_version(V5) => Source::Log,
-                _ if is_query(call) && cx.shared.pubsub.is_counting() => Source::Log,
+                _ if is_query(call) && cx.shared.pubsub.counts(&scopes_of(call)) => Source::Log,
                 _ if let Some(form) =
                     subscribe::logged_form(&cx.shared.pubsub, cx.client, call) =>
                 {
@@ -374,7 +375,12 @@ impl Layout {
             Source::Wait { with_local, copies, .. } => wait::reply(with_local, copies),
             Source::Log => next(),
             Source::LogScan => scan::assign_cursor(shared, next()),
-            Source::Publish(_, has_count) if has_count || shared.pubsub.is_counting() => next(),
+            Source::Publish(message, has_count)
+                if has_count
+                    || shared.pubsub.counts(&[of_channel(message.sharded, &message.channel)]) =>
+            {
+                next()
+            }
             Source::Publish(message, _) => {
                 next();
                 Reply::Integer(shared.pubsub.count_receivers(&message) as i64)

@@ -243,7 +243,7 @@ impl<'a> Job<'a> {
             let args = scan.as_ref().map_or(Ok(call.args()), |scan| scan.as_deref());
             let steps_before = views.left.steps;
             let action = match subscribers::is_query(call) {
-                true => views.read(db, |view| subscribers::action_of_query(view))?,
+                true => views.read(db, |view| subscribers::action_of_query(view, call))?,
                 false => call.action(),
             };
             let part = match (action, args) {
@@ -292,6 +292,7 @@ impl<'a> Job<'a> {
             }
         }
         if views.scripts.must_log_messages()
+            && !self.cx.lacks_disk_space()
             && let Some(script) = self.transaction.calls().find(|call| call.spec().is_write())
         {
             return Ok(Viewed::Writes(script));

@@ -1,0 +1,200 @@
+//! Opens the scopes of the subscription table that requests need, and ends the others.
+//!
+//! The master collects the needed scopes, and opens those that the table lacks. At each review it
+//! replaces the table's scopes by the collected ones, so a wide scope shrinks to the part in use.
+//! A scope therefore stays for at least one interval after a request has found it counting.
+
+use super::{BrokerTimes, Local, Registrar};
+use crate::command::scopes::ScopeSet;
+use crate::keyspace::V7;
+use crate::keyspace::subscribers::{Group, Scope, ScopeState, Update};
+use crate::node::{PeerMessage, Refusal, Status};
+use crate::paxos::NodeId;
+
+/// The master repeats an update after this time.
+const REPEAT_US: u64 = 500_000;
+/// A replica's messages about unchanged scopes are this far apart.
+const MESSAGE_GAP_US: u64 = 100_000;
+
+#[derive(Default)]
+pub(super) struct Demand {
+    /// What requests have needed since the last review, or since a replica's last message.
+    needed: ScopeSet,
+    /// The scopes that this master has proposed for the next revision.
+    proposed: Option<Vec<Scope>>,
+    review_at_us: u64,
+    /// When the next update or message may be sent.
+    send_at_us: u64,
+    /// When the scopes or this node's role last changed.
+    changed_us: u64,
+    /// When a request on this replica first lacked a scope after that.
+    lacked_us: Option<u64>,
+}
+
+impl Demand {
+    pub fn new(now_us: u64, times: BrokerTimes) -> Demand {
+        Demand { review_at_us: now_us + times.review_us, changed_us: now_us, ..Demand::default() }
+    }
+
+    /// Records a change of the scopes.
+    pub fn observe(&mut self, is_new_revision: bool, now_us: u64) {
+        (self.send_at_us, self.changed_us, self.lacked_us) = (0, now_us, None);
+        self.proposed.take_if(|_| is_new_revision);
+    }
+}
+
+impl Registrar {
+    /// Returns the scopes that do not count yet.
+    pub(super) fn opening(&self) -> impl Iterator<Item = &ScopeState> {
+        self.scopes().iter().filter(|state| state.counts_after.is_none())
+    }
+
+    fn revision(&self) -> u64 {
+        self.summary.as_ref().map_or(0, |summary| summary.revision)
+    }
+
+    /// Returns whether the table counts all of `scopes`, and is not about to end any.
+    pub fn counts(&self, scopes: &[Scope]) -> bool {
+        scopes.iter().all(|scope| {
+            let keeps = |proposed: &Vec<Scope>| proposed.iter().any(|kept| kept.contains(scope));
+            self.summary.as_ref().is_some_and(|summary| summary.counts(scope))
+                && self.demand.proposed.as_ref().is_none_or(keeps)
+        })
+    }
+
+    /// Records that a request needs the counts of `scopes`.
+    pub fn note_needed(&mut self, scopes: &[Scope]) {
+        scopes.iter().for_each(|scope| self.demand.needed.add(scope));
+    }
+
+    /// Opens or keeps `scopes`, and returns whether a request must wait for them. A replica gives
+    /// up if its master does not open them.
+    pub fn awaits(&mut self, local: Local, scopes: &[Scope]) -> bool {
+        self.follow_master(local);
+        self.note_needed(scopes);
+        if self.counts(scopes) {
+            return false;
+        }
+        self.advance(local);
+        let is_opening = self.opening().next().is_some();
+        let wait_us = if is_opening { self.times.wait_us_max() } else { self.times.pause_us() };
+        self.leads() || self.now_us < *self.demand.lacked_us.get_or_insert(self.now_us) + wait_us
+    }
+
+    /// Handles a [`PeerMessage::Scopes`].
+    pub fn receive_scopes(
+        &mut self,
+        local: Local,
+        NodeId(node): NodeId,
+        reported: u64,
+        needed: &[Scope],
+    ) {
+        let Some(leadership) = &mut self.leadership else { return };
+        let known = leadership.reported.entry(node).or_default();
+        *known = reported.max(*known);
+        for scope in needed {
+            self.demand.needed.add(&Scope::new(scope.kind, &scope.text, scope.is_prefix));
+        }
+        self.advance(local);
+    }
+
+    /// Sends the master's next update of the scopes, or a replica's message about them.
+    pub(super) fn advance_scopes(&mut self, local: Local, status: &Status, master: NodeId) {
+        let has_scopes = status.cluster.is_some_and(|(_, version)| version >= V7);
+        if self.now_us < self.demand.send_at_us {
+            return;
+        }
+        if self.leads() {
+            if let Some(update) = self.next_update(status, has_scopes) {
+                self.demand.send_at_us = self.now_us + REPEAT_US;
+                local.links.propose(&update.encode());
+            }
+            return;
+        }
+        let is_ready = self.opening().next().is_some() && self.has_reported();
+        if has_scopes && (is_ready || !self.demand.needed.is_empty()) {
+            self.demand.send_at_us = self.now_us + MESSAGE_GAP_US;
+            let reported = if is_ready { self.revision() } else { 0 };
+            let needed = self.demand.needed.take();
+            local.links.send_frame(master, PeerMessage::Scopes { reported, needed }.encode());
+        }
+    }
+
+    fn next_update(&mut self, status: &Status, has_scopes: bool) -> Option<Update> {
+        if !has_scopes && self.summary.is_none() {
+            return (!self.demand.needed.take().is_empty()).then_some(Update::Open);
+        }
+        if has_scopes && self.demand.proposed.is_none() {
+            self.demand.proposed = self.next_scopes(status);
+        }
+        if let Some(scopes) = self.demand.proposed.clone() {
+            return Some(Update::SetScopes { follows: self.revision(), scopes });
+        }
+        let opened = self.opening().map(|state| state.opened).max()?;
+        let start = if has_scopes { Update::StartScopes(opened) } else { Update::StartCounting };
+        self.has_all_reports(status, opened).then_some(start)
+    }
+
+    /// Returns the scopes that the table should have, if it has others.
+    fn next_scopes(&mut self, status: &Status) -> Option<Vec<Scope>> {
+        let present = || self.scopes().iter().map(|state| &state.scope);
+        let is_missing = |scope: &&Scope| !present().any(|known| known.contains(scope));
+        let missing: Vec<_> = self.demand.needed.iter().filter(is_missing).collect();
+        let scopes = match status.write_refusal {
+            // Subscriptions must not take the space that deletions need.
+            Some(Refusal::Misconf(_)) => Vec::new(),
+            Some(_) => return None,
+            None if !missing.is_empty() => present().chain(missing).cloned().collect(),
+            None if self.now_us < self.demand.review_at_us || self.opening().next().is_some() => {
+                return None;
+            }
+            None => {
+                self.demand.review_at_us = self.now_us + self.times.review_us;
+                self.demand.needed.take()
+            }
+        };
+        let is_kept = |state: &ScopeState| scopes.contains(&state.scope);
+        (scopes.len() != self.scopes().len() || !self.scopes().iter().all(is_kept))
+            .then_some(scopes)
+    }
+
+    /// Returns whether the table has this node's subscriptions in the scopes that do not count yet.
+    fn has_reported(&self) -> bool {
+        let opening: Vec<_> = self.opening().cloned().collect();
+        self.rosters.values().all(|roster| roster.unreported(&opening).next().is_none())
+    }
+
+    /// Returns whether the scopes up to the revision `opened` need not wait for further reports.
+    fn has_all_reports(&self, status: &Status, opened: u64) -> bool {
+        let (Some(summary), Some(leadership)) = (&self.summary, &self.leadership) else {
+            return false;
+        };
+        let (members, times) = (&status.membership, self.times);
+        let is_awaited = |id: NodeId| {
+            let state = summary.group(Group::Node(id.0));
+            let is_complete = if opened == 0 {
+                state.is_complete
+            } else {
+                leadership.reported.get(&id.0) >= Some(&opened)
+            };
+            // A node that is reporting many subscriptions gets more time.
+            let (changed_us, reporting_us) =
+                (self.demand.changed_us, leadership.reporting_us.get(&id.0));
+            let wait_us = if reporting_us >= Some(&changed_us) {
+                times.wait_us_max()
+            } else if leadership.idle.contains(&id.0) {
+                times.settle_us
+            } else {
+                times.grace_us()
+            };
+            members.get(id).is_some_and(|member| !member.is_witness())
+                && !is_complete
+                && leadership.silent_us(id.0, self.now_us) < times.pause_us()
+                && self.now_us < changed_us + wait_us
+        };
+        let returned_us = leadership.returned_us.min(leadership.began_us + times.grace_us());
+        (members.count() == 1 || self.now_us >= returned_us + times.settle_us)
+            && !members.other_ids().any(is_awaited)
+            && self.has_reported()
+    }
+}
