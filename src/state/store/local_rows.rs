@@ -13,6 +13,9 @@ pub(super) const LOCAL_FIRST: [u8; 4] = LOCAL_SPACE.to_be_bytes();
 /// changes are all in the engine, as a little-endian u64.
 pub(super) const MARKER: &[u8] = b"\xff\xff\xff\xffapplied";
 
+/// The key of the row that stores [`super::StoreSpace::purged_index`], in the same encoding.
+pub(super) const PURGED: &[u8] = b"\xff\xff\xff\xffpurged";
+
 /// The common prefix of the rows of [`super::size_sample`], and their upper bound. They sort after
 /// all other rows.
 pub(super) const SAMPLE_FIRST: &[u8] = b"\xff\xff\xff\xffsample";

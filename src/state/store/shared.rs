@@ -44,6 +44,8 @@ pub(super) struct Shared {
     pub cache_watch: Mutex<CacheWatch>,
     /// See [`super::StoreSpace::rows_bytes`].
     pub rows_bytes: AtomicU64,
+    /// See [`super::StoreSpace::purged_index`].
+    pub purged_index: AtomicU64,
     /// See [`Store::note_keys`].
     pub keys: AtomicU64,
     /// The number of retired spaces whose rows the engine still holds.

@@ -1,6 +1,6 @@
 //! The store's part in a node's account of disk space.
 
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::SeqCst;
 
 use super::engine::EngineSpace;
 use super::rows::StoreError;
@@ -15,13 +15,20 @@ pub struct StoreSpace {
     pub rows_bytes: u64,
     /// The free space that a merge needs.
     pub working_bytes: u64,
+    /// The engine's applied index when it last deleted rows of a flushed database, or 0.
+    pub purged_index: u64,
+    /// Whether more such rows are still to be deleted.
+    pub is_purging: bool,
 }
 
 impl StoreSpace {
     /// Returns the space of `store`. This never waits for a flush.
     pub fn of(store: &Store) -> StoreSpace {
         let EngineSpace { files_bytes, working_bytes } = store.shared.engine.space();
-        StoreSpace { files_bytes, rows_bytes: store.shared.rows_bytes.load(Relaxed), working_bytes }
+        let is_purging = store.shared.retired_spaces.load(SeqCst) > 0;
+        let rows_bytes = store.shared.rows_bytes.load(SeqCst);
+        let purged_index = store.shared.purged_index.load(SeqCst);
+        StoreSpace { files_bytes, rows_bytes, working_bytes, purged_index, is_purging }
     }
 }
 

@@ -114,3 +114,27 @@ fn deleted_values_leave_the_store_the_snapshot_and_the_log() {
         eventually("the space is free", || (node.disk.used_bytes() < 25 << 20).then_some(()));
     }
 }
+
+#[test]
+fn the_snapshot_from_before_a_flush_stays_until_its_space_is_needed() {
+    let Some(mut node) = nodes(1024).next() else { return };
+    node.fill(0..40);
+    node.succeeds(&["SAVE"]);
+    node.succeeds(&["FLUSHALL"]);
+    let mib_in = |node: &Node, folder| {
+        let files = std::fs::read_dir(node.cluster.dir(0).join(folder)).expect("list the files");
+        files.flatten().flat_map(|file| file.metadata()).map(|file| file.len()).sum::<u64>() >> 20
+    };
+    for _ in 0..2 {
+        node.cluster.stop_all();
+        node.cluster.start_all();
+        node.cluster.wait_until_healthy();
+        // A store at rest may keep 16 MiB of obsolete rows.
+        eventually("the store shrinks", || (mib_in(&node, "store") < 20).then_some(()));
+        // A snapshot that is due would be proposed before these writes.
+        node.fill(0..2);
+    }
+    assert!(mib_in(&node, "heads") >= 40, "{}", node.cluster.log(0));
+    node.disk.leave_free(80);
+    eventually("the snapshot is replaced", || (mib_in(&node, "heads") < 5).then_some(()));
+}

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use super::backup_hold::BackupHold;
 use super::shared::{IDLE_SLEEP, ThreadContext};
 use super::space_account::{Account, DataDirectory};
+use super::undo_hold::UndoHold;
 use crate::node::condition::DiskSpace;
 use crate::node::environment::Input;
 use crate::node::snapshot::{DataSize, LARGE_DATA_BYTES};
@@ -37,6 +38,7 @@ pub(super) struct Housekeeper {
     appended: (u64, Instant),
     loaded: (u64, Instant),
     backup_hold: BackupHold,
+    undo_hold: UndoHold,
     is_log_full: bool,
     cache_warned_at: Option<Instant>,
 }
@@ -50,7 +52,7 @@ impl Housekeeper {
         context: ThreadContext,
     ) -> Result<Housekeeper, String> {
         let started = Instant::now();
-        let housekeeper = Housekeeper {
+        let mut housekeeper = Housekeeper {
             log,
             preparer,
             directory,
@@ -59,10 +61,12 @@ impl Housekeeper {
             appended: (0, started),
             loaded: (0, started),
             backup_hold: BackupHold::default(),
+            undo_hold: UndoHold::default(),
             is_log_full: false,
             cache_warned_at: None,
         };
-        housekeeper.publish(housekeeper.measure(false)?);
+        let account = housekeeper.measure(false)?;
+        housekeeper.publish(account);
         Ok(housekeeper)
     }
 
@@ -113,7 +117,7 @@ impl Housekeeper {
         self.preparer.prepare_step(is_idle && is_small && !account.is_scarce())
     }
 
-    fn measure(&self, lacks_segment: bool) -> Result<Account, String> {
+    fn measure(&mut self, lacks_segment: bool) -> Result<Account, String> {
         let ThreadContext { store, snapshots, log_writer, .. } = &self.context;
         // In this order, a snapshot that ends meanwhile is not counted twice, and the rows of a
         // flush that ends meanwhile are not missed.
@@ -125,12 +129,15 @@ impl Housekeeper {
         let has_leftovers = self.started.elapsed() >= LEFTOVERS_AFTER
             && !log_writer.has_compacted()
             && (listed.len() > 1 || log_writer.can_compact(&self.log, index.next()));
+        let (rows_bytes, unflushed_bytes) = (space.rows_bytes, memtables.changes_bytes as u64);
+        let mut data = DataSize { rows_bytes, ..DataSize::default() };
+        let has_flushed_rows = space.purged_index > index.0
+            && (space.is_purging || data.clear_shrinkage_bytes(snapshot) > 0);
+        data.holds_snapshot = self.undo_hold.update(has_flushed_rows, Instant::now());
+        data.unflushed_bytes = unflushed_bytes;
         Ok(Account {
             reserve_bytes: self.directory.reserve_bytes,
-            data: DataSize {
-                rows_bytes: space.rows_bytes,
-                unflushed_bytes: memtables.changes_bytes as u64,
-            },
+            data,
             flushing_bytes: memtables.releasing_bytes as u64,
             store_bytes: space.files_bytes,
             merge_step_bytes: space.working_bytes,

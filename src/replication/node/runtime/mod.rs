@@ -35,6 +35,7 @@ mod shared;
 mod snapshot_thread;
 mod space_account;
 mod thread_environment;
+mod undo_hold;
 
 use std::cell::Cell;
 use std::future::poll_fn;

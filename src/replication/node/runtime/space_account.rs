@@ -205,10 +205,12 @@ impl Account {
         (self.headroom_bytes() / 2).max(self.reserve_bytes / 8)
     }
 
-    /// Returns whether a snapshot could double the headroom. It frees the log, and shows how well
-    /// the new rows compress.
+    /// Returns whether a snapshot could double the headroom. It frees the log and the deleted rows,
+    /// and shows how well the new rows compress.
     pub fn wants_snapshot(&self) -> bool {
-        let gain_bytes = self.log_bytes.max(self.data.clear_growth_bytes(self.snapshot));
+        let deleted_bytes = self.data.clear_shrinkage_bytes(self.snapshot);
+        let freed_bytes = self.log_bytes + deleted_bytes.min(self.snapshot.file_bytes);
+        let gain_bytes = freed_bytes.max(self.data.clear_growth_bytes(self.snapshot));
         let bytes_min = (self.next_snapshot_bytes() / LOG_DIVISOR_MAX).max(self.kept_free_bytes());
         self.writing_bytes.is_none() && gain_bytes > self.headroom_bytes().max(bytes_min)
     }
@@ -323,7 +325,7 @@ mod tests {
         Account {
             free_bytes: free_mib * MIB,
             reserve_bytes: 80 * MIB,
-            data: DataSize { rows_bytes, unflushed_bytes: 0 },
+            data: DataSize { rows_bytes, ..DataSize::default() },
             store_bytes: rows_bytes,
             snapshot: SnapshotSize { file_bytes: rows_bytes, state_bytes: rows_bytes },
             ..Account::default()
@@ -331,7 +333,7 @@ mod tests {
     }
 
     fn unflushed(mib: u64, free_mib: u64) -> Account {
-        let data = DataSize { rows_bytes: 0, unflushed_bytes: mib * MIB };
+        let data = DataSize { unflushed_bytes: mib * MIB, ..DataSize::default() };
         Account { data, ..account(0, free_mib) }
     }
 
@@ -389,7 +391,7 @@ mod tests {
 
     #[test]
     fn the_end_of_a_flush_does_not_use_up_the_headroom() {
-        let data = DataSize { rows_bytes: 100 * MIB, unflushed_bytes: 100 * MIB };
+        let data = DataSize { rows_bytes: 100 * MIB, ..unflushed(100, 0).data };
         let ending = Account { data, flushing_bytes: 100 * MIB, ..account(0, 400) };
         assert_eq!(ending.headroom_bytes(), unflushed(100, 500).headroom_bytes());
     }

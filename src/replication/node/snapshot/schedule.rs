@@ -35,12 +35,20 @@ pub struct DataSize {
     pub rows_bytes: u64,
     /// The changes in the memtables, which may add, replace or delete rows.
     pub unflushed_bytes: u64,
+    /// Whether the snapshot should stay although the data has shrunk, so that a flush can be undone.
+    pub holds_snapshot: bool,
 }
 
 impl DataSize {
     /// Returns the size of the rows if all unflushed changes add to them.
     pub(in crate::node) fn bytes_max(self) -> u64 {
         self.rows_bytes + self.unflushed_bytes
+    }
+
+    /// Returns how much the rows have shrunk since `snapshot`, or 0 if that could be an error.
+    pub(in crate::node) fn clear_shrinkage_bytes(self, snapshot: SnapshotSize) -> u64 {
+        let has_shrunk = snapshot.state_bytes >= with_surplus(self.bytes_max()) + ERROR_BYTES;
+        if has_shrunk { snapshot.state_bytes - self.bytes_max() } else { 0 }
     }
 
     /// Returns how much the rows have grown since `snapshot`, or 0 if that could be an error.
@@ -109,7 +117,8 @@ impl SnapshotSchedule {
         self.wanted
             || self.retry_at_us.is_some_and(|at_us| at_us <= now_us)
             || self.since_bytes >= self.interval_bytes(data.unwrap_or_default())
-            || is_settled && data.is_some_and(|data| self.wastes_space(data))
+            || is_settled
+                && data.is_some_and(|data| !data.holds_snapshot && self.wastes_space(data))
     }
 
     /// Returns the most that the log may grow between two snapshots.
@@ -124,8 +133,9 @@ impl SnapshotSchedule {
         let of_state = of_state.max(state_bytes / STATE_DIVISOR).max(file_bytes / 2);
         let is_large = data.rows_bytes >= LARGE_DATA_BYTES / 2;
         let grown_bytes = if is_large { data.rows_bytes.saturating_sub(state_bytes) } else { 0 };
-        let bytes = (of_state + grown_bytes).min(GROWTH_FACTOR_MAX * state_bytes);
-        bytes.max(of_state).max(self.every_bytes)
+        // A flush must not shorten the interval, which may have been the longest.
+        let bytes = if data.holds_snapshot { u64::MAX } else { of_state + grown_bytes };
+        bytes.min(GROWTH_FACTOR_MAX * state_bytes).max(of_state).max(self.every_bytes)
     }
 
     /// Returns whether the snapshot and its log hold too many replaced or deleted rows.
@@ -133,8 +143,7 @@ impl SnapshotSchedule {
         let SnapshotSize { file_bytes, state_bytes } = self.newest_size();
         let deleted_bytes = state_bytes.saturating_sub(data.bytes_max());
         let copy_bytes = file_bytes.min(state_bytes).saturating_add(self.since_bytes);
-        let has_shrunk = state_bytes >= with_surplus(data.bytes_max()) + ERROR_BYTES;
-        has_shrunk
+        data.clear_shrinkage_bytes(self.newest_size()) > 0
             || self.since_bytes.saturating_add(deleted_bytes) >= self.every_bytes
                 && copy_bytes >= with_surplus(data.rows_bytes.max(LARGE_DATA_BYTES))
     }
@@ -264,7 +273,7 @@ mod tests {
             rows_bytes = rows_bytes.saturating_add_signed(added << 20);
             let copy_bytes = schedule.newest_size().file_bytes + schedule.since_bytes;
             percent = percent.max(100 * copy_bytes / rows_bytes.max(LARGE_DATA_BYTES));
-            if schedule.due(0, Some(DataSize { rows_bytes, unflushed_bytes: 0 })) {
+            if schedule.due(0, Some(DataSize { rows_bytes, ..DataSize::default() })) {
                 schedule.written(name(step, 1), size(rows_bytes));
                 written_bytes += rows_bytes;
             }
@@ -292,7 +301,7 @@ mod tests {
     fn deletions_cause_one_snapshot_at_a_time() {
         let size = SnapshotSize { file_bytes: 1 << 30, state_bytes: 1 << 30 };
         let mut schedule = SnapshotSchedule::new(vec![(name(1, 1), size)], 256 << 20, 0);
-        let data = |unflushed_bytes| Some(DataSize { rows_bytes: 0, unflushed_bytes });
+        let data = |unflushed_bytes| Some(DataSize { unflushed_bytes, ..DataSize::default() });
         assert!(schedule.due(0, data(0)) && !schedule.due(0, data(1 << 30)));
         schedule.proposed(Index(2));
         assert!(!schedule.due(0, data(0)));

@@ -7,7 +7,8 @@
 use bytes::Bytes;
 
 use super::state::Flusher;
-use crate::store::local_rows::{retired, space_range};
+use crate::store::engine::checksum::add_checksum;
+use crate::store::local_rows::{PURGED, retired, space_range};
 use crate::store::rows::StoreError;
 use crate::store::shared::Shared;
 
@@ -45,9 +46,13 @@ impl Flusher {
             }
             done.push(*space);
         }
-        rows.extend(done.iter().copied().map(retired));
-        self.owed_rows = self.owed_rows.saturating_sub(rows.len());
-        self.write(shared, rows.into_iter().map(|row| (row, None)), self.sample.removals(&done))?;
+        self.owed_rows = self.owed_rows.saturating_sub(rows.len() + done.len());
+        self.purged_index = shared.memtables.read().flushed;
+        let purged = add_checksum(PURGED, &self.purged_index.to_le_bytes());
+        let changes = (rows.into_iter().map(|row| (row, None)))
+            .chain([(Bytes::from_static(PURGED), Some(purged))])
+            .chain(done.iter().map(|space| (retired(*space), None)));
+        self.write(shared, changes, self.sample.removals(&done))?;
         self.retired.retain(|space, _| done.binary_search(space).is_err());
         self.retired.extend(unfinished);
         Ok(())

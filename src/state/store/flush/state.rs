@@ -3,11 +3,12 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::iter;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::SeqCst;
 
 use crate::store::change::Change;
+use crate::store::engine::checksum::verify_checksum;
 use crate::store::engine::{Engine, GarbageLimit, write_batch};
-use crate::store::local_rows::{RETIRED_END, RETIRED_FIRST, retired_space};
+use crate::store::local_rows::{PURGED, RETIRED_END, RETIRED_FIRST, index_of, retired_space};
 use crate::store::rows::StoreError;
 use crate::store::shared::Shared;
 use crate::store::size_sample::{SampleUpdate, SizeSample};
@@ -21,6 +22,8 @@ pub(in crate::store) struct Flusher {
     pub(super) retired: BTreeMap<u32, Option<Vec<u8>>>,
     /// How many retired rows must be deleted before the next flush begins.
     pub owed_rows: usize,
+    /// See [`crate::store::StoreSpace::purged_index`].
+    pub(super) purged_index: u64,
     pub(super) sample: SizeSample,
     /// The last arguments of [`crate::store::Store::limit_garbage`].
     pub garbage_and_free_bytes: Option<(u64, u64)>,
@@ -33,6 +36,9 @@ impl Flusher {
             flusher.retired.extend(retired_space(row).map(|space| (space, None)));
             true
         })?;
+        if let Some(stored) = engine.get(PURGED)? {
+            flusher.purged_index = index_of(&verify_checksum(PURGED, &stored)?).unwrap_or(0);
+        }
         Ok(flusher)
     }
 
@@ -60,7 +66,9 @@ impl Flusher {
     /// Tells the engine and other threads how large the live rows are.
     pub fn publish_size(&self, shared: &Shared) -> Result<(), StoreError> {
         let rows_bytes = self.sample.bytes();
-        shared.rows_bytes.store(rows_bytes, Relaxed);
+        // A thread that sees the rows shrink also sees the purge that has caused it.
+        shared.purged_index.store(self.purged_index, SeqCst);
+        shared.rows_bytes.store(rows_bytes, SeqCst);
         // The sample lacks the rows of an unfinished rebuild.
         if !shared.memtables.read().ready {
             return shared.engine.limit_garbage(GarbageLimit::NONE);

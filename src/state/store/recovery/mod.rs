@@ -192,6 +192,7 @@ impl Store {
             cache,
             cache_watch: Mutex::default(),
             rows_bytes: Default::default(),
+            purged_index: Default::default(),
             keys: Default::default(),
             retired_spaces: Default::default(),
             id_index: Default::default(),
