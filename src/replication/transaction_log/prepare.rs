@@ -205,7 +205,7 @@ impl SegmentPreparer {
     }
 
     /// Returns the total size of the preallocated and spare files.
-    pub(super) fn bytes_on_disk(&self) -> u64 {
+    pub(crate) fn bytes_on_disk(&self) -> u64 {
         let next_bytes = self.shared.next.lock().as_ref().map_or(0, |next| next.filled_bytes);
         next_bytes + self.shared.spares.lock().all.len() as u64 * self.shared.segment_bytes
     }

@@ -103,13 +103,17 @@ impl Housekeeper {
         Ok(worked)
     }
 
-    /// Under load, the log reuses its spare files before the directory reaches its peak size. At
-    /// rest they would add to the size.
+    /// Spare files save the log from writing zeros. They go where they would add to the directory's
+    /// peak size, or to its size at rest.
     fn prepare_segments(&self) -> Result<bool, LogError> {
         let account = self.context.space.latest();
         let is_small = account.data.rows_bytes < LARGE_DATA_BYTES / 2;
         if account.is_scarce() {
             self.preparer.remove_spares()?;
+        } else if account.writing_bytes.is_some()
+            && self.preparer.bytes_on_disk() > account.bytes_below_peak()
+        {
+            self.preparer.limit_spares(0)?;
         } else if account.is_at_rest {
             self.preparer.limit_spares(if is_small { SPARES_AT_REST } else { 0 })?;
         }

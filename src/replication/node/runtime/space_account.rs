@@ -38,6 +38,8 @@ const GARBAGE_AT_REST: (u64, u64) = (12, 16 * MIB);
 const GARBAGE_MIN: (u64, u64) = (50, MIB);
 /// While a snapshot is written, the directory should stay within this percentage of large data.
 const PEAK_PERCENT: u64 = 385;
+/// However close that peak is, the memtables are flushed as if they could hold this much.
+const FLUSH_TARGET_BYTES_MIN: u64 = 128 * MIB;
 /// Three standard errors of the store's estimate of its rows, divided by the root of that estimate.
 const ERROR_PER_ROOT_BYTE: u64 = 3 * 512;
 /// The space in the log's files that holds no needed entry, with segments of the default size.
@@ -137,6 +139,14 @@ impl Account {
         self.free_bytes.saturating_sub(self.needed_bytes())
     }
 
+    /// Returns how far the directory would stay below [`PEAK_PERCENT`] if the next snapshot ended now.
+    pub fn bytes_below_peak(&self) -> u64 {
+        let peak_bytes = self.data.rows_bytes.max(LARGE_DATA_BYTES) / 100 * PEAK_PERCENT;
+        let snapshots_bytes = self.snapshot.file_bytes + self.next_snapshot_bytes();
+        let log_bytes = self.log_bytes + LOG_OVERHEAD_BYTES;
+        peak_bytes.saturating_sub(self.store_bytes + snapshots_bytes + log_bytes)
+    }
+
     /// Returns whether the log should give up its spare files, and those that wait for a flush.
     pub fn is_scarce(&self) -> bool {
         self.headroom_bytes() < self.reserve_bytes.max(self.covered_log_bytes)
@@ -190,14 +200,23 @@ impl Account {
         let part = |(divisor, bytes_min): (u64, u64)| bytes_min.max(self.data.rows_bytes / divisor);
         // The files that a merge replaces stay while a snapshot reads them.
         let rests = self.is_at_rest && self.writing_bytes.is_none();
-        let usual = if rests { GARBAGE_AT_REST } else { GARBAGE_UNDER_LOAD };
-        (self.headroom_bytes() / 2).clamp(part(GARBAGE_MIN), part(usual))
+        let usual_bytes = part(if rests { GARBAGE_AT_REST } else { GARBAGE_UNDER_LOAD });
+        // Near the peak, the merge begins before the flush that would exceed the limit.
+        let early_bytes = self.data.unflushed_bytes.saturating_sub(self.bytes_below_peak() / 8);
+        let bytes = usual_bytes.saturating_sub(early_bytes).max(part(GARBAGE_AT_REST));
+        (self.headroom_bytes() / 2).clamp(part(GARBAGE_MIN), bytes)
     }
 
     /// Returns the size of the memtables at which the headroom would be gone. A new byte can need
     /// space in the log, the store and the next snapshot.
     pub fn unflushed_bytes_max(&self) -> u64 {
         (self.data.unflushed_bytes + self.headroom_bytes() / 3).max(self.reserve_bytes / 8)
+    }
+
+    /// Returns the size of the memtables that flushes should stay well below. One large flush would
+    /// add obsolete rows faster than a merge removes them.
+    pub fn flush_target_bytes(&self) -> u64 {
+        self.unflushed_bytes_max().min((self.bytes_below_peak() / 2).max(FLUSH_TARGET_BYTES_MIN))
     }
 
     /// Returns the limit on the log that is kept for lagging nodes and backups.
@@ -218,12 +237,9 @@ impl Account {
     /// Returns how much may be logged during a snapshot that begins now. Each of those bytes also
     /// takes space in the store. `every_bytes` is the configured interval between snapshots.
     pub fn log_bytes_during_snapshot(&self, every_bytes: u64) -> u64 {
-        let next_bytes = self.next_snapshot_bytes();
-        let peak_bytes = self.data.rows_bytes.max(LARGE_DATA_BYTES) / 100 * PEAK_PERCENT;
-        let used_bytes = self.store_bytes + self.snapshot.file_bytes + next_bytes + self.log_bytes;
-        let left_bytes = peak_bytes.saturating_sub(used_bytes + LOG_OVERHEAD_BYTES);
-        let bytes = (left_bytes / 2).max(every_bytes / 4).min(self.headroom_bytes() / 3);
-        bytes.max(next_bytes / LOG_DIVISOR_MAX).max(MIB)
+        let bytes =
+            (self.bytes_below_peak() / 2).max(every_bytes / 4).min(self.headroom_bytes() / 3);
+        bytes.max(self.next_snapshot_bytes() / LOG_DIVISOR_MAX).max(MIB)
     }
 
     /// Returns whether a snapshot that began with `free_before_bytes` must be cancelled to free its
@@ -424,6 +440,17 @@ mod tests {
             assert!(store_bytes + log_bytes + grown_bytes < 2 * mib * MIB, "{mib}");
         }
         assert!(account(100, 9000).log_bytes_during_snapshot(256 * MIB) > 1500 * MIB);
+    }
+
+    #[test]
+    fn flushes_and_merges_begin_early_only_near_the_peak() {
+        let limits = |rows_mib| {
+            let mut loaded = Account { log_bytes: 250 * MIB, ..account(rows_mib, 90_000) };
+            loaded.store_bytes += rows_mib * MIB / 5;
+            loaded.data.unflushed_bytes = 100 * MIB;
+            [loaded.flush_target_bytes() / MIB, loaded.garbage_bytes_max() / MIB]
+        };
+        assert_eq!([100, 1000, 10_000].map(limits), [[1436, 128], [128, 121], [3011, 2000]]);
     }
 
     #[test]

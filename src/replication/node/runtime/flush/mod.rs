@@ -74,7 +74,7 @@ impl Flusher<'_> {
             flushed,
             log_bytes,
             work: Duration::from_micros(applying_us.load(Ordering::Relaxed)),
-            changes_bytes_max: account.unflushed_bytes_max(),
+            changes_bytes_max: account.flush_target_bytes(),
             holds_space: space.is_nearly_full()
                 || space.stalls_writes()
                 || account.is_scarce() && holds_log(),
