@@ -10,6 +10,7 @@ use tempfile::TempDir;
 use test_support::{Cluster, eventually};
 
 use super::full_disk::SmallDisk;
+use crate::operations::recover::recover;
 
 const KEYS: u64 = 60;
 
@@ -106,6 +107,16 @@ fn the_store_replaces_a_damaged_snapshot_or_log() {
         cluster.start_node(0);
         assert_has_all_keys(&cluster);
     }
+}
+
+#[test]
+fn a_recovery_that_is_not_confirmed_leaves_a_damaged_last_record() {
+    let mut cluster = stopped_node("sled", KEYS);
+    damage(&cluster.dir(0).join("log"), KEYS - 1);
+    let (_, output) = recover(&cluster, 0, &[]);
+    assert!(output.contains("Nothing was changed"), "{output}");
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
 }
 
 #[test]

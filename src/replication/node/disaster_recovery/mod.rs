@@ -174,7 +174,7 @@ pub fn survey(
     };
     let (path, options) = (directory.join("log"), transaction_log::Options::default());
     let (log, found) =
-        match TransactionLog::open(disk.clone(), &path, &options, cluster_id, node_name) {
+        match TransactionLog::resume(disk.clone(), &path, &options, (cluster_id, node_name)) {
             Err(LogError::Empty(_)) => {
                 return Ok(snapshot.map(|snapshot| of_snapshot(&snapshot, Ballot::ZERO)));
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::disk::Disk;
 use crate::node::snapshot::SnapshotDirectory;
-use crate::node::startup::{StartError, finish_switch};
+use crate::node::startup::{StartError, finish_switch, verify_log};
 use crate::paxos::Index;
 use crate::transaction_log::{LogError, Options, PartialLog, TransactionLog};
 
@@ -36,9 +36,11 @@ pub fn salvage(
     let snapshot =
         SnapshotDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
     let path = directory.join("log");
+    // Without the summary, a damaged last record would pass for a torn write, and be erased.
     let base_of = |disk: &Arc<dyn Disk>| {
-        TransactionLog::open(disk.clone(), &path, &Options::default(), cluster_id, node_name)
-            .map(|(_, found)| found.base.index)
+        let (options, owner) = (Options::default(), (cluster_id, node_name));
+        let (log, found) = TransactionLog::resume(disk.clone(), &path, &options, owner)?;
+        verify_log(&log.reader(), found.base.index).map(|()| found.base.index)
     };
     match base_of(disk) {
         Err(LogError::Damaged { .. }) => {}
