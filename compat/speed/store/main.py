@@ -18,7 +18,8 @@ import sys
 from pathlib import Path
 
 from cluster import build, target_directory
-from speed.store.parts import CHECKED_MB_MIN, ENGINES, RATES, Measurement
+from speed.store import keys
+from speed.store.parts import CHECKED_MB_MIN, ENGINES, Measurement
 
 PARTS = ["fill", "starts", "space", "growth", "keys", "volumes"]
 
@@ -39,7 +40,7 @@ def parse(words: list[str]) -> tuple[argparse.Namespace, dict[str, Path]]:
     add("--overwrites", type=float, default=2, metavar="TIMES", help="of the data, for `space` [2]")
     add("--rest", type=int, default=120, metavar="SECONDS", help="the idle time in which space must return [120]")
     add("--keys", type=int, default=20_000_000, help="for `keys` [20000000]")
-    add("--seconds", type=int, default=10, help="of each rate, for `keys` [10]")
+    add("--commands", type=int, default=1_000_000, help="of each kind, for `keys` [1000000]")
     add("--directory", type=Path, default=target_directory(), help="for disk images, not in memory [target]")
     add("--output", type=Path, default=target_directory() / "store", help="for logs and figures [target/store]")
     options = parser.parse_args(words)
@@ -69,17 +70,16 @@ def main(words: list[str]) -> None:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     for directory in (options.directory, options.output):
         directory.mkdir(parents=True, exist_ok=True)
-    figures, failures = {}, []
-    for system, program in programs.items():
-        measurement = Measurement(options, system, program)
-        measurement.run()
-        figures[system] = measurement.figures
-        failures += measurement.failures
+    sides = [Measurement(options, system, program) for system, program in programs.items()]
+    figures = {side.system: side.figures for side in sides}
+    try:
+        for side in sides:
+            side.run()
+        if "keys" in options.parts:
+            keys.compare(options, sides)
+    finally:
         (options.output / "results.json").write_text(json.dumps(figures, indent=1) + "\n")
-    for name in RATES.values():
-        sled, fjall = (figures.get(engine, {}).get(name) for engine in ENGINES)
-        if sled and fjall and sled < fjall:
-            failures.append(f"sled: {name} is {sled / fjall:.2f} of fjall's")
+    failures = [failure for side in sides for failure in side.failures]
     print(f"| | {' | '.join(figures)} |\n|---{'|---:' * len(figures)}|")
     for name in dict.fromkeys(name for column in figures.values() for name in column):
         print(f"| {name} | {' | '.join(cell(column.get(name)) for column in figures.values())} |")

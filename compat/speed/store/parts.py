@@ -11,7 +11,7 @@ from pathlib import Path
 
 from speed.experiments import say
 from speed.fixed_rate.machine import Limits, Machine, execute
-from speed.store.data import KEY_BYTES, Data
+from speed.store.data import Data
 from speed.store.server import Server
 
 ENGINES = ["sled", "fjall"]
@@ -25,8 +25,6 @@ CHECKED_MB_MIN = 1000
 GROWTH_MAX = 2
 # The part of the data that is overwritten just before a kill or a power cut.
 RECENT_PART = 0.05
-SMALL_VALUE_BYTES = 16
-RATES = {b"SET": "Small keys: SET /s", b"GET": "Small keys: GET /s"}
 
 
 class Measurement:
@@ -133,15 +131,6 @@ class Measurement:
                 growth = self.fill(server, data) / written
             self.record("Growth of the bytes written for each byte", growth, self.if_large(GROWTH_MAX))
 
-    def keys(self) -> None:
-        data = Data(self.options.keys * (KEY_BYTES + SMALL_VALUE_BYTES), SMALL_VALUE_BYTES)
-        with self.serving(data) as server:
-            self.record("Small keys: new keys /s", data.send(server.port, b"SET", data.first(1)))
-            for command, name in RATES.items():
-                server.rest(math.inf, 0)
-                self.record(name, data.send(server.port, command, data.sample(10), self.options.seconds))
-            self.record("Small keys: peak memory, MiB", server.peak_memory_mib(), self.options.memory_mib)
-
     def volumes(self) -> None:
         data = Data(1e6, 100)
         with self.serving(data, disk_gib=1 / 8) as server:
@@ -159,7 +148,6 @@ class Measurement:
         parts = set(self.options.parts)
         steps = [
             (self.with_data, bool(parts - {"keys", "volumes"})),
-            (self.keys, "keys" in parts),
             (self.volumes, "volumes" in parts and self.is_checked),
         ]
         for step in (step for step, is_selected in steps if is_selected):
