@@ -147,6 +147,11 @@ impl Account {
         peak_bytes.saturating_sub(self.store_bytes + snapshots_bytes + log_bytes)
     }
 
+    /// Returns whether obsolete rows must go before the snapshot in progress ends.
+    pub fn needs_merge_before_peak(&self) -> bool {
+        self.writing_bytes.is_some() && self.bytes_below_peak() == 0 && !self.is_at_rest
+    }
+
     /// Returns whether the log should give up its spare files, and those that wait for a flush.
     pub fn is_scarce(&self) -> bool {
         self.headroom_bytes() < self.reserve_bytes.max(self.covered_log_bytes)

@@ -158,9 +158,9 @@ impl Flusher<'_> {
         self.context.stopping.load(Ordering::SeqCst) || self.context.store.flush_is_awaited()
     }
 
-    /// Pauses as the budget demands.
+    /// Pauses as the budget demands, unless the directory is about to exceed its peak size.
     fn throttle(&self, worked: Duration) {
-        if !self.must_continue() {
+        if !self.must_continue() && !self.context.space.latest().needs_merge_before_peak() {
             let budget = DiskBudget::of(&self.context.store);
             budget
                 .pause(worked, self.governor.urgency(&self.backlog()).max(budget.engine_urgency()));
