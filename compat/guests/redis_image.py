@@ -56,6 +56,4 @@ def test(scratch: Path, files: Path) -> None:
         start(guest, "arakoon-redis", 3)
         expect(guest.sh("docker stop shop-redis-1 >/dev/null; docker wait shop-redis-1") == "0", "no graceful stop")
         start(guest, "redis", 4)
-        refusal = guest.sh("docker stop shop-redis-1; ! docker run -v shop_data:/data arakoon-redis --appendonly yes")
-        expect("another program has written" in refusal, f"a start after Redis' write prints: {refusal}")
-        passed("refused the volume after Redis had written there again")
+        start(guest, "arakoon-redis", 5)

@@ -249,7 +249,8 @@ def test_backup(operator: Operator) -> None:
         operator.sh(start)
         eventually("the backup has the deletion", lambda: "arakoon restore-keys" in operator.sh(find))
         (command,) = re.findall(r"^ +(arakoon restore-keys .*)", operator.sh(find), re.MULTILINE)
-        operator.sh(f"kubectl exec -i deployment/arakoon-tools -- {command}", "y\n")
+        result = operator.refusal(f"echo y | kubectl exec -i deployment/arakoon-tools -- {command}")
+        expect("incomplete for 1 key" in result, f"the undo does not report the overwritten key: {result}")
         found = [target.call(it) for it in ["GET order:1", "HGET order:2 item", "GET order:3"]]
         expect(found == ["one", "two", "newer"] and int(target.call("TTL order:1")) > 0, f"the keys are {found}")
         error = operator.refusal(
