@@ -132,6 +132,58 @@ fn a_job_beside_a_running_node_is_no_restore() {
 }
 
 #[test]
+fn a_stop_writes_the_dump_again_that_a_job_has_just_moved_away() {
+    let (site, node) = with_backup();
+    site.expect("SAVE", "+OK");
+    site.sh("mv data/dump.rdb away");
+    node.stop();
+    assert!(site.path("data/dump.rdb").exists());
+    let _node = site.start(DIR);
+    site.expect("GET k", "later");
+}
+
+#[test]
+fn a_volume_that_is_copied_in_two_passes_keeps_every_write() {
+    for has_old_file in [false, true] {
+        let (site, _) = with_backup();
+        site.sh("cp -a data new");
+        let node = site.start(DIR);
+        site.expect("SAVE; SET k last", "+OK");
+        drop(node);
+        site.sh("cp -a data/. new; rm -r data; mv new data");
+        if has_old_file {
+            site.sh("cp backup.rdb data/dump.rdb");
+            site.refuses(DIR, "it is unclear which data to serve");
+            site.follow_advice(1);
+        }
+        let _node = site.start(DIR);
+        site.expect("GET k", "last");
+    }
+}
+
+#[test]
+fn a_copy_that_does_not_continue_the_directory_is_a_restore() {
+    let (site, _) = with_backup();
+    site.sh("cp -a data clone");
+    drop(site.start(DIR));
+    let node = site.start("--dir clone");
+    site.expect("SET k cloned; SAVE; SET k unsaved", "+OK");
+    drop(node);
+    site.sh("cp -a clone/. data");
+    let _node = site.start(DIR);
+    site.expect("GET k", "cloned");
+}
+
+#[test]
+fn a_dump_that_0_6_0_found_with_a_future_date_is_no_restore() {
+    let (site, _) = with_backup();
+    site.sh("touch -d tomorrow data/dump.rdb");
+    as_of_0_6_0(&site);
+    let _node = site.start(DIR);
+    site.expect("GET k", "later");
+}
+
+#[test]
 fn a_directory_of_0_6_0_follows_the_same_rule() {
     let restores = WAYS_TO_PUT_BACK.map(|way| (way, "saved"));
     for (step, value) in restores.into_iter().chain(HARMLESS.map(|step| (step, "later"))) {
@@ -183,6 +235,17 @@ fn turning_appendonly_on_supersedes_the_unused_files() {
     site.sh("cmp backup.rdb data/redis-original-*/appendonly.aof; grep -q 'only yes' redis.conf");
     let _node = site.start(DIR);
     site.expect("GET k", "later");
+}
+
+#[test]
+fn an_outdated_append_only_file_is_removed_once_that_can_be_recorded() {
+    let (site, _node) = with_backup();
+    site.expect("CONFIG SET appendonly yes; SAVE", "+OK");
+    site.sh("mkdir data/arakoon-node/redis-files.json.new");
+    site.expect("SET k last", "+OK");
+    eventually("it fails", || site.read("output").contains("cannot remove").then_some(()));
+    site.sh("rmdir data/arakoon-node/redis-files.json.new");
+    eventually("it is removed", || (!site.path("data/appendonly.aof").exists()).then_some(()));
 }
 
 /// `ARAKOON_SEEDS=0..50` runs more sequences.

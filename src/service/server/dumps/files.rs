@@ -118,7 +118,7 @@ impl RedisFiles {
         format!("{}.", name.display()).starts_with(&format!("{}.", self.append_file))
     }
 
-    pub(super) fn existing_dump(&self) -> Option<PathBuf> {
+    pub(in crate::server) fn existing_dump(&self) -> Option<PathBuf> {
         Some(self.dir.join(&self.dump)).filter(|path| path.symlink_metadata().is_ok())
     }
 

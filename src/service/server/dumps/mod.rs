@@ -41,7 +41,7 @@ pub(super) struct SaveStatus {
 /// The requests for an RDB file, and their outcome.
 pub(super) struct Dumps {
     files: Mutex<RedisFiles>,
-    /// What an option of SHUTDOWN has decided.
+    /// Whether the exit writes a file. It is set by SHUTDOWN, or else when the exit begins.
     pub saves_at_exit: OnceLock<bool>,
     node: Handle,
     state: Mutex<State>,

@@ -18,6 +18,10 @@ pub(super) const RECORD: &str = "redis-files.json";
 pub(super) const LOCK: &str = "lock";
 const GENERATION_PREFIX: &str = "generation-";
 const SAVED_SUFFIX: &str = ".saved";
+/// The file with the names of the latest [`Generations`], newest first.
+const LINEAGE: &str = "lineage";
+/// It covers a day of `save 60 1`.
+const LINEAGE_MAX: usize = 1500;
 
 /// Identifies a file by its content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,31 +133,50 @@ impl Record {
 }
 
 /// An empty file that gets a new name at each start, snapshot and stop. A directory has several of
-/// them only if an older copy was unpacked over it.
-pub(super) struct Generations(Vec<String>);
+/// them only if a copy was unpacked over it. That also replaces [`LINEAGE`], which then lists them
+/// all only if the copy continues the directory, as the second pass of `rsync` does.
+pub(super) struct Generations {
+    names: Vec<String>,
+    lineage: Vec<String>,
+}
 
 impl Generations {
     pub fn read(node_dir: &Path) -> io::Result<Generations> {
         let names = node_dir.read_dir()?.map(|entry| Ok(entry?.file_name().display().to_string()));
         let mut names = names.collect::<io::Result<Vec<String>>>()?;
         names.retain(|name| name.starts_with(GENERATION_PREFIX));
-        Ok(Generations(names))
+        let text = fs::read_to_string(node_dir.join(LINEAGE)).unwrap_or_default();
+        Ok(Generations { names, lineage: text.lines().map(str::to_owned).collect() })
     }
 
+    /// Returns whether an older copy, or one of another node, was unpacked over the directory.
     pub fn are_mixed(&self) -> bool {
-        self.0.len() > 1
+        self.names.len() > 1 && !self.has_leftovers()
+    }
+
+    /// Returns whether a newer copy was unpacked over the directory, which may thus have files that
+    /// the node has deleted.
+    pub fn has_leftovers(&self) -> bool {
+        self.names.len() > 1 && self.names.iter().all(|name| self.lineage.contains(name))
     }
 
     /// Returns whether the node has stopped with all its writes in Redis' files.
     pub fn is_saved(&self) -> bool {
-        matches!(&self.0[..], [name] if name.ends_with(SAVED_SUFFIX))
+        matches!(&self.names[..], [name] if name.ends_with(SAVED_SUFFIX))
     }
 
-    /// Begins a generation. It only renames the file, which also works on a full disk.
+    /// Begins a generation. It only needs to rename the file, which also works on a full disk.
     pub fn advance(node_dir: &Path, is_saved: bool) -> io::Result<()> {
         let suffix = if is_saved { SAVED_SUFFIX } else { "" };
-        let new = node_dir.join(format!("{GENERATION_PREFIX}{:016x}{suffix}", fastrand::u64(..)));
-        let Generations(old) = Generations::read(node_dir)?;
+        let name = format!("{GENERATION_PREFIX}{:016x}{suffix}", fastrand::u64(..));
+        let new = node_dir.join(&name);
+        let Generations { names: old, mut lineage } = Generations::read(node_dir)?;
+        lineage.insert(0, name);
+        lineage.truncate(LINEAGE_MAX);
+        let file = RealFile::new(node_dir.join(LINEAGE));
+        if let Err(error) = file.replace(lineage.join("\n").as_bytes()) {
+            tracing::debug!("cannot record the generation: {error}");
+        }
         if old.is_empty() {
             File::create(&new)?;
         }

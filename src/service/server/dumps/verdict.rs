@@ -66,7 +66,8 @@ impl Differences {
     fn since(time: Time, new: &Stamp) -> Differences {
         // If an archive has dropped the nanoseconds, `time` may be up to a second too early.
         let time = if time.1 == 0 { (time.0, 999_999_999) } else { time };
-        let newer = new.modified > time;
+        // A file from a machine with another clock may have been dated in the future all along.
+        let newer = new.modified > time && new.modified <= new.changed;
         Differences {
             rewritten: newer || new.created > Some(time),
             newer,
@@ -260,7 +261,10 @@ impl RedisFiles {
             return Ok(Verdict::Keep);
         };
         // A directory without a record may come from `arakoon restore`.
-        let is_clear = is_clear && evidence.recorded.is_some() && !evidence.record.has_conflict;
+        let is_clear = is_clear
+            && evidence.recorded.is_some()
+            && !evidence.record.has_conflict
+            && !evidence.generations.has_leftovers();
         if !is_clear && !has(LOAD_MARKER) {
             let load = |path: &PathBuf| format!("load {}", path.display());
             bail!(

@@ -72,7 +72,11 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
                 Ok(()) => tracing::info!(
                     "removed the outdated {name}; SAVE or a shutdown writes it again"
                 ),
-                Err(error) => tracing::error!("cannot remove the outdated {name}: {error:#}"),
+                Err(error) => {
+                    tracing::error!("cannot remove the outdated {name}: {error:#}");
+                    // The removal is recorded first, so it must be repeated after a full disk.
+                    renewed = Some(Instant::now());
+                }
             }
         }
         let is_due =
@@ -128,10 +132,13 @@ fn write(
 
 /// Writes the last file of a node whose clients are gone, if Redis would.
 pub(super) async fn save_at_exit(shared: &Shared, dumps: &Dumps) {
-    let saves = *dumps.saves_at_exit.get_or_init(|| !shared.save_points().is_empty());
     let files = dumps.files();
+    // A job may have moved the last file away. After SHUTDOWN, which has just written it, a missing
+    // file is instead the work of a script that takes the server for stopped.
+    let is_moved = dumps.saves_at_exit.get().is_none() && files.existing_dump().is_none();
+    let saves = *dumps.saves_at_exit.get_or_init(|| !shared.save_points().is_empty());
     let is_saved = || dumps.is_current() && dumps.status().unsaved_changes == 0;
-    if saves && !is_saved() {
+    if saves && (is_moved || !is_saved()) {
         tracing::info!("writing {} before the exit; a kill loses no data", files.dump);
         let request = dumps.request();
         while dumps.outcome(request).is_none() {

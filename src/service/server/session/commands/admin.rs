@@ -175,8 +175,9 @@ pub fn shutdown(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         return Err(Reply::error("ERR No shutdown in progress."));
     }
     // Every acknowledged write is already on disk, so the options concern only the RDB file.
-    if let Some(dumps) = cx.shared.dumps.get().filter(|_| given("SAVE") || given("NOSAVE")) {
-        dumps.saves_at_exit.get_or_init(|| given("SAVE"));
+    if let Some(dumps) = cx.shared.dumps.get() {
+        let is_scheduled = !given("NOSAVE") && !cx.shared.save_points().is_empty();
+        dumps.saves_at_exit.get_or_init(|| given("SAVE") || is_scheduled);
     }
     cx.backend.shut_down();
     Ok(Reply::OK)
