@@ -167,3 +167,16 @@ fn a_store_of_another_format_is_kept_until_the_new_one_fits() {
         cluster.kill(0);
     }
 }
+
+#[test]
+fn a_rebuilt_store_stays_on_its_own_volume() {
+    let mut cluster = stopped_node("sled", KEYS);
+    let (store, volume) = (cluster.dir(0).join("store"), cluster.dir(0).with_extension("volume"));
+    std::fs::rename(&store, &volume).expect("move the store");
+    std::os::unix::fs::symlink(&volume, &store).expect("link to the store");
+    std::fs::create_dir(volume.join("lost+found")).expect("create a directory");
+    std::fs::remove_file(volume.join("manifest")).expect("damage the store");
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
+    assert!(store.is_symlink() && volume.join("lost+found").is_dir());
+}

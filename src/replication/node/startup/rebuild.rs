@@ -196,7 +196,7 @@ fn allocated_bytes(directory: &Path) -> io::Result<u64> {
         let entry = entry?;
         let metadata = entry.metadata()?;
         Ok(sum
-            + if metadata.is_dir() {
+            + if metadata.is_dir() && entry.file_name() != "lost+found" {
                 allocated_bytes(&entry.path())?
             } else {
                 metadata.blocks() * 512

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::fjall::FjallEngine;
 use super::memory::MemoryEngine;
 use super::sled::SledEngine;
-use super::{Engine, delete_directory};
+use super::{Engine, empty_directory};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
@@ -97,7 +97,7 @@ impl EngineChoice {
     pub(in crate::store) fn delete_files(&self) -> Result<(), StoreError> {
         match self {
             EngineChoice::Sled { directory, .. } | EngineChoice::Fjall { directory, .. } => {
-                Ok(delete_directory(directory).map_err(at(directory))?)
+                Ok(empty_directory(directory).map_err(at(directory))?)
             }
             EngineChoice::Memory(engine) => engine.wipe(),
         }

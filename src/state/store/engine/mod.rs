@@ -219,10 +219,22 @@ pub(super) fn write_batch(
     }
 }
 
-/// Deletes a directory recursively. A missing directory is not an error.
-fn delete_directory(directory: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
+/// This directory exists in the root of many file systems, and only their tools may open it.
+const LOST_AND_FOUND: &str = "lost+found";
+
+/// Deletes the contents of a directory, if it exists. It may be a mount point or a link, so it stays.
+fn empty_directory(directory: &Path) -> io::Result<()> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries?,
+    };
+    for entry in entries {
+        let entry = entry?;
+        if !entry.file_type()?.is_dir() {
+            fs::remove_file(entry.path())?;
+        } else if entry.file_name() != LOST_AND_FOUND {
+            fs::remove_dir_all(entry.path())?;
+        }
     }
+    Ok(())
 }

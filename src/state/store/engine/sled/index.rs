@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use serde::{Deserialize, Serialize};
 
 use crate::store::engine::runs::span::Seek;
-use crate::store::engine::{delete_directory, guard};
+use crate::store::engine::{empty_directory, guard};
 use crate::store::rows::StoreError;
 
 const SEGMENT_BYTES: usize = 256 << 10;
@@ -62,7 +62,7 @@ fn decode(value: &[u8]) -> Result<Extent, StoreError> {
 impl Index {
     /// Replaces `directory` with an empty index.
     pub fn create(directory: &Path, cache_bytes: u64) -> Result<Index, StoreError> {
-        delete_directory(directory)?;
+        empty_directory(directory)?;
         let config = sled::Config::new()
             .path(directory)
             .segment_size(SEGMENT_BYTES)
