@@ -21,6 +21,7 @@ use std::{fs, io};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::engine::choice::EngineChoice;
+use super::engine::has_manifest;
 use super::rows::StoreError;
 use super::small_file::{SmallFile, at};
 
@@ -124,6 +125,17 @@ pub(super) enum ControlRead {
     Missing,
     Damaged,
     Found(ControlState),
+}
+
+/// Returns the index up to which a stopped node's store has the data, without opening it. That is 0
+/// if the store in `directory` is missing, or known to need a rebuild.
+pub fn stored_index(control_file: &dyn SmallFile, directory: &Path) -> u64 {
+    match ControlState::read(control_file) {
+        Ok(ControlRead::Found(state)) if state.mark.is_empty() && has_manifest(directory) => {
+            state.synced_index
+        }
+        _ => 0,
+    }
 }
 
 impl ControlState {

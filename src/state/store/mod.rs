@@ -56,7 +56,7 @@ mod view;
 pub use cache_watch::CacheShortage;
 pub use capacity::{Outgrown, SLED_KEYS_PER_GIB};
 pub use change::Change;
-pub use control_file::{RebuildReason, boot_clock_ms, boot_id};
+pub use control_file::{RebuildReason, boot_clock_ms, boot_id, stored_index};
 pub use disk_budget::{DiskBudget, Pacer};
 pub use engine::choice::EngineChoice;
 pub use engine::fjall::FjallEngine;

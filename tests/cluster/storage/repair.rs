@@ -120,6 +120,22 @@ fn a_recovery_that_is_not_confirmed_leaves_a_damaged_last_record() {
 }
 
 #[test]
+fn a_recovery_keeps_the_writes_that_only_the_store_has() {
+    for removes_segment in [false, true] {
+        let mut cluster = stopped_node("sled", 2 * KEYS);
+        let segment = damage(&cluster.dir(0).join("log"), 90).remove(0);
+        if removes_segment {
+            std::fs::remove_file(segment).expect("remove the segment");
+        }
+        let (has_recovered, output) = recover(&cluster, 0, &["--yes"]);
+        assert!(has_recovered, "{output}");
+        cluster.start_node(0);
+        assert_has_all_keys(&cluster);
+        assert_eq!(cluster.redis_cli(0, &["DBSIZE"]), (2 * KEYS + 1).to_string());
+    }
+}
+
+#[test]
 fn a_damaged_store_is_rebuilt_but_only_from_an_intact_copy() {
     for engine in ["sled", "fjall"] {
         let mut cluster = stopped_node(engine, KEYS);

@@ -206,8 +206,12 @@ fn voter_count(members: &[Incarnation], list: Option<&MemberList>) -> usize {
 
 fn last_update_ms(reader: &Reader) -> Result<Option<u64>, LogError> {
     for index in (reader.base().index.0 + 1..=reader.last().index.0).rev().map(Index) {
-        if let Some(Value::Batch(batch)) = reader.read(index, index, 1)?.first().map(|it| &it.value)
-        {
+        let entries = match reader.read(index, index, 1) {
+            // The store has this entry, or the salvage would have hidden it.
+            Err(LogError::Damaged { .. }) => break,
+            entries => entries?,
+        };
+        if let Some(Value::Batch(batch)) = entries.first().map(|entry| &entry.value) {
             return Ok(Batch::open(batch).ok().map(|batch| batch.stamp_ms));
         }
     }

@@ -7,6 +7,7 @@ use crate::disk::Disk;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::startup::{StartError, finish_switch, verify_log};
 use crate::paxos::Index;
+use crate::store::{RealFile, stored_index};
 use crate::transaction_log::{LogError, Options, PartialLog, TransactionLog};
 
 /// A node's files, without the part of its log that cannot be used.
@@ -21,7 +22,7 @@ pub struct Salvaged {
 }
 
 /// Returns the usable files of the stopped node in `directory`. A damaged log segment loses nothing
-/// if the newest snapshot covers all of it. Otherwise the usable log ends at the damage, because
+/// if the store or the newest snapshot covers it. Otherwise the usable log ends at the damage, because
 /// entries must be applied without gaps.
 ///
 /// # Errors
@@ -36,11 +37,14 @@ pub fn salvage(
     let snapshot =
         SnapshotDirectory::open(disk.clone(), &directory.join("heads"), cluster_id)?.newest();
     let path = directory.join("log");
+    let control_file = RealFile::new(path.join("store.trust"));
+    let stored = Index(stored_index(&control_file, &directory.join("store")));
     // Without the summary, a damaged last record would pass for a torn write, and be erased.
     let base_of = |disk: &Arc<dyn Disk>| {
         let (options, owner) = (Options::default(), (cluster_id, node_name));
         let (log, found) = TransactionLog::resume(disk.clone(), &path, &options, owner)?;
-        verify_log(&log.reader(), found.base.index).map(|()| found.base.index)
+        verify_log(&log.reader(), found.base.index.max(stored).min(found.last))
+            .map(|()| found.base.index)
     };
     match base_of(disk) {
         Err(LogError::Damaged { .. }) => {}
@@ -49,15 +53,14 @@ pub fn salvage(
         }
         Err(error) => return Err(error.into()),
     }
-    // Use as few of the newest log segments as are needed to reach back to the snapshot, because
-    // fewer segments contain less damage.
-    if let Some(snapshot) = snapshot {
-        for suffix in PartialLog::suffixes(disk, &path) {
-            if let Ok((salvaged, base)) = cut_at_damage(Arc::new(suffix), base_of)
-                && base <= snapshot.position.index
-            {
-                return Ok(salvaged);
-            }
+    // Use as few of the newest log segments as are needed to reach back to the store or the
+    // snapshot, because fewer segments contain less damage.
+    let covered = snapshot.map_or(stored, |snapshot| snapshot.position.index.max(stored));
+    for suffix in PartialLog::suffixes(disk, &path) {
+        if let Ok((salvaged, base)) = cut_at_damage(Arc::new(suffix), base_of)
+            && base <= covered
+        {
+            return Ok(salvaged);
         }
     }
     Ok(cut_at_damage(disk.clone(), base_of)?.0)

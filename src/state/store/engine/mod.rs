@@ -23,6 +23,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 
+pub(super) use self::runs::has_manifest;
 use crate::store::change::Change;
 use crate::store::rows::StoreError;
 

@@ -4,6 +4,7 @@
 //! both.
 
 use std::io;
+use std::path::Path;
 
 use bytes::Bytes;
 
@@ -18,6 +19,11 @@ use crate::store::small_file::at;
 const MAGIC: &[u8; 8] = b"ARKRUNS1";
 const NAME: &str = "manifest";
 pub(super) const PREPARED_NAME: &str = "manifest.new";
+
+/// Returns whether `directory` holds a store of this format.
+pub fn has_manifest(directory: &Path) -> bool {
+    directory.join(NAME).is_file()
+}
 
 fn encode(runs: &[Run]) -> Vec<u8> {
     fn fields(member: &Member) -> (&Bytes, bool, &TableInfo) {

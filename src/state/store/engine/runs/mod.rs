@@ -28,6 +28,7 @@ use parking_lot::Mutex;
 
 pub use self::engine::HasRuns;
 use self::format::Format;
+pub use self::manifest::has_manifest;
 use self::table::Files;
 use self::version::Version;
 use self::writer::{Totals, Writer};
