@@ -219,10 +219,16 @@ impl SegmentPreparer {
         // records.
         let is_read = Arc::strong_count(&segment.file) > 1;
         let mut spares = spares.lock();
-        if is_read || segment.length_bytes != *segment_bytes || spares.all.len() >= SPARES_MAX {
-            disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;
+        let is_unwanted = segment.length_bytes != *segment_bytes || spares.all.len() >= SPARES_MAX;
+        let retired = if is_read || is_unwanted {
+            disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))
         } else {
-            self.add_spare(&mut spares, &path, false)?;
+            self.add_spare(&mut spares, &path, false)
+        };
+        match retired {
+            // Someone has deleted the file, which is no longer needed.
+            Err(LogError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
+            retired => retired?,
         }
         disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
     }

@@ -196,3 +196,18 @@ fn a_rebuilt_store_stays_on_its_own_volume() {
     assert_has_all_keys(&cluster);
     assert!(store.is_symlink() && volume.join("lost+found").is_dir());
 }
+
+#[test]
+fn a_running_node_compacts_a_log_whose_old_segment_was_deleted() {
+    let mut cluster = stopped_node("sled", 2 * KEYS);
+    cluster.start_node(0);
+    write(&cluster, &["SET", "probe", "1"]);
+    let files = std::fs::read_dir(cluster.dir(0).join("log")).expect("list the log");
+    let mut segments: Vec<_> = files.flatten().map(|file| file.path()).collect();
+    segments.retain(|path| path.extension().is_some_and(|extension| extension == "log"));
+    segments.sort();
+    std::fs::remove_file(&segments[0]).expect("remove the segment");
+    write(&cluster, &["SAVE"]);
+    eventually("the log is compacted", || (!segments[1].exists()).then_some(()));
+    assert_has_all_keys(&cluster);
+}
