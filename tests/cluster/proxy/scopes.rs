@@ -1,6 +1,6 @@
 //! Only the subscribers whose counts are needed pay for them, and only for that time.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arakoon_state::command::scopes::{ScopeSet, of_channel};
 use tempfile::TempDir;
@@ -90,6 +90,44 @@ fn a_pause_within_the_lease_closes_no_subscriber_of_an_old_or_a_new_scope() {
     assert_eq!(ask(&mut client, &eval("'publish','old',2")), ":1");
     assert_eq!(next(&mut subscriber), r#"["message", "new", "1"]"#);
     assert_eq!(next(&mut subscriber), r#"["message", "old", "2"]"#);
+}
+
+#[test]
+fn a_replica_that_stays_behind_delays_only_the_first_new_scope() {
+    let cluster = Cluster::start_with("lease = \"10s\"");
+    let (mut client, replica) = (connect(cluster.address(cluster.master())), cluster.replica());
+    let mut time_for_count = |channel: &str| {
+        let began = Instant::now();
+        assert!(ask(&mut client, &eval(&format!("'pubsub','numsub','{channel}'"))).contains(":0"));
+        began.elapsed()
+    };
+    time_for_count("before");
+    cluster.stall(replica);
+    let times = ["a", "b", "c", "d", "e", "f"].map(time_for_count);
+    cluster.resume(replica);
+    assert!(times.iter().any(|time| *time < Duration::from_millis(800)), "{times:?}");
+
+    // The master waits for the replica again once that has caught up.
+    let mut subscriber = eventually("the replica reports again", || {
+        let mut subscriber = connect(cluster.address(replica));
+        subscriber.call(&["SUBSCRIBE", "f"]).ok()?;
+        (ask(&mut client, &eval("'pubsub','numsub','f'")) == r#"["f", :1]"#).then_some(subscriber)
+    });
+    ask(&mut subscriber, "SUBSCRIBE later");
+    assert_eq!(ask(&mut client, &eval("'publish','later',1")), ":1");
+    assert_eq!(next(&mut subscriber), r#"["message", "later", "1"]"#);
+}
+
+#[test]
+fn a_script_with_an_unrelated_channel_in_each_attempt_needs_few_attempts() {
+    let cluster = Cluster::single_node();
+    let [mut client, mut subscriber] = [cluster.address(cluster.master()); 2].map(connect);
+    ask(&mut subscriber, "PSUBSCRIBE *");
+    let hash = "redis.sha1hex(redis.call('incr','n')..table.concat(redis.call('time')))";
+    let before = log_index(&mut client);
+    assert_eq!(ask(&mut client, &eval(&format!("'publish',{hash},0"))), ":1");
+    let entries = log_index(&mut client) - before;
+    assert!(entries < 60, "{entries}");
 }
 
 #[test]

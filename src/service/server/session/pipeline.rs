@@ -7,7 +7,7 @@ use resp::Reply;
 
 use super::context::{Context, Wait};
 use super::data::legacy::PredictedCounts;
-use super::data::questions::{Asking, Inquiry, is_about_subscribers, scopes_for};
+use super::data::questions::{Asking, Inquiry, is_about_subscribers};
 use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
 use super::round::CurrentRound;
@@ -414,7 +414,7 @@ impl Pipeline {
 
     /// If the batch in flight lacks answers, returns the scopes whose counts it has asked for.
     pub fn lacked_scopes(&self) -> Option<Vec<Scope>> {
-        self.inquiry.as_ref()?.unanswered.as_deref().map(scopes_for)
+        self.inquiry.as_ref()?.lacked_scopes()
     }
 
     /// If the in-flight batch lacks answers, returns it with them, or the error that is its reply.

@@ -4,6 +4,8 @@
 //! replaces the table's scopes by the collected ones, so a wide scope shrinks to the part in use.
 //! A scope therefore stays for at least one interval after a request has found it counting.
 
+use std::collections::BTreeMap;
+
 use super::{BrokerTimes, Local, Registrar};
 use crate::command::scopes::ScopeSet;
 use crate::keyspace::V7;
@@ -15,6 +17,10 @@ use crate::paxos::NodeId;
 const REPEAT_US: u64 = 500_000;
 /// A replica's messages about unchanged scopes are this far apart.
 const MESSAGE_GAP_US: u64 = 100_000;
+/// A replica repeats its revision this often, in case the message was lost or the master is new.
+const CONFIRM_EVERY_US: u64 = 500_000;
+/// The master remembers the times of so many revisions.
+const REVISIONS_MAX: usize = 1024;
 
 #[derive(Default)]
 pub(super) struct Demand {
@@ -25,20 +31,22 @@ pub(super) struct Demand {
     review_at_us: u64,
     /// When the next update or message may be sent.
     send_at_us: u64,
-    /// When the scopes or this node's role last changed.
-    changed_us: u64,
-    /// When a request on this replica first lacked a scope after that.
+    /// When a replica next tells the master which revision it has reported.
+    confirm_at_us: u64,
+    /// When this master first saw each of the latest revisions.
+    revised_us: BTreeMap<u64, u64>,
+    /// When a request on this replica first lacked a scope since the scopes last changed.
     lacked_us: Option<u64>,
 }
 
 impl Demand {
     pub fn new(now_us: u64, times: BrokerTimes) -> Demand {
-        Demand { review_at_us: now_us + times.review_us, changed_us: now_us, ..Demand::default() }
+        Demand { review_at_us: now_us + times.review_us, ..Demand::default() }
     }
 
     /// Records a change of the scopes.
-    pub fn observe(&mut self, is_new_revision: bool, now_us: u64) {
-        (self.send_at_us, self.changed_us, self.lacked_us) = (0, now_us, None);
+    pub fn observe(&mut self, is_new_revision: bool) {
+        (self.send_at_us, self.confirm_at_us, self.lacked_us) = (0, 0, None);
         self.proposed.take_if(|_| is_new_revision);
     }
 }
@@ -105,13 +113,23 @@ impl Registrar {
             return;
         }
         if self.leads() {
+            if let Some(summary) = &self.summary {
+                self.demand.revised_us.entry(summary.revision).or_insert(self.now_us);
+            }
+            if self.demand.revised_us.len() > REVISIONS_MAX {
+                self.demand.revised_us.pop_first();
+            }
             if let Some(update) = self.next_update(status, has_scopes) {
                 self.demand.send_at_us = self.now_us + REPEAT_US;
                 local.links.propose(&update.encode());
             }
             return;
         }
-        let is_ready = self.opening().next().is_some() && self.has_reported();
+        let is_due = self.revision() > 0 && self.now_us >= self.demand.confirm_at_us;
+        let is_ready = (is_due || self.opening().next().is_some()) && self.has_reported();
+        if is_ready {
+            self.demand.confirm_at_us = self.now_us + CONFIRM_EVERY_US;
+        }
         if has_scopes && (is_ready || !self.demand.needed.is_empty()) {
             self.demand.send_at_us = self.now_us + MESSAGE_GAP_US;
             let reported = if is_ready { self.revision() } else { 0 };
@@ -130,9 +148,11 @@ impl Registrar {
         if let Some(scopes) = self.demand.proposed.clone() {
             return Some(Update::SetScopes { follows: self.revision(), scopes });
         }
-        let opened = self.opening().map(|state| state.opened).max()?;
+        // A scope does not wait for the reports of later ones.
+        let revisions = self.opening().map(|state| state.opened);
+        let opened = revisions.filter(|opened| self.has_all_reports(status, *opened)).max()?;
         let start = if has_scopes { Update::StartScopes(opened) } else { Update::StartCounting };
-        self.has_all_reports(status, opened).then_some(start)
+        self.has_reported().then_some(start)
     }
 
     /// Returns the scopes that the table should have, if it has others.
@@ -164,7 +184,7 @@ impl Registrar {
         self.rosters.values().all(|roster| roster.unreported(&opening).next().is_none())
     }
 
-    /// Returns whether the scopes up to the revision `opened` need not wait for further reports.
+    /// Returns whether the scopes up to the revision `opened` need not wait for other nodes.
     fn has_all_reports(&self, status: &Status, opened: u64) -> bool {
         let (Some(summary), Some(leadership)) = (&self.summary, &self.leadership) else {
             return false;
@@ -172,15 +192,14 @@ impl Registrar {
         let (members, times) = (&status.membership, self.times);
         let is_awaited = |id: NodeId| {
             let state = summary.group(Group::Node(id.0));
-            let is_complete = if opened == 0 {
-                state.is_complete
-            } else {
-                leadership.reported.get(&id.0) >= Some(&opened)
-            };
+            let reported = leadership.reported.get(&id.0).copied().unwrap_or(0);
+            let is_complete = if opened == 0 { state.is_complete } else { reported >= opened };
+            // The wait begins at the first revision that the node has not reported, so one that
+            // stays behind delays requests only once.
+            let mut owed = self.demand.revised_us.range(reported.saturating_add(1).min(opened)..);
+            let changed_us = owed.next().map_or(self.now_us, |(_, revised_us)| *revised_us);
             // A node that is reporting many subscriptions gets more time.
-            let (changed_us, reporting_us) =
-                (self.demand.changed_us, leadership.reporting_us.get(&id.0));
-            let wait_us = if reporting_us >= Some(&changed_us) {
+            let wait_us = if leadership.reporting_us.get(&id.0) >= Some(&changed_us) {
                 times.wait_us_max()
             } else if leadership.idle.contains(&id.0) {
                 times.settle_us
@@ -195,6 +214,5 @@ impl Registrar {
         let returned_us = leadership.returned_us.min(leadership.began_us + times.grace_us());
         (members.count() == 1 || self.now_us >= returned_us + times.settle_us)
             && !members.other_ids().any(is_awaited)
-            && self.has_reported()
     }
 }

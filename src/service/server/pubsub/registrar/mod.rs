@@ -235,7 +235,7 @@ impl Registrar {
         let revision = summary.revision;
         let old = self.summary.replace(summary).unwrap_or_default();
         if old.revision != revision || old.scopes != self.scopes() {
-            self.demand.observe(old.revision != revision, self.now_us);
+            self.demand.observe(old.revision != revision);
             self.follow_scopes(local, &old);
         }
         self.advance(local);

@@ -32,6 +32,8 @@ pub(super) const ROUNDS_MAX: u32 = 16;
 /// takes its key from a queue needs one for each client that gets ahead of it.
 const KEY_ROUNDS_MAX: u32 = 1_000;
 const KEY_ROUNDS_US_MAX: u64 = 30_000_000;
+/// After so many of those attempts, a script that still lacks a count has all channels counted.
+const NARROW_ROUNDS_MAX: u32 = 6;
 /// The most memory of the questions and answers of a request that runs on a view.
 const ON_VIEW_BYTES_MAX: usize = 64 << 20;
 /// The same for a request in the log, which has no room for much more than the largest command.
@@ -259,6 +261,18 @@ impl Inquiry {
             Inquiry { script, answered, mark_bytes: 0, key_rounds: None, unanswered: None };
         inquiry.encode(items);
         inquiry
+    }
+
+    /// If the last attempt lacked answers, returns the scopes that the next one needs. A script can
+    /// name other channels in each attempt, so these are widened in the end.
+    pub fn lacked_scopes(&self) -> Option<Vec<Scope>> {
+        let mut scopes = scopes_for(self.unanswered.as_deref()?);
+        if self.key_rounds.is_some_and(|(count, _)| count >= NARROW_ROUNDS_MAX) {
+            for scope in &mut scopes {
+                *scope = Scope::new(scope.kind, b"", true);
+            }
+        }
+        Some(scopes)
     }
 
     /// Returns the submission `items` with the answers to `questions` added, or the error for the
