@@ -18,6 +18,8 @@ use crate::transaction_log::Reader;
 const LONG: Duration = Duration::from_secs(30);
 /// While a merge must catch up, a slice is followed by a pause of its own duration, at most this long.
 const YIELD_MAX: Duration = Duration::from_millis(50);
+/// From this [`lead`] on, a longer snapshot would add more to the log than the merge frees.
+const YIELD_LEAD_MAX: f64 = 1.75;
 
 pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
     let mut waiting = Vec::new();
@@ -107,7 +109,7 @@ fn pace(
         if done_bytes >= paced_bytes + DiskBudget::SLICE_BYTES_MIN {
             let (urgency, worked) = (urgency(done_bytes)?, slice_began.elapsed());
             pacer.advance(done_bytes - std::mem::replace(&mut paced_bytes, done_bytes), || urgency);
-            if context.space.latest().needs_merge_before_peak() {
+            if urgency < YIELD_LEAD_MAX && context.space.latest().needs_merge_before_peak() {
                 std::thread::sleep(worked.min(YIELD_MAX));
             }
             slice_began = Instant::now();
