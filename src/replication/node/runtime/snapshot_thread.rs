@@ -2,7 +2,6 @@
 //!
 //! The directory is largest at the end of a snapshot, so the account of space limits the log that
 //! grows meanwhile. The snapshot pauses less as the log gets ahead of it, and at last writes stall.
-//! If obsolete rows would make the directory too large, the snapshot lets their merge catch up.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -16,10 +15,6 @@ use crate::transaction_log::Reader;
 
 /// A snapshot that has taken this long counts as awaited, by a client, a backup or a new member.
 const LONG: Duration = Duration::from_secs(30);
-/// While a merge must catch up, a slice is followed by a pause of its own duration, at most this long.
-const YIELD_MAX: Duration = Duration::from_millis(50);
-/// From this [`lead`] on, a longer snapshot would add more to the log than the merge frees.
-const YIELD_LEAD_MAX: f64 = 1.75;
 
 pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
     let mut waiting = Vec::new();
@@ -101,18 +96,13 @@ fn pace(
     urgency: impl Fn(u64) -> Result<f64, SnapshotFileError>,
 ) -> impl FnMut(u64) -> Result<(), SnapshotFileError> {
     let (mut pacer, mut paced_bytes) = (Pacer::new(DiskBudget::of(&context.store)), 0);
-    let mut slice_began = Instant::now();
     move |done_bytes| {
         if context.stopping.load(Ordering::SeqCst) {
             return Err(SnapshotFileError::Stopped);
         }
         if done_bytes >= paced_bytes + DiskBudget::SLICE_BYTES_MIN {
-            let (urgency, worked) = (urgency(done_bytes)?, slice_began.elapsed());
+            let urgency = urgency(done_bytes)?;
             pacer.advance(done_bytes - std::mem::replace(&mut paced_bytes, done_bytes), || urgency);
-            if urgency < YIELD_LEAD_MAX && context.space.latest().needs_merge_before_peak() {
-                std::thread::sleep(worked.min(YIELD_MAX));
-            }
-            slice_began = Instant::now();
         }
         Ok(())
     }

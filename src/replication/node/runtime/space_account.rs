@@ -37,7 +37,7 @@ const GARBAGE_AT_REST: (u64, u64) = (12, 16 * MIB);
 /// The same for a disk without headroom.
 const GARBAGE_MIN: (u64, u64) = (50, MIB);
 /// While a snapshot is written, the directory should stay within this percentage of large data.
-const PEAK_PERCENT: u64 = 375;
+const PEAK_PERCENT: u64 = 385;
 /// However close that peak is, the memtables are flushed as if they could hold this much.
 const FLUSH_TARGET_BYTES_MIN: u64 = 128 * MIB;
 /// Three standard errors of the store's estimate of its rows, divided by the root of that estimate.
@@ -145,13 +145,6 @@ impl Account {
         let snapshots_bytes = self.snapshot.file_bytes + self.next_snapshot_bytes();
         let log_bytes = self.log_bytes + LOG_OVERHEAD_BYTES;
         peak_bytes.saturating_sub(self.store_bytes + snapshots_bytes + log_bytes)
-    }
-
-    /// Returns whether obsolete rows must go before the snapshot in progress ends.
-    pub fn needs_merge_before_peak(&self) -> bool {
-        let rows_bytes = self.data.rows_bytes;
-        let has_garbage = self.store_bytes > rows_bytes + rows_bytes / GARBAGE_UNDER_LOAD.0;
-        self.writing_bytes.is_some() && self.bytes_below_peak() == 0 && has_garbage
     }
 
     /// Returns whether the log should give up its spare files, and those that wait for a flush.
@@ -457,17 +450,7 @@ mod tests {
             loaded.data.unflushed_bytes = 100 * MIB;
             [loaded.flush_target_bytes() / MIB, loaded.garbage_bytes_max() / MIB]
         };
-        assert_eq!([100, 1000, 10_000].map(limits), [[1389, 128], [128, 109], [2511, 2000]]);
-    }
-
-    #[test]
-    fn a_snapshot_yields_only_to_a_merge_that_can_avert_the_peak() {
-        let yields = |(store_mib, log_mib): (u64, u64)| {
-            let (store_bytes, log_bytes) = (store_mib * MIB, log_mib * MIB);
-            Account { store_bytes, log_bytes, writing_bytes: Some(0), ..account(1000, 9000) }
-                .needs_merge_before_peak()
-        };
-        assert_eq!([(1250, 300), (1450, 300), (1100, 900)].map(yields), [false, true, false]);
+        assert_eq!([100, 1000, 10_000].map(limits), [[1436, 128], [128, 121], [3011, 2000]]);
     }
 
     #[test]

@@ -158,9 +158,9 @@ impl Flusher<'_> {
         self.context.stopping.load(Ordering::SeqCst) || self.context.store.flush_is_awaited()
     }
 
-    /// Pauses as the budget demands, unless the directory is about to exceed its peak size.
+    /// Pauses as the budget demands.
     fn throttle(&self, worked: Duration) {
-        if !self.must_continue() && !self.context.space.latest().needs_merge_before_peak() {
+        if !self.must_continue() {
             let budget = DiskBudget::of(&self.context.store);
             budget
                 .pause(worked, self.governor.urgency(&self.backlog()).max(budget.engine_urgency()));

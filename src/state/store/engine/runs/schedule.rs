@@ -12,9 +12,6 @@ const FAN_IN: usize = 5;
 const SKIP_BYTES: u64 = 32;
 /// A tombstone counts as this many skips in advance, so that a mass deletion is merged at once.
 const SKIPS_PER_TOMBSTONE: u64 = 8;
-/// A merge of all runs starts over if the newer runs have its size divided by the first number, and
-/// the second number of the smallest runs.
-const OUTRUN: (u64, u64) = (8, 128);
 
 /// What a merge could improve.
 pub(super) struct Backlog {
@@ -32,14 +29,6 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    /// Returns whether a merge of the oldest runs would leave too many obsolete rows, because much was
-    /// flushed while it waited for a snapshot.
-    pub fn has_outrun(&self, inputs: &Range<usize>) -> bool {
-        let (merged, newer) = self.run_bytes.split_at(inputs.end);
-        let bytes_min = (merged.iter().sum::<u64>() / OUTRUN.0).max(OUTRUN.1 * self.small_bytes);
-        self.has_excess_garbage && newer.iter().sum::<u64>() >= bytes_min
-    }
-
     /// Returns the positions of the runs to merge next.
     pub fn due(&self) -> Option<Range<usize>> {
         let (count, all_bytes) = (self.run_bytes.len(), self.run_bytes.iter().sum::<u64>());

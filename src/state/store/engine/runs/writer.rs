@@ -54,8 +54,6 @@ pub struct Writer {
     last_number: u64,
     /// The unfinished merges, oldest first. Only the last advances, because it has the smallest runs.
     merges: Vec<Merge>,
-    /// Whether the merge of all runs has already started over. It does so only once, so that it ends.
-    has_restarted: bool,
     debt_bytes: u64,
     /// The tables that the manifest does not list, and that readers may still use.
     unlisted: Vec<Arc<Table>>,
@@ -88,7 +86,6 @@ impl Writer {
             limit: GarbageLimit::NONE,
             last_number: listed.last().copied().unwrap_or(0),
             merges: Vec::new(),
-            has_restarted: false,
             debt_bytes: 0,
             unlisted: Vec::new(),
             extensible_after: None,
@@ -259,14 +256,6 @@ impl Writer {
                 .map(|table| table.info.tombstones)
                 .sum(),
         };
-        let merges_all = self.merges.first().filter(|merge| merge.inputs.start == 0);
-        if !self.has_restarted && merges_all.is_some_and(|merge| backlog.has_outrun(&merge.inputs))
-        {
-            let debt_bytes = self.debt_bytes;
-            self.abandon_merges();
-            (self.has_restarted, self.debt_bytes) = (true, debt_bytes);
-            return self.plan_merge();
-        }
         // An interrupted merge may have left a single run with rows that it had already copied.
         let is_clipped = matches!(&*runs, [run] if run.0.iter().any(|member| member.is_clipped));
         let rest = (is_clipped && self.merges.is_empty()).then_some(0..1);
@@ -346,7 +335,6 @@ impl Writer {
         // The manifest has no empty runs.
         self.current.replace(runs);
         if inputs.start == 0 {
-            self.has_restarted = false;
             self.current.readers.skips.store(0, Relaxed);
         }
         tracing::debug!(first = inputs.start, runs = inputs.len(), "runs merged");
