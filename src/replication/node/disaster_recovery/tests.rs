@@ -256,9 +256,10 @@ fn the_entries_before_damage_in_the_log_are_recovered() {
         assert_eq!(machine.open().is_ok(), offset == 20, "a start needs only the records");
 
         let salvaged = salvage(&machine.disk(), directory(), "demo", "n1").unwrap();
-        assert_eq!(salvaged.ends_at.as_ref().map(|(file, _)| file), Some(&file));
+        let (cut, expected) = if offset == 20 { (None, 40..41) } else { (Some(&file), 20..40) };
+        assert_eq!(salvaged.ends_at.as_ref().map(|(file, _)| file), cut);
         let last = survey(&salvaged.disk, directory(), "demo", "n1").unwrap().unwrap().rank.index.0;
-        assert!((20..40).contains(&last), "the log ends at {last}");
+        assert!(expected.contains(&last), "the log ends at {last}");
         let opened = machine.open_on(&salvaged.disk).unwrap();
         assert_eq!(machine.disk.contents(&file).unwrap(), bytes, "the damaged log is unchanged");
         machine.recover(opened, &mut |_| ()).unwrap();
