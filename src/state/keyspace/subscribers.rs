@@ -472,7 +472,16 @@ impl Summary {
             Edit::End => active.map(|span| Span { last: Some(index), ..span }).or(old),
             Edit::Delete | Edit::Abandon => None,
         };
-        if change.edit == Edit::Abandon && group == Group::Proxies && active.is_some() {
+        // No entry has counted a subscription whose scopes are all still opening. In cluster version 6,
+        // the revision is 0, and every abandoned subscription is recorded.
+        let is_opening = self.revision > 0
+            && !self.scopes.is_empty()
+            && self.scopes.iter().all(|state| state.counts_after.is_none());
+        if change.edit == Edit::Abandon
+            && group == Group::Proxies
+            && active.is_some()
+            && !is_opening
+        {
             rows.put(&ABANDONED_ROW, encode(&index));
         }
         write(rows, &row, new);
