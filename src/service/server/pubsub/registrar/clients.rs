@@ -340,7 +340,10 @@ impl Registrar {
             compare(client, spans, from, self.scopes())?;
         let first = toggled.first().map(|(index, _)| *index);
         let at = |entry| Position { entry, direct: Place::of_entry(entry), ..start };
-        let from = from.or(first.map(at)).unwrap_or(start);
+        // A client without a confirmed subscription is owed only the messages that have counted it.
+        let is_counted =
+            toggled.iter().any(|(_, name)| counted_after(self.scopes(), name).is_some());
+        let from = from.or(first.filter(|_| is_counted).map(at)).unwrap_or(start);
         let ended_at = self.last_end_of_scope(mailbox, from.entry);
         if let Err(error) = local.sequence.resume((id, mailbox), user, from, &toggled, ended_at) {
             toggled
