@@ -13,7 +13,7 @@ pub(super) struct UndoHold {
 }
 
 impl UndoHold {
-    /// Returns whether the snapshot is kept. The hold begins anew after a restart.
+    /// Returns whether the snapshot is kept. A restart resets the timer.
     pub fn update(&mut self, has_flushed_rows: bool, now: Instant) -> bool {
         self.began = has_flushed_rows.then(|| self.began.unwrap_or(now));
         self.began.is_some_and(|began| now < began + HOLD)
