@@ -187,7 +187,7 @@ impl RedisFiles {
             fs::rename(&node_dir, &kept)
                 .with_context(|| format!("cannot rename {}", node_dir.display()))?;
             sync(&self.dir)?;
-            // Whoever moves the directory back wants its data.
+            // If an operator moves this directory back, the marker makes the node use its data.
             File::create(kept.join(KEEP_MARKER))?;
             tracing::warn!(
                 "the previous data is kept in {}; delete that when you no longer need it",

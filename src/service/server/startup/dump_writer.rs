@@ -17,7 +17,7 @@ use crate::server::{Backend, Shared};
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often the directive `save` is checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How soon a failed save is repeated if there is a schedule, so that its alert ends with its cause.
+/// The delay before a failed save is retried, if saves are scheduled. A success clears the alert.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// An automatic save waits this many times as long as the last one took, so that a large data set does not
 /// keep the disk busy.
