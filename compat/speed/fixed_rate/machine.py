@@ -22,7 +22,7 @@ class Limits:
     disk_gib: float
     disk_mb_per_second: int
     disk_operations_per_second: int
-    disk_latency_ms: float = 0
+    disk_latency_ms: float = 0.5
 
 
 def execute(*words: object) -> str:

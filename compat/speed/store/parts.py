@@ -47,7 +47,7 @@ class Measurement:
     def serving(self, data: Data, disk_gib: float = 0, directives: str = "") -> Iterator[Server]:
         """Yields an empty server. Its disk has no limit of speed, which saves processor time."""
         disk_gib = disk_gib or max(16, 5 * data.size_bytes >> 30)
-        limits = Limits(self.options.memory_mib, disk_gib, 125, 3000, disk_latency_ms=0.5)
+        limits = Limits(self.options.memory_mib, disk_gib, 125, 3000)
         with contextlib.ExitStack() as cleanup:
             scratch = cleanup.enter_context(tempfile.TemporaryDirectory(dir=self.options.directory))
             machine = Machine(cleanup, Path(scratch, self.system), limits, self.options.output, is_limited=False)
