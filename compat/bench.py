@@ -3,6 +3,7 @@
 
     compat/bench                            all loads beside Redis
     compat/bench --fixed-rate [--help]      waits with data of real size on limited disks, as root; not part of --all
+    compat/bench --mixed [--help]           an application's load on cold data, with faults, as root; not part of --all
     compat/bench --store [--help]           starts, space and growth of one node, as root; not part of --all
     compat/bench --overview [PART...]       the manual's main tables and the chart in ten minutes; not part of --all
     compat/bench --load redis-benchmark     the same with another load generator
@@ -56,6 +57,7 @@ from speed import (by_size, by_type, cliffs, cold_writes, compared_calls, compar
                    real_programs, report, resources, security, sustained, through_proxy, transfer)
 from speed.fixed_rate import main as fixed_rate
 from speed.load import WORKLOADS, ArakoonBench, RedisBenchmark, syncs_per_second
+from speed.mixed import main as mixed
 from speed.overview import parts as overview
 from speed.store import main as store
 
@@ -68,7 +70,7 @@ OVERVIEW_OPTIONS = {"overview", "engine", "node_memory", "repetitions", "seconds
 def parse():
     parser = argparse.ArgumentParser(
         description=__doc__.splitlines()[0], epilog="Without any of those up to --all: --redis. "
-        "See also: compat/bench --fixed-rate --help, and --store --help.")
+        "See also: compat/bench --fixed-rate --help, --mixed --help, and --store --help.")
     add = parser.add_argument
     add("--overview", nargs="*", choices=overview.PARTS, metavar="PART",
         help=f"only this: the manual's main tables, in under ten minutes; the parts are {', '.join(overview.PARTS)}")
@@ -314,6 +316,8 @@ def measure(arguments):
 def main():
     if sys.argv[1:2] == ["--fixed-rate"]:
         return fixed_rate.main(sys.argv[2:])
+    if sys.argv[1:2] == ["--mixed"]:
+        return mixed.main(sys.argv[2:])
     if sys.argv[1:2] == ["--store"]:
         return store.main(sys.argv[2:])
     arguments = parse()

@@ -68,6 +68,7 @@ class Connection:
         self.socket.setblocking(False)
         self.began = self.progress_at = time.monotonic()
         self.unsent, self.partial_line, self.is_in_value = bytearray(), b"", False
+        self.missing_elements = 0
         # The due time and the number of missing replies, for each batch.
         self.pending: deque[tuple[float, int]] = deque()
         self.waits: defaultdict[int, Waits] = defaultdict(lambda: defaultdict(int))
@@ -78,6 +79,8 @@ class Connection:
 
     def submit(self, requests: list[bytes], due: float) -> None:
         if requests:
+            if not self.pending:
+                self.progress_at = time.monotonic()
             self.pending.append((due, len(requests)))
             self.unsent += b"".join(requests)
             self.send()
@@ -87,16 +90,27 @@ class Connection:
             del self.unsent[: self.socket.send(self.unsent)]
 
     def count_replies(self, received: bytes) -> int:
+        """A reply that is null or an empty array counts as an error. An element of an array may be either."""
         *lines, self.partial_line = (self.partial_line + received).split(b"\n")
-        replies = len(lines)
+        replies = 0
         for line in lines:
-            if self.is_in_value or line == b"+OK\r":
+            if self.is_in_value:
                 self.is_in_value = False
-            elif line.startswith((b"-", b"$-")):
-                self.errors["a value is missing" if line == b"$-1\r" else line[1:80].decode().strip()] += 1
+            elif line in (b"$-1\r", b"*-1\r", b"*0\r"):
+                if not self.missing_elements:
+                    self.errors["a value is missing"] += 1
             elif line.startswith(b"$"):
                 self.is_in_value = True
-                replies -= 1
+                continue
+            elif line.startswith(b"*"):
+                # The elements of a nested array take its place in the count.
+                self.missing_elements = max(0, self.missing_elements - 1) + int(line[1:])
+                continue
+            elif line.startswith(b"-"):
+                self.errors[line[1:80].decode(errors="replace").strip()] += 1
+            if self.missing_elements:
+                self.missing_elements -= 1
+            replies += not self.missing_elements
         return replies
 
     def receive(self) -> None:

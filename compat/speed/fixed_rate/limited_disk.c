@@ -1,13 +1,15 @@
-/* limited_disk IMAGE FILE MB_PER_SECOND OPERATIONS_PER_SECOND LATENCY_MS
+/* limited_disk IMAGE FILE MB_PER_SECOND OPERATIONS_PER_SECOND LATENCY_MS USAGE
  *
  * Shows IMAGE at FILE with the limits of a cloud volume. Reads and writes wait in one queue, and a flush is free.
- * The kernel's own throttle cannot do that: it has one queue for each direction and control group. */
+ * The kernel's own throttle cannot do that: it has one queue for each direction and control group.
+ * The file USAGE holds a `struct usage`, to which each request adds. */
 #define FUSE_USE_VERSION 31
 #include <errno.h>
 #include <fuse3/fuse.h>
 #include <math.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 /* An idle disk saves up this much time for a burst. */
@@ -15,6 +17,7 @@ static const double BURST_SECONDS = 0.1;
 /* A larger request counts as several operations. */
 static const double OPERATION_BYTES_MAX = 256 * 1024;
 
+static struct usage { double operations, busy_seconds; } *usage;
 static int image;
 static double bytes_per_second, operations_per_second, latency_seconds, idle_at;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
@@ -23,9 +26,12 @@ static void wait_in_queue(size_t bytes) {
     struct timespec time;
     clock_gettime(CLOCK_MONOTONIC, &time);
     double now = time.tv_sec + time.tv_nsec / 1e9;
-    double cost = fmax(bytes / bytes_per_second, ceil(bytes / OPERATION_BYTES_MAX) / operations_per_second);
+    double operations = ceil(bytes / OPERATION_BYTES_MAX);
+    double cost = fmax(bytes / bytes_per_second, operations / operations_per_second);
     pthread_mutex_lock(&lock);
     double done_at = idle_at = fmax(idle_at, now - BURST_SECONDS) + cost;
+    usage->operations += operations;
+    usage->busy_seconds += cost;
     pthread_mutex_unlock(&lock);
     done_at = fmax(done_at, now) + latency_seconds;
     if (done_at > now) usleep((done_at - now) * 1e6);
@@ -53,7 +59,9 @@ static int on_write(const char *path, const char *buffer, size_t bytes, off_t of
 }
 
 int main(int argc, char **argv) {
-    if (argc != 6 || (image = open(argv[1], O_RDWR)) < 0) return 2;
+    if (argc != 7 || (image = open(argv[1], O_RDWR)) < 0) return 2;
+    usage = mmap(NULL, sizeof *usage, PROT_READ | PROT_WRITE, MAP_SHARED, open(argv[6], O_RDWR), 0);
+    if (usage == MAP_FAILED) return 2;
     bytes_per_second = atof(argv[3]) * 1e6;
     operations_per_second = atof(argv[4]);
     latency_seconds = atof(argv[5]) / 1e3;

@@ -3,6 +3,7 @@
 import contextlib
 import os
 import signal
+import struct
 import subprocess
 import time
 from collections import Counter
@@ -14,6 +15,8 @@ from speed.processes import TICKS_PER_SECOND, cpu_seconds, resident_bytes, wait_
 from speed.resources import ControlGroup
 
 SECTOR_BYTES = 512
+# The `struct usage` of limited_disk.c.
+USAGE = struct.Struct("dd")
 
 
 @dataclass(frozen=True)
@@ -33,10 +36,13 @@ def execute(*words: object) -> str:
 
 
 def spawn(words: Sequence[object], log: Path) -> subprocess.Popen[bytes]:
-    """Starts a process in a session of its own, so that Ctrl-C cannot end a disk before its server."""
+    """Starts a process in a group of its own, so that Ctrl-C cannot end a disk before its server.
+
+    It stays in this session, because Linux may schedule each session as a whole and then ignores `nice` between them.
+    """
     with log.open("ab") as output:
         command = [str(word) for word in words]
-        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
+        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
 
 
 def kill(process: subprocess.Popen[bytes]) -> None:
@@ -70,6 +76,7 @@ class Machine:
     def attach_disk(self, is_limited: bool) -> None:
         """Mounts the disk anew, which empties its page cache."""
         self.attached.close()
+        self.is_limited = is_limited
         file = self.limit_image() if is_limited else self.image
         self.device = Path(execute("losetup", "--find", "--show", "--direct-io=on", file))
         self.attached.callback(execute, "losetup", "--detach", self.device)
@@ -84,7 +91,9 @@ class Machine:
             execute("cc", "-O2", Path(__file__).with_name("limited_disk.c"), "-o", program, "-lfuse3", "-lm")
         limited.touch()
         speed = limits.disk_mb_per_second, limits.disk_operations_per_second, limits.disk_latency_ms
-        disk = spawn([program, self.image, limited, *speed], self.log)
+        usage = self.mount.with_suffix(".usage")
+        usage.write_bytes(USAGE.pack(0, 0))
+        disk = spawn([program, self.image, limited, *speed, usage], self.log)
         self.attached.callback(disk.wait)
         self.attached.callback(disk.terminate)
         wait_for(f"the disk of {self.name}", lambda: limited.stat().st_size, disk)
@@ -101,6 +110,12 @@ class Machine:
             kill(self.process)
             self.process = None
             poll(f"{self.name} has ended", lambda: not (self.group.path / "cgroup.procs").read_text())
+
+    def stop_cleanly(self) -> None:
+        if process := self.process:
+            process.terminate()
+            poll(f"{self.name} has shut down", lambda: process.poll() is not None, 600)
+            self.stop()
 
     def pid(self) -> int:
         """Ends the run if the server has ended."""
@@ -120,6 +135,18 @@ class Machine:
             "disk_written": disk[6] * SECTOR_BYTES,
             "disk_read": disk[2] * SECTOR_BYTES,
             "disk_operations": disk[0] + disk[4],
+            "disk_reads": disk[0],
+            "disk_read_ms": disk[3],
+        }
+
+    def disk_usage(self) -> dict[str, float]:
+        """Returns how many seconds of its limits the limited disk has used: of each, and of both together."""
+        operations, busy_seconds = USAGE.unpack(self.mount.with_suffix(".usage").read_bytes())
+        disk = self.disk_counters()
+        return {
+            "operations": operations / self.limits.disk_operations_per_second,
+            "bytes": (disk["disk_read"] + disk["disk_written"]) / 1e6 / self.limits.disk_mb_per_second,
+            "busy": busy_seconds,
         }
 
     def used_bytes(self) -> int:

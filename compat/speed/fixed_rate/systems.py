@@ -1,4 +1,4 @@
-"""Three servers of each compared system, and the background tasks that a phase can start on them."""
+"""The servers of each compared system, and the background tasks that a phase can start on them."""
 
 import contextlib
 import functools
@@ -34,6 +34,10 @@ class System(ABC):
             machine.start()
         poll("all servers replicate", self.is_whole)
 
+    def stop(self) -> None:
+        for machine in self.machines:
+            machine.stop_cleanly()
+
     def is_whole(self) -> bool:
         return all(machine.pid() and self.has_caught_up(node) for node, machine in enumerate(self.machines))
 
@@ -63,8 +67,11 @@ class System(ABC):
         """Returns an unused path outside the limited disks."""
         return Path(tempfile.mkdtemp(dir=self.scratch), "backup")
 
+    def replica(self) -> int:
+        return (self.master() + 1) % len(self.machines)
+
     def catch_up(self) -> IsDone:
-        node = (self.master() + 1) % len(self.machines)
+        node = self.replica()
         self.machines[node].stop()
         shutil.rmtree(self.machines[node].data)
         self.machines[node].start()
@@ -96,23 +103,34 @@ class System(ABC):
 
 
 class Arakoon(System):
-    """`name` is the engine. The load goes through `arakoon proxy`."""
+    """`name` is the engine. With several nodes, the load goes through `arakoon proxy`."""
 
     guarantee = "A write is on the disks of a majority before its reply."
 
-    def start(self) -> None:
-        self.config = self.logs / "cluster.toml"
-        self.load_port, *peers = free_ports(1 + len(self.ports))
+    def __init__(self, cleanup: contextlib.ExitStack, name: str, program: Path, machines: list[Machine]) -> None:
+        super().__init__(cleanup, name, program, machines)
+        self.config, self.proxy = self.logs / "cluster.toml", cleanup.enter_context(contextlib.ExitStack())
+        peers = free_ports(len(self.ports))
         nodes = [
             f'[[node]]\nname = "{machine.name}"\nclient = "127.0.0.1:{port}"\npeer = "127.0.0.1:{peer}"\n'
             f'dir = "{machine.data}"\nengine = "{self.name}"\nmemory = "{machine.group.limit_bytes}B"\n'
             for machine, port, peer in zip(self.machines, self.ports, peers, strict=True)
         ]
         self.config.write_text('[cluster]\nid = "bench"\n' + "".join(nodes))
+
+    def start(self) -> None:
         super().start()
+        if len(self.machines) == 1:
+            return
+        [self.load_port] = free_ports(1)
         listen, connect = f"127.0.0.1:{self.load_port}", ",".join(f"127.0.0.1:{port}" for port in self.ports)
-        self.run_tool("proxy", self.program, "proxy", "--listen", listen, "--connect", connect)
-        poll("the proxy serves", lambda: ask(listen, "DBSIZE") == ":0")
+        proxy = spawn([self.program, "proxy", "--listen", listen, "--connect", connect], self.logs / "proxy.log")
+        self.proxy.callback(kill, proxy)
+        poll("the proxy serves", lambda: (ask(listen, "DBSIZE") or "").startswith(":"))
+
+    def stop(self) -> None:
+        self.proxy.close()
+        super().stop()
 
     def command(self, node: int) -> list[object]:
         name = self.machines[node].name
@@ -135,6 +153,8 @@ class Arakoon(System):
 
     def has_caught_up(self, node: int) -> bool:
         master = self.info(self.master(), "arakoon")
+        if not master:
+            return False
         voters = sum("votes=1" in value for name, value in master.items() if name.startswith("follower_"))
         time.sleep(LAG_SECONDS_MAX)
         return voters == len(self.ports) - 1 and self.index(node, "applied") >= int(master["chosen_index"])
@@ -195,6 +215,21 @@ class Kvrocks(System):
             return self.run_tool("backup", "cp", "-r", self.machines[0].data / "backup", self.new_backup_path())
 
         return lambda: has_snapshot() and copy()()
+
+
+class SingleKvrocks(Kvrocks):
+    """One server with little memory. It syncs each write while its disk is limited, so a filling is fast."""
+
+    guarantee = "A write is on the only server's disk before its reply."
+
+    def command(self, node: int) -> list[object]:
+        machine = self.machines[node]
+        return [
+            *(self.program, "--bind", "127.0.0.1", "--port", self.ports[node], "--dir", machine.data),
+            *("--log-dir", "stdout", "--rocksdb.write_options.sync", "yes" if machine.is_limited else "no"),
+            *("--rocksdb.block_cache_size", machine.limits.memory_mib * 3 // 16),
+            *("--rocksdb.write_buffer_size", machine.limits.memory_mib // 32),
+        ]
 
 
 SYSTEMS: dict[str, type[System]] = {"sled": Arakoon, "fjall": Arakoon, "redis": Redis, "kvrocks": Kvrocks}

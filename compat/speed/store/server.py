@@ -58,10 +58,7 @@ class Server:
         return time.monotonic() - began, self.machine.disk_counters()["disk_read"] - before
 
     def stop(self) -> None:
-        assert self.machine.process
-        self.machine.process.terminate()
-        self.machine.process.wait(START_SECONDS_MAX)
-        self.machine.stop()
+        self.machine.stop_cleanly()
 
     def cut_power(self) -> None:
         """Loses all that was not synced, and changes the boot id. The disk must be attached again."""

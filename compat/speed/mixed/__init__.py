@@ -1,0 +1,1 @@
+"""An application's load on more data than memory. `main.py` has the usage."""
