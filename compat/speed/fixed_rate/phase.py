@@ -67,12 +67,12 @@ class Sampler:
         return sample
 
 
-def rest(system: System) -> None:
+def rest(system: System, counters: tuple[str, ...] = tuple(IDLE)) -> None:
     """Waits until the servers have finished their background work."""
     sampler, idle_seconds = Sampler(system), 0
     for second in range(1, REST_SECONDS_MAX + 1):
         time.sleep(1)
-        is_busy = any(it["snapshot"] or any(it[name] > IDLE[name] for name in IDLE) for it in sampler.take())
+        is_busy = any(it["snapshot"] or any(it[name] > IDLE[name] for name in counters) for it in sampler.take())
         idle_seconds = 0 if is_busy else idle_seconds + 1
         if idle_seconds == IDLE_SECONDS:
             say(f"  the servers are idle after {second} s")

@@ -1,7 +1,7 @@
 """Measures the waits of an application's load at a fixed rate, on servers with limited disks and memory.
 
 A seed chooses the types, sizes, skew, lifetimes and scripts. Three nodes also go through a snapshot, a kill of the
-master and the catch-up of an emptied replica; from 120 s on, these phases do not overlap.
+master and the catch-up of an emptied replica.
 This needs root, loop devices, FUSE, a C compiler and libfuse3-dev. compat/README.md has the method.
 """
 
@@ -19,7 +19,7 @@ from pathlib import Path
 
 from cluster import target_directory
 from speed.fixed_rate.generator import Connection, exchange
-from speed.fixed_rate.machine import Limits, Machine, execute
+from speed.fixed_rate.machine import Limits, Machine, execute, poll
 from speed.fixed_rate.main import find_program, positive
 from speed.fixed_rate.phase import rest, say
 from speed.fixed_rate.systems import Arakoon, SingleKvrocks, System
@@ -28,7 +28,9 @@ from speed.mixed.run import Run
 
 BATCH_BYTES = 1 << 20
 # The manual's bound for lasting overwrites is four times the data.
-DISK_TO_DATA, DISK_GIB_MIN = 4.13, 2
+DISK_TO_DATA = 4
+# By the number of nodes. Three images fit into 10 GB.
+DISK_GIB_MIN = {1: 5, 3: 3.1}
 
 
 def seeds(text: str) -> list[int]:
@@ -46,7 +48,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     add("--server", choices=["sled", "fjall", "kvrocks"], default="sled", help="[%(default)s]")
     add("--nodes", type=int, choices=[1, 3], help="[3, and 1 for Kvrocks]")
     add("--program", type=Path, action="append", help="can be repeated, oldest first [a build of this tree]")
-    add("--disk-gib", type=float, help=f"each disk's size [{DISK_TO_DATA} times the data, at least {DISK_GIB_MIN}]")
+    add("--disk-gib", type=float, help="each disk's size [3.1, or 5 for one node; at least four times the data]")
     add("--directory", type=Path, help="for the disks' images, best in memory [the temporary directory]")
     add("--output", type=Path, help="for logs and timelines [below target/mixed]")
     options = parser.parse_args(words)
@@ -58,7 +60,8 @@ def parse(words: list[str]) -> argparse.Namespace:
         if not path.exists():
             parser.error(f"{path} does not exist")
     options.nodes = options.nodes or (1 if options.server == "kvrocks" else 3)
-    options.disk_gib = options.disk_gib or max(DISK_GIB_MIN, DISK_TO_DATA * options.factor * options.memory_mib / 1024)
+    data_gib = options.factor * options.memory_mib / 1024
+    options.disk_gib = options.disk_gib or max(DISK_GIB_MIN[options.nodes], DISK_TO_DATA * data_gib)
     name = f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     options.output = (options.output or target_directory() / "mixed" / name).resolve()
     return options
@@ -106,7 +109,11 @@ def measure(options: argparse.Namespace, system: System, programs: list[Path]) -
     for keys in data.values():
         write(system, keys.filling(chance))
         say(f"  filled after {time.monotonic() - began:.0f} s: {keys}")
-    rest(system)
+    if isinstance(system, Arakoon):
+        # Otherwise the log of the filling could cause a snapshot as soon as the load starts.
+        poll("the snapshot is written", system.snapshot(), 900)
+    # The background check reads for minutes, and starts again with the node.
+    rest(system, ("cpu_seconds", "disk_written"))
     teardown: Iterable[bytes] = []
     for number, (program, seed) in enumerate(itertools.product(programs, options.seeds), 1):
         traffic = Traffic(seed, data, options.rate)

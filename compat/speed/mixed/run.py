@@ -27,7 +27,11 @@ CONNECTIONS = 64
 WARM_UP_SECONDS = 10
 # The fractions of the measured time at which the faults are due.
 SNAPSHOT_AT, KILL_AT, LOSS_AT = 0.15, 0.4, 0.75
-DOWN_SECONDS, CATCH_UP_SECONDS_MAX = 3, 600
+DOWN_SECONDS, CATCH_UP_SECONDS_MAX = 3, 300
+# A longer wait ends the run, because the backlog would only grow.
+WAIT_SECONDS_MAX = 15
+# A node with less free space than this may write additional snapshots.
+FREE_GIB_MIN = 0.5
 FRACTIONS = {"median": 0.5, "p99": 0.99, "longest": 1}
 
 
@@ -86,6 +90,10 @@ class Run:
                 if self.elapsed() >= due:
                     break
             if self.has_ended.is_set():
+                break
+            if any(due - connection.pending[0][0] > WAIT_SECONDS_MAX for connection in busy):
+                self.errors[f"a request has waited {WAIT_SECONDS_MAX} s: the servers do not keep up"] += 1
+                self.has_ended.set()
                 break
             if idle:
                 busy.append(idle.pop())
@@ -185,7 +193,7 @@ class Run:
         waits, usage = [self.waits.get(second, {}) for second in seconds], self.usage(0, seconds)
         return {
             "replies": f"{sum(sum(part.values()) for part in waits):,}",
-            **{f"{name} ms": cell(percentile(waits, fraction)) for name, fraction in FRACTIONS.items()},
+            **{f"{name} ms": cell(percentile(waits, fraction)) or "-" for name, fraction in FRACTIONS.items()},
             "processors": f"{usage['processors'] / usage['seconds']:.0%}",
         }
 
@@ -231,4 +239,7 @@ class Run:
         verdict = (
             "The run has failed." if self.errors else f"No command failed, and {self.scripts:,} scripts ran once each."
         )
+        used_bytes = max(usage["space_seconds"] / usage["seconds"] for sample in self.samples for usage in sample.nodes)
+        if self.system.machines[0].limits.disk_gib - used_bytes / 2**30 < FREE_GIB_MIN:
+            verdict += " A disk was nearly full, which adds background work; raise --disk-gib."
         return "\n".join([*lines, "", self.describe(measured, notes), delay, verdict])
