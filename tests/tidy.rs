@@ -386,6 +386,7 @@ fn violations(module: &str, text: &str) -> Vec<String> {
             && it[0].contains("feature")
             && it[1].starts_with("pub ")
             && !it[1].contains("::planted::")
+            && !it[1].starts_with("pub fn plant(")
     };
     let is_glob = |line: &&str| line.starts_with("pub use arakoon_") && line.contains('*');
     if ["lib", "exports", "forwarding"].contains(&module) && lines.iter().any(is_glob) {

@@ -522,11 +522,15 @@ pub mod lua {
 
 #[doc(hidden)]
 pub mod planted {
-    pub use arakoon_state::planted::{
-        Bug, delay_read_if_planted, hang_disk_if_planted, noise, panic_if_planted, plants,
-    };
     #[cfg(feature = "planted-bugs")]
-    pub use arakoon_state::planted::{plant, plant_panics};
+    pub use arakoon_state::planted::plant_panics;
+    pub use arakoon_state::planted::{
+        delay_read_if_planted, hang_disk_if_planted, panic_if_planted,
+    };
+
+    #[cfg(feature = "planted-bugs")]
+    pub use crate::exports::frozen::planted::plant;
+    pub use crate::exports::frozen::planted::{Bug, noise, plants};
 }
 
 #[doc(hidden)]

@@ -12,7 +12,7 @@ use arakoon::node::{Applier, Outcome, Respond, TrackingClients};
 use arakoon::paxos::{Ballot, Entry, Index, Value};
 use arakoon::store::{Store, StoreLocation, StoreOptions};
 use arakoon_replication::node::Waiter;
-use arakoon_state::planted::{Fault, plant_fault};
+use arakoon_state::planted::{Bug, plant};
 use bytes::BytesMut;
 
 use crate::support::client::request;
@@ -219,9 +219,9 @@ fn expiring(prefix: &str, count: usize, ms: u64) -> String {
 #[test]
 fn a_high_debt_delays_each_client_by_what_it_has_added() {
     assert_eq!(waits_during_a_high_debt(), [None, Some(4), Some(1), Some(0)]);
-    plant_fault(Some(Fault::RepaidReplyStaysHeld));
+    plant(Some(Bug::RepaidReplyStaysHeld));
     let waits = waits_during_a_high_debt();
-    plant_fault(None);
+    plant(None);
     assert_eq!(waits, [None, None, None, Some(0)]);
 }
 

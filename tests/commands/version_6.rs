@@ -2,7 +2,7 @@
 //! 0.5.0 apply it too.
 
 use arakoon_state::keyspace::{V5, V6};
-use arakoon_state::planted::{Fault, plant_fault};
+use arakoon_state::planted::{Bug, plant};
 use resp::Reply;
 use test_support::text;
 
@@ -93,9 +93,9 @@ fn a_running_and_a_restarted_node_remember_the_same_deletions() {
         assert_eq!(text::of(&client.run(&rest)), r#"["0", ["k", "n64", "n65599", "z"]]"#);
     }
     client.node.0.lock().rows = restarted;
-    plant_fault(Some(Fault::DeletedNamesNotIndexed));
+    plant(Some(Bug::DeletedNamesNotIndexed));
     client.run("SET n64 v");
-    plant_fault(None);
+    plant(None);
     assert_eq!(text::of(&client.run(&rest)), r#"["0", ["k", "z"]]"#, "the planted fault shows");
 }
 

@@ -84,3 +84,12 @@ fn the_restored_items_give_the_results_of_0_3_0() {
 
     assert_eq!(arakoon::proxy::TIMEOUT_DEFAULT, Duration::from_secs(5));
 }
+
+#[test]
+fn a_released_bug_stands_for_the_planted_fault_of_its_name() {
+    use arakoon::planted::{Bug, noise, plants};
+
+    arakoon_state::planted::plant(Some(arakoon_state::planted::Bug::ZoneIgnored));
+    assert!(plants(Bug::ZoneIgnored) && !plants(Bug::MinorityElects));
+    assert_eq!([Bug::ZoneIgnored, Bug::ZoneIgnored, Bug::MinorityElects].map(noise), [0, 1, 0]);
+}

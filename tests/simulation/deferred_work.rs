@@ -1,7 +1,7 @@
 //! Writes that skip or postpone work, under faults: calls of a kept library, `XREADGROUP CLAIM`, and large
 //! deletions of texts, whose debts delay replies. The functions in `deferred_work.lua` know the right results.
 
-use arakoon_state::planted::Fault;
+use arakoon_state::planted::Bug;
 use resp::Reply;
 
 use crate::features::{Feature, FeatureTest, Next};
@@ -66,7 +66,7 @@ fn poll_client(world: &mut World, slot: &mut Option<Link>) -> bool {
 
 fn send(world: &mut World, link: &mut Link) {
     // The thread's Lua state outlives a run, and so would a library that a planted fault has changed.
-    let stays_changed = world.plan.planted_fault == Some(Fault::ChangedLibraryKept);
+    let stays_changed = world.plan.planted == Some(Bug::ChangedLibraryKept);
     let library = format!("{LIBRARY}-- {}", u8::from(stays_changed));
     let mut requests = vec![
         words("MULTI"),

@@ -36,7 +36,6 @@ mod partial_failures;
 mod pipelines;
 mod plan;
 mod planted;
-mod planted_faults;
 mod planted_search;
 mod proxy;
 mod publish;
@@ -79,7 +78,7 @@ fn many_seeds() {
 /// parameters used to search for that deliberately injected bug.
 fn one_plan(seed: u64) -> Plan {
     std::env::var("ARAKOON_BUG")
-        .map_or_else(|_| Plan::new(seed), |bug| planted_faults::Planted::named(&bug).plan(seed))
+        .map_or_else(|_| Plan::new(seed), |bug| planted::plan(seed, planted::named(&bug)))
 }
 
 /// Runs the seed that `ARAKOON_SEED=N` selects. If `ARAKOON_TRACE` is set, every event is printed.

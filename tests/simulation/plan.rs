@@ -186,8 +186,7 @@ pub struct Plan {
     pub users: Option<FirstUsers>,
     /// Whether the proxy's relays stop for so long that their sessions expire.
     pub expires_sessions: bool,
-    pub planted: Option<arakoon::planted::Bug>,
-    pub planted_fault: Option<arakoon_state::planted::Fault>,
+    pub planted: Option<arakoon_state::planted::Bug>,
 }
 
 impl Plan {
@@ -262,7 +261,6 @@ impl Plan {
             users: None,
             expires_sessions: false,
             planted: None,
-            planted_fault: None,
         };
         plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));
         plan.features.extend((seed % 7 == 3).then_some(Feature::Disaster));

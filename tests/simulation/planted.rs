@@ -4,7 +4,7 @@
 //! Each bug runs with the usual simulation parameters, adjusted so that the conditions which
 //! trigger it are frequent. `planted_search.rs` runs the search.
 
-use arakoon::planted::Bug;
+use arakoon_state::planted::Bug;
 
 use crate::features::Feature;
 use crate::plan::{Fault, Plan};
@@ -136,7 +136,34 @@ pub const BUGS: &[Bug] = &[
     Bug::LiveNeedsQuorum,
     Bug::RollbackKeepsMessages,
     Bug::OnceStoresOutOfMemory,
+    Bug::IdleTimeIgnoresLaterWrite,
+    Bug::SubscriptionConfirmedEarly,
+    Bug::UnsubscribedBeforeLog,
+    Bug::LoggedChangeIgnored,
+    Bug::ReturningSubscriberNotCounted,
+    Bug::OlderSubscriptionNotReported,
+    Bug::EndedScopeKeepsRows,
+    Bug::RepliesOvertakeMessages,
+    Bug::UnannouncedMessagesDropped,
+    Bug::ChangedLibraryKept,
+    Bug::DeletedTextsCounted,
+    Bug::BackdatedEntryNotScheduled,
+    Bug::BufferOverwritesBlock,
+    Bug::RemovedElementStaysInOrder,
+    Bug::TimeSentBeforePublished,
+    Bug::MasterFollowsOwnClock,
+    Bug::SlowClockNotDoubted,
+    Bug::FastClockOutvotesSlowOne,
+    Bug::DoubtNotPassedOn,
+    Bug::SnapshotNotChecked,
+    Bug::DamagedLogDroppedEarly,
 ];
+
+/// Returns the bug that has this name in `planted_seeds.txt` and `ARAKOON_BUG`.
+pub fn named(name: &str) -> Bug {
+    let found = BUGS.iter().find(|bug| format!("{bug:?}") == name);
+    *found.unwrap_or_else(|| panic!("no planted bug is named {name}"))
+}
 
 /// Returns the simulation parameters for `seed`, adjusted so that the run is likely to trigger
 /// `bug`.
@@ -425,7 +452,28 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         Bug::FullMasterStays => crate::full_disks::plan(seed),
         Bug::DivergedNodeServes => crate::divergence::plan(seed),
         Bug::DisputedSnapshotSent => crate::divergence::plan_of_dispute(seed),
-        Bug::JumpTrustsOneClock => crate::outages::plan(seed),
+        Bug::IdleTimeIgnoresLaterWrite
+        | Bug::SubscriptionConfirmedEarly
+        | Bug::UnsubscribedBeforeLog
+        | Bug::ReturningSubscriberNotCounted
+        | Bug::UnannouncedMessagesDropped => crate::counts::plan(seed),
+        Bug::LoggedChangeIgnored => crate::counts::plan_with_transactions(seed),
+        Bug::OlderSubscriptionNotReported
+        | Bug::EndedScopeKeepsRows
+        | Bug::RepliesOvertakeMessages => crate::counts::plan_with_scopes(seed),
+        Bug::ChangedLibraryKept | Bug::DeletedTextsCounted | Bug::BackdatedEntryNotScheduled => {
+            crate::deferred_work::plan(seed)
+        }
+        Bug::BufferOverwritesBlock | Bug::RemovedElementStaysInOrder => {
+            crate::mixed::plan_of_divided_values(seed)
+        }
+        Bug::TimeSentBeforePublished => crate::replica_reads::plan(seed),
+        Bug::JumpTrustsOneClock
+        | Bug::MasterFollowsOwnClock
+        | Bug::SlowClockNotDoubted
+        | Bug::FastClockOutvotesSlowOne
+        | Bug::DoubtNotPassedOn => crate::outages::plan(seed),
+        Bug::SnapshotNotChecked | Bug::DamagedLogDroppedEarly => crate::repair::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);
             (plan.member_count, plan.zones, plan.lease_us) = (5, Vec::new(), 100_000);
@@ -470,8 +518,18 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::EndedIncarnationReturns
         | Bug::UnchosenAdmitSilencesMember
         | Bug::LeasesUseSlewedClock => plan,
-        // The modes of `tests/commands` find this one.
-        Bug::QuestionsRecordedAsReply => plan,
+        // `tests/commands` finds these.
+        Bug::QuestionsRecordedAsReply | Bug::RepaidReplyStaysHeld | Bug::DeletedNamesNotIndexed => {
+            plan
+        }
+        // The unit tests of the store and the transaction log find these.
+        Bug::TableNotSynced
+        | Bug::TableNotVerified
+        | Bug::ManifestNotSynced
+        | Bug::ManifestNameNotSynced
+        | Bug::FoundManifestNotSynced
+        | Bug::MergeDropsTombstone
+        | Bug::LogWrittenBeyondLimit => plan,
     };
     plan.planted = Some(bug);
     plan

@@ -11,12 +11,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use arakoon_state::planted::Bug;
 use parking_lot::Mutex;
 use test_support::selected_seeds;
 
 use crate::checker::Violation;
 use crate::plan::Plan;
-use crate::planted_faults::Planted;
+use crate::planted::{BUGS, named, only_stalls, plan};
 use crate::runner::{run, run_until};
 
 /// The number of seeds within which each bug must be found.
@@ -43,7 +44,7 @@ fn read_recorded() -> Recorded {
 }
 
 /// Replaces one line. It reads the file again, because another search may have changed it.
-fn record(bug: Planted, seed: u64, check: &str) {
+fn record(bug: Bug, seed: u64, check: &str) {
     let mut recorded = read_recorded();
     recorded.insert(format!("{bug:?}"), (seed, check.to_owned()));
     let line = |(name, (seed, check)): (String, (u64, String))| format!("{name} {seed} {check}\n");
@@ -54,7 +55,7 @@ fn record(bug: Planted, seed: u64, check: &str) {
 
 /// The search for one bug.
 struct Search {
-    bug: Planted,
+    bug: Bug,
     /// The recorded seed and check, until they have been tried.
     recorded: Option<(u64, String)>,
     seeds: Range<u64>,
@@ -71,18 +72,15 @@ struct Searches {
 }
 
 /// Returns the violation if the seed exposes the bug. An error reports a run that fails without it.
-fn try_seed(bug: Planted, seed: u64, known: Option<&str>) -> Result<Option<Violation>, String> {
-    let done = run(bug.plan(seed));
+fn try_seed(bug: Bug, seed: u64, known: Option<&str>) -> Result<Option<Violation>, String> {
+    let done = run(plan(seed, bug));
     // A liveness failure can have many causes, so it counts only if the bug has no other symptom.
-    let Some(found) = done.failure.filter(|it| it.check != "liveness" || bug.only_stalls()) else {
+    let Some(found) = done.failure.filter(|it| it.check != "liveness" || only_stalls(bug)) else {
         return Ok(None);
     };
     if known != Some(found.check) || std::env::var_os("ARAKOON_CONTROL").is_some() {
         // If the bug played no part, the same failure comes at the same time.
-        let control = run_until(
-            Plan { planted: None, planted_fault: None, ..bug.plan(seed) },
-            done.failed_early_us,
-        );
+        let control = run_until(Plan { planted: None, ..plan(seed, bug) }, done.failed_early_us);
         if control.failure.is_some() {
             return Err(control.report());
         }
@@ -148,12 +146,12 @@ fn work(searches: &Mutex<Searches>) {
 #[test]
 #[ignore = "takes minutes: .ci/soak runs it"]
 fn planted_bugs_are_found() {
-    let bugs: Vec<Planted> = match std::env::var("ARAKOON_BUG") {
-        Ok(names) => names.split(',').map(Planted::named).collect(),
-        Err(_) => Planted::all().collect(),
+    let bugs: Vec<Bug> = match std::env::var("ARAKOON_BUG") {
+        Ok(names) => names.split(',').map(named).collect(),
+        Err(_) => BUGS.to_vec(),
     };
     let mut recorded = read_recorded();
-    let search = |bug: &Planted| Search {
+    let search = |bug: &Bug| Search {
         bug: *bug,
         recorded: recorded.remove(&format!("{bug:?}")),
         seeds: selected_seeds(SEEDS_MAX),
@@ -182,5 +180,5 @@ fn planted_bugs_are_found() {
 
 #[test]
 fn every_recorded_seed_belongs_to_a_bug() {
-    read_recorded().keys().for_each(|name| _ = Planted::named(name));
+    read_recorded().keys().for_each(|name| _ = named(name));
 }

@@ -3,3 +3,4 @@
 
 pub mod apply;
 pub mod batch;
+pub mod planted;

@@ -260,7 +260,7 @@ fn repeated_crashes_keep_all_synced_saves() {
 #[test]
 #[should_panic(expected = "torn_tail: Some")]
 fn the_crashes_find_a_write_beyond_the_limit_of_the_summary() {
-    crate::planted::plant_fault(Some(crate::planted::Fault::LogWrittenBeyondLimit));
+    crate::planted::plant(Some(crate::planted::Bug::LogWrittenBeyondLimit));
     repeated_crashes_keep_all_synced_saves();
 }
 

@@ -18,7 +18,7 @@ use super::summary::{Summary, SummaryFiles};
 use super::{Identity, LogError, Options, Reader, Recovered};
 use crate::disk::{BLOCK_BYTES, Disk};
 use crate::paxos::{DurableState, Index, Position, Save, Value};
-use crate::planted::{Bug, Fault, has_fault, plants};
+use crate::planted::{Bug, plants};
 
 const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
@@ -520,7 +520,7 @@ impl TransactionLog {
     /// Writes a summary that allows records up to the offset `limit`. No record may be pending.
     fn summarize(&mut self, limit: u64) -> Result<(), LogError> {
         self.sync_active()?;
-        let stated = if has_fault(Fault::LogWrittenBeyondLimit) { self.active.end } else { limit };
+        let stated = if plants(Bug::LogWrittenBeyondLimit) { self.active.end } else { limit };
         let (incarnation, checkpoint) = (self.identity.incarnation, self.checkpoint());
         let summary = Summary::encode(incarnation, stated, &checkpoint, &self.reader.index.read());
         self.summaries.write(&*self.disk, &self.directory, &summary)?;

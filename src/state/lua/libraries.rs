@@ -17,7 +17,7 @@ use super::globals::strict;
 use super::interpreter::{Interpreter, LoadCost, VALUE_COST, function, pay};
 use super::redis::{self, refuse};
 use super::{Dialect, Limits};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 
 /// The limit on a Lua state's memory does not see the copies in [`Loaded`]. So a library is kept without its
 /// descriptions, and only if the names of its functions have at most this size.
@@ -134,7 +134,7 @@ impl Loader {
             }
         };
         let result = call(&loaded).and_then(finish);
-        if !interpreter.has_changed_library()? || has_fault(Fault::ChangedLibraryKept) {
+        if !interpreter.has_changed_library()? || plants(Bug::ChangedLibraryKept) {
             library.kept.set(cost.map(|cost| (loaded, cost)));
         }
         result

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 
 use crate::keyspace::{Debts, JobStatus, OWED_ENTRIES_MAX};
 use crate::node::submission::{SubmissionReplies, Waiter};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 
 /// The most clock entries that the held replies may owe. Each counts at most [`OWED_ENTRIES_MAX`], so that
 /// a few large writes never stop the others.
@@ -66,7 +66,7 @@ impl Debtors {
     pub(super) fn repay(&self, mut repaid: Debts, jobs: JobStatus) {
         let mut state = self.0.lock();
         state.jobs = jobs;
-        if has_fault(Fault::RepaidReplyStaysHeld) {
+        if plants(Bug::RepaidReplyStaysHeld) {
             return;
         }
         let count = state.held.len();

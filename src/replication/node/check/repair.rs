@@ -6,7 +6,7 @@ use super::Check;
 use crate::node::environment::{Input, ReadPurpose};
 use crate::node::status::Status;
 use crate::paxos::{Entry, Index};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::Store;
 use crate::transaction_log::{LogError, Reader};
 
@@ -39,7 +39,7 @@ impl Check {
         // Up to here, no truncation can change the log's files.
         let settled = status.chosen.min(status.durable).min(status.applied);
         let covered =
-            if has_fault(Fault::DamagedLogDroppedEarly) { settled } else { saved.min(settled) };
+            if plants(Bug::DamagedLogDroppedEarly) { settled } else { saved.min(settled) };
         let (mut needed, mut drop_below) = (base, None);
         if let Some(damage) = damage {
             if damage.is_active {

@@ -8,7 +8,7 @@
 //! converted with that offset from then on.
 
 use crate::paxos::NodeId;
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 
 /// The largest offset of the replicated clock from real time that is left to slewing instead of
 /// being corrected by a log entry. Slewing runs the clock 10% fast or slow, and so removes one
@@ -55,11 +55,7 @@ impl WallClockReports {
         all.resize(member_count.max(all.len()), known_ms);
         all.sort_unstable();
         let median_ms = known_ms.clamp(all[(all.len() - 1) / 2], all[all.len() / 2]);
-        if agrees(median_ms) || has_fault(Fault::MasterFollowsOwnClock) {
-            own_ms
-        } else {
-            median_ms
-        }
+        if agrees(median_ms) || plants(Bug::MasterFollowsOwnClock) { own_ms } else { median_ms }
     }
 
     /// Returns a new offset of the replicated clock from real time, if one should be recorded. That

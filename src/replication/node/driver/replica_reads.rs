@@ -27,7 +27,7 @@ use crate::node::message::NodeMessage;
 use crate::node::read_index::{ReadIndex, ReadIndexUser, ReadWaiter};
 use crate::node::refusal::Refusal;
 use crate::paxos::{Ballot, NodeId};
-use crate::planted::{Bug, Fault, has_fault, plants};
+use crate::planted::{Bug, plants};
 
 /// The most requests of replicas that wait for the read lease, or for the master to apply their read
 /// index.
@@ -144,7 +144,7 @@ impl Driver {
         message: NodeMessage,
         environment: &mut dyn Environment,
     ) {
-        match self.serves_replica_reads && !has_fault(Fault::TimeSentBeforePublished) {
+        match self.serves_replica_reads && !plants(Bug::TimeSentBeforePublished) {
             true => self.replica_reads.unpublished.push((to, message)),
             false => environment.send(to, message),
         }

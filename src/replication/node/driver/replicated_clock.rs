@@ -9,7 +9,7 @@ use crate::node::clock::{
 use crate::node::environment::Environment;
 use crate::node::message::NodeMessage;
 use crate::paxos::{Message, NodeId};
-use crate::planted::{Bug, Fault, has_fault, plants};
+use crate::planted::{Bug, plants};
 
 /// No wall clock counts as later than this, the year 9999, so that no arithmetic on it overflows.
 const WALL_MS_MAX: u64 = 253_402_300_799_000;
@@ -52,7 +52,7 @@ impl Driver {
         let clocks_ms = self.wall_times_ms(environment);
         let possible_ms = self.on_replicated_clock_ms(possibly_reached(&clocks_ms));
         let mut wall_ms = self.on_replicated_clock_ms(by_now(lead.electors_wall_ms));
-        if has_fault(Fault::FastClockOutvotesSlowOne) && is_far_ahead(self.stamp_ms(), wall_ms) {
+        if plants(Bug::FastClockOutvotesSlowOne) && is_far_ahead(self.stamp_ms(), wall_ms) {
             wall_ms = possible_ms;
         }
         self.clock.lead(wall_ms, by_now(lead.electors_time_ms), self.now_us);
@@ -119,12 +119,12 @@ impl Driver {
         environment: &dyn Environment,
     ) {
         self.wall_times.observe(from, marked_ms & !IN_DOUBT, self.now_us);
-        let sender_doubts = marked_ms & IN_DOUBT != 0 && !has_fault(Fault::DoubtNotPassedOn);
+        let sender_doubts = marked_ms & IN_DOUBT != 0 && !plants(Bug::DoubtNotPassedOn);
         let doubts = match self.keeps_time() {
             true => sender_doubts && self.replica.leader() == Some(from),
             false => sender_doubts || self.wall_times_disagree(environment),
         };
-        if doubts && !has_fault(Fault::SlowClockNotDoubted) {
+        if doubts && !plants(Bug::SlowClockNotDoubted) {
             self.wall_times.doubted_since_us.get_or_insert(self.now_us);
         }
     }

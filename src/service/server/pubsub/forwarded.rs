@@ -10,7 +10,7 @@ use crate::keyspace::ChannelMessage;
 use crate::keyspace::subscribers::Summary;
 use crate::node::Publication;
 use crate::paxos::NodeId;
-use crate::planted::{Bug, Fault, has_fault, plants};
+use crate::planted::{Bug, plants};
 
 /// The checks are at least this far apart. An entry waits for its announcement until the second one.
 const CHECK_EVERY_US: u64 = 200_000;
@@ -125,7 +125,7 @@ impl Forwarded {
         let is_due = next <= self.announced.max(self.released);
         let mut entry =
             self.entries.pop_front_if(|it| is_due || !it.is_from_log || !has_subscribers())?;
-        let is_dropped = has_fault(Fault::UnannouncedMessagesDropped) && next != self.announced;
+        let is_dropped = plants(Bug::UnannouncedMessagesDropped) && next != self.announced;
         entry.is_from_log &= next > self.unwanted && !is_dropped;
         Some(Ready::Entry(entry))
     }

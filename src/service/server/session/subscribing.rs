@@ -20,7 +20,7 @@ use crate::command::spec::{Kind, Spec};
 use crate::command::subscribers::{is_query, scopes_of};
 use crate::command::table;
 use crate::keyspace::subscribers::{Name, Scope};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::proxy::protocol::Note;
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Changing;
@@ -187,7 +187,7 @@ fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Op
         return Some(Step::Close);
     };
     let replies = std::mem::take(&mut state.unconfirmed);
-    if earlier > 0 && !has_fault(Fault::RepliesOvertakeMessages) {
+    if earlier > 0 && !plants(Bug::RepliesOvertakeMessages) {
         responder.deliver_oldest(earlier);
     }
     responder.out.extend_from_slice(&replies);

@@ -14,7 +14,7 @@ use crate::command::scripting::questions;
 use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Behaviour, Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{EvictionOrder, HEADER_BYTES, ReadError, Stored, Type, View};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
@@ -165,7 +165,7 @@ fn ask_about_use(view: &View, name: &'static str, key: &Bytes) -> Outcome {
         && let [Reply::Integer(idle_s), Reply::Integer(index)] = parts[..]
     {
         let is_outdated = stored.header.version.index > index as u64;
-        let is_outdated = is_outdated && !has_fault(Fault::IdleTimeIgnoresLaterWrite);
+        let is_outdated = is_outdated && !plants(Bug::IdleTimeIgnoresLaterWrite);
         return Ok(Reply::Integer(if is_outdated { 0 } else { idle_s }));
     }
     Ok(answer)

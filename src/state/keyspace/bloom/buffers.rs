@@ -20,7 +20,7 @@ use bytes::Bytes;
 
 use super::{BLOCK_BYTES, BUFFERS, BloomBlocks, DESCRIPTION};
 use crate::keyspace::Collection;
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
 /// More children would save a lookup in each test of a bit, and rewrite more for each new bit.
@@ -163,7 +163,7 @@ fn set_in_block(
 ) -> Result<(), StoreError> {
     let number = bits[0] >> shift(0);
     let mut block = filter.block(number)?.to_vec();
-    if has_fault(Fault::BufferOverwritesBlock) {
+    if plants(Bug::BufferOverwritesBlock) {
         block.clear();
     }
     block.resize(BLOCK_BYTES as usize, 0);

@@ -19,7 +19,7 @@ use super::words::{NumberWalk, SortedWalk, stored_count};
 use super::{Index, Match};
 use crate::keyspace::row_keys::TAG_DEADLINE;
 use crate::keyspace::{ReadError, View};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::search::scoring::{Formula, Scorer};
 use crate::search::{Buffers, Evaluator, Filter, Node, Tree, Wanted};
 
@@ -302,7 +302,7 @@ impl<'e> Evaluation<'e> {
             _ => return Ok(None),
         };
         if self.walks_numbers() {
-            return if self.counts.deleted == 0 || has_fault(Fault::DeletedTextsCounted) {
+            return if self.counts.deleted == 0 || plants(Bug::DeletedTextsCounted) {
                 stored_count(&self.documents, leaves)
             } else {
                 Ok(None)

@@ -19,7 +19,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use super::header::{Header, Version};
 use super::watching::read_counted;
 use crate::keyspace::Keyspace;
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::{RowsMut, SharedIdIndex, StoreError};
 
 const HEAD_ROW: [u8; 6] = [0, 0, 0, 0, b'w', 2];
@@ -71,7 +71,7 @@ impl Earlier {
         let mut guard = index.lock();
         let known = &mut guard.deleted_names;
         let first = pages.saturating_sub(KEPT_PAGES);
-        if known.next_page == 0 && pages > 1 && has_fault(Fault::DeletedNamesNotIndexed) {
+        if known.next_page == 0 && pages > 1 && plants(Bug::DeletedNamesNotIndexed) {
             known.next_page = pages;
         }
         for number in known.next_page.max(first)..pages {

@@ -16,7 +16,7 @@ use super::records::{OLDEST, damaged};
 use super::{GROUPS, Pending, ReadStream, StreamGroup, StreamId};
 use crate::keyspace::tree::Element;
 use crate::keyspace::{Collection, Metering};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::StoreError;
 
 /// The most records that one call adds, which take about 32 MiB.
@@ -110,7 +110,7 @@ impl Collection<'_, '_> {
         let earliest = records.iter().min().filter(|_| self.rules().schedules_claims);
         let Some(&(earliest_ms, _)) = earliest else { return Ok(()) };
         if self.element(GROUPS, &group.prefix(OLDEST))?.is_some()
-            && !has_fault(Fault::BackdatedEntryNotScheduled)
+            && !plants(Bug::BackdatedEntryNotScheduled)
             && let Some(schedule) = self.useful_schedule(group, self.pending_count(group, None)?)?
         {
             self.put_schedule(group, self.oldest_delivery_ms(group)?.min(earliest_ms), schedule)?;

@@ -20,7 +20,7 @@ use super::leaf::{Entry, entries};
 use super::node::Nodes;
 use super::order::{Layout, Order, SortKey, hash_order};
 use super::read::{Found, Reader};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::{Rows, StoreError};
 
 /// No tree reaches this node number. As a bit in the number of the next node, it says that the row exists.
@@ -99,7 +99,7 @@ impl InsertionOrder {
         if is_added {
             self.0.iter_mut().for_each(|it| *it = it.wrapping_add((*it >= rank).into()));
             self.0.push(rank);
-        } else if !has_fault(Fault::RemovedElementStaysInOrder) {
+        } else if !plants(Bug::RemovedElementStaysInOrder) {
             self.0.retain(|it| *it != rank);
             self.0.iter_mut().for_each(|it| *it -= u16::from(*it > rank));
         }

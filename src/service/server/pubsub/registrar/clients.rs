@@ -11,7 +11,7 @@ use crate::command::scopes::covers;
 use crate::keyspace::subscribers::{
     Change, Edit, Group, Kind, Name, ScopeState, Span, TransactionChange, stored_name,
 };
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::proxy::resumption::{Place, Position};
 use crate::server::clients::mailbox::{Changing, Mailbox};
 use crate::server::clients::state::ClientState;
@@ -139,7 +139,7 @@ impl Registrar {
         let name = (kind, Bytes::copy_from_slice(name));
         if subscribes {
             mailbox.add(kind, name.1.clone());
-        } else if mailbox.remove(kind, &name.1) && has_fault(Fault::UnsubscribedBeforeLog) {
+        } else if mailbox.remove(kind, &name.1) && plants(Bug::UnsubscribedBeforeLog) {
             local.subscriptions().set_listening(&name, client, mailbox, false);
         }
         toggle(&mut mailbox.changed(), name);
@@ -264,7 +264,7 @@ impl Registrar {
         self.advance(local);
         if mailbox.is_cut_off() {
             Confirmation::Failed
-        } else if self.has_queued(client) && !has_fault(Fault::SubscriptionConfirmedEarly) {
+        } else if self.has_queued(client) && !plants(Bug::SubscriptionConfirmedEarly) {
             Confirmation::Pending
         } else {
             Confirmation::Done
@@ -428,7 +428,7 @@ fn compare(
     let mut toggled = Vec::new();
     for name in client.mailbox().all_names() {
         let needed_after = counted_after(scopes, &name)
-            .filter(|_| !has_fault(Fault::ReturningSubscriberNotCounted))
+            .filter(|_| !plants(Bug::ReturningSubscriberNotCounted))
             .map(|index| index.max(from.map_or(0, |from| from.entry)));
         match spans.remove(&stored_name(&name)) {
             Some(span) if needed_after.is_none_or(|index| span.after <= index) => {

@@ -30,7 +30,7 @@ use crate::keyspace::Published;
 use crate::keyspace::subscribers::{Group, Kind, Scope, ScopeState, Summary, TransactionChange};
 use crate::node::{PeerMessage, Role, Status};
 use crate::paxos::{Ballot, NodeId};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::proxy::resumption::PUBLISH_DELAY_US_MAX;
 
 /// A running node reports to the master within this time.
@@ -217,8 +217,7 @@ impl Registrar {
     ) -> BTreeMap<usize, Switch> {
         let observe = |(position, item): (usize, &Published)| {
             let TransactionChange { group, change } = TransactionChange::at(item)?;
-            let position =
-                if has_fault(Fault::LoggedChangeIgnored) { usize::MAX } else { position };
+            let position = if plants(Bug::LoggedChangeIgnored) { usize::MAX } else { position };
             Some((
                 position,
                 self.rosters.get_mut(&group)?.observe_change(local, change, self.now_us)?,
@@ -258,11 +257,11 @@ impl Registrar {
         for group in [Group::Node(self.own_id), Group::Proxies] {
             let roster = self.roster(group);
             older.extend(roster.unlogged_changes());
-            if has_shrunk && !has_fault(Fault::EndedScopeKeepsRows) {
+            if has_shrunk && !plants(Bug::EndedScopeKeepsRows) {
                 roster.delete_uncovered(&scopes);
             }
         }
-        if !has_fault(Fault::OlderSubscriptionNotReported) {
+        if !plants(Bug::OlderSubscriptionNotReported) {
             for (name, client, mailbox) in older {
                 self.add_missing(client, &mailbox, [name]);
             }
@@ -368,7 +367,7 @@ impl Registrar {
                     now_us
                         >= (it.returned_us + times.grace_us())
                             .min(it.began_us + times.wait_us_max())
-                        || has_fault(Fault::ReturningSubscriberNotCounted)
+                        || plants(Bug::ReturningSubscriberNotCounted)
                 }
                 _ => continue,
             };

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::run::{Member, Run};
 use super::table::{Files, TableInfo};
 use crate::disk::Open;
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::engine::guard;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
@@ -72,7 +72,7 @@ pub(super) fn prepare(files: &Files, runs: &[Run]) -> io::Result<()> {
         }
         let file = files.disk.open(&path, Open::CreateNew)?;
         file.write_at(&encode(runs), 0)?;
-        if !has_fault(Fault::ManifestNotSynced) {
+        if !plants(Bug::ManifestNotSynced) {
             file.sync()?;
         }
         // The names of new tables must be durable before a manifest lists them.
@@ -85,7 +85,7 @@ pub(super) fn prepare(files: &Files, runs: &[Run]) -> io::Result<()> {
 pub(super) fn install(files: &Files) -> io::Result<()> {
     let path = files.directory.join(NAME);
     files.disk.rename(&files.directory.join(PREPARED_NAME), &path).map_err(at(&path))?;
-    if has_fault(Fault::ManifestNameNotSynced) {
+    if plants(Bug::ManifestNameNotSynced) {
         return Ok(());
     }
     files.disk.sync_directory(&files.directory).map_err(at(&path))

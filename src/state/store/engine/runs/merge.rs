@@ -13,7 +13,7 @@ use super::cursor::Cursor;
 use super::run::{Member, Run, may_hide};
 use super::span::{Seek, Span};
 use super::table::TableWriter;
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::rows::StoreError;
 
 /// A table ends once its input is this many times its planned size, so that deleted rows free their
@@ -108,8 +108,7 @@ impl Output {
             }
             let (row, value) = self.cursor.change()?;
             if value.is_some()
-                || may_hide(&self.runs[..self.target], row)?
-                    && !has_fault(Fault::MergeDropsTombstone)
+                || may_hide(&self.runs[..self.target], row)? && !plants(Bug::MergeDropsTombstone)
             {
                 self.table.push(row, value)?;
             }

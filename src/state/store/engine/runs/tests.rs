@@ -10,7 +10,7 @@ use test_support::selected_seeds;
 use super::run::tables_of;
 use super::*;
 use crate::disk::SimulatedDisk;
-use crate::planted::{Fault, plant_fault};
+use crate::planted::{Bug, plant};
 use crate::store::change::{Change, change_bytes};
 use crate::store::engine::sled::format::SledFormat;
 use crate::store::engine::{EngineRows, GarbageLimit};
@@ -262,14 +262,14 @@ fn a_flipped_bit_never_changes_a_result() {
 #[test]
 fn planted_faults_are_found() {
     for (fault, run) in [
-        (Fault::TableNotSynced, cut_at_each_change as fn(u64) -> Result<(), String>),
-        (Fault::ManifestNotSynced, cut_at_each_change),
-        (Fault::ManifestNameNotSynced, cut_at_each_change),
-        (Fault::FoundManifestNotSynced, cut_at_each_change),
-        (Fault::TableNotVerified, flip_bits),
-        (Fault::MergeDropsTombstone, use_at_random),
+        (Bug::TableNotSynced, cut_at_each_change as fn(u64) -> Result<(), String>),
+        (Bug::ManifestNotSynced, cut_at_each_change),
+        (Bug::ManifestNameNotSynced, cut_at_each_change),
+        (Bug::FoundManifestNotSynced, cut_at_each_change),
+        (Bug::TableNotVerified, flip_bits),
+        (Bug::MergeDropsTombstone, use_at_random),
     ] {
-        plant_fault(Some(fault));
+        plant(Some(fault));
         assert!((0..3).try_for_each(run).is_err(), "{fault:?}");
     }
 }

@@ -19,7 +19,7 @@ use super::schedule::Backlog;
 use super::span::separator;
 use super::table::{Files, Table, TableWriter, table_number};
 use super::version::Version;
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::change::{Change, change_bytes};
 use crate::store::engine::{EngineSpace, GarbageLimit};
 use crate::store::rows::StoreError;
@@ -70,7 +70,7 @@ impl Writer {
         if names.iter().all(|name| name == manifest::PREPARED_NAME) {
             manifest::prepare(&files, &[])?;
             manifest::install(&files)?;
-        } else if !has_fault(Fault::FoundManifestNotSynced) {
+        } else if !plants(Bug::FoundManifestNotSynced) {
             // A killed process may have replaced the manifest without syncing its name.
             files.disk.sync_directory(&files.directory)?;
         }

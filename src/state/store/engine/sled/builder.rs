@@ -12,7 +12,7 @@ use super::filter::{self, RowHash};
 use super::index::Extent;
 use super::table::{Layout, Section, Summary};
 use crate::disk::{Disk, DiskFile, Open};
-use crate::planted::{Fault, has_fault};
+use crate::planted::{Bug, plants};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::runs::format::TableBuilder;
 use crate::store::engine::runs::span::separator;
@@ -214,7 +214,7 @@ impl TableBuilder for Builder {
         let summary = postcard::to_stdvec(&Summary { identity, sections });
         let summary = self.push_part(&summary.expect("a vector takes any length"))?;
         self.write(self.buffer.len())?;
-        if !has_fault(Fault::TableNotSynced) {
+        if !plants(Bug::TableNotSynced) {
             self.file.sync().map_err(at(&self.path))?;
         }
         let layout = Layout { filter_offset, filter_bytes, summary, identity };
