@@ -14,11 +14,12 @@ pub mod config {
     };
     #[doc(hidden)]
     pub use arakoon_replication::config::{
-        check_address, check_name, is_unspecified, joined_config, parse_address,
-        parse_listening_address, parse_memory, parse_proxy_timeout, read_bounded,
-        refuse_shell_expansion, refuse_url,
+        check_address, check_name, is_unspecified, parse_address, parse_listening_address,
+        parse_memory, parse_proxy_timeout, read_bounded, refuse_shell_expansion, refuse_url,
     };
 
+    #[doc(hidden)]
+    pub use crate::exports::frozen::config::joined_config;
     #[doc(hidden)]
     pub use crate::forwarding::config::*;
     #[doc(hidden)]

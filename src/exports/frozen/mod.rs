@@ -3,4 +3,5 @@
 
 pub mod apply;
 pub mod batch;
+pub mod config;
 pub mod planted;

@@ -6,19 +6,10 @@ use super::shared::Keys;
 use super::{ClientTlsMode, Config, PeerTlsMode, Settings};
 use crate::paxos::Member;
 
-/// Returns a config for `member` alone, with the `[cluster]` settings and the TLS modes of `config`.
+/// Returns a config for `member` alone, with all keys of `[cluster]` and the TLS modes of `config`.
 /// The file belongs in the node's data directory. If there is a `[tls]` table, it comes last, so that
 /// its `dir` can be appended.
-pub fn joined_config(config: &Config, member: &Member) -> String {
-    joined_config_with_settings(config, &Settings::default(), member)
-}
-
-/// Like [`joined_config`], and copies the `[cluster]` keys of `settings` too.
-pub fn joined_config_with_settings(
-    config: &Config,
-    settings: &Settings,
-    member: &Member,
-) -> String {
+pub fn joined_config(config: &Config, settings: &Settings, member: &Member) -> String {
     let mut node: Keys = vec![
         ("name", member.name.as_str().into()),
         ("client", member.client_address.as_str().into()),
@@ -49,6 +40,7 @@ pub fn joined_config_with_settings(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::config::ConfigFile;
     use crate::paxos::MemberRole;
 
     #[test]
@@ -56,7 +48,8 @@ mod tests {
         let node = "[[node]]\nname = 'a'\nclient = 'h:1'\npeer = 'h:2'\ndir = 'a'\n";
         let custom = "lease = '1500ms'\nlog_keep = '0B'\nsnapshot_every = '100000B'\nupgrade_after = 'never'\n\
             redis_cluster = false\nnotify_keyspace_events = 'KEA'\nreplica_reads = 'consistent'\n\
-            on_zone_loss = 'continue'\npreferred_zone = 'z'\n[tls]\npeers = 'dial'\n";
+            on_zone_loss = 'continue'\npreferred_zone = 'z'\n[cluster.settings]\ntimeout = 5\n\
+            [tls]\npeers = 'dial'\n";
         let member = Member {
             name: "w".into(),
             client_address: "[::1]:3".into(),
@@ -67,9 +60,12 @@ mod tests {
         };
         for settings in ["", custom] {
             let parse =
-                |text: &str| Config::parse("d/c.toml".as_ref(), text).expect("a valid config");
-            let config = parse(&format!("[cluster]\nid = 'c'\n{settings}{node}"));
-            let joined = parse(&joined_config(&config, &member));
+                |text: &str| ConfigFile::parse("d/c.toml".as_ref(), text).expect("a valid config");
+            let ConfigFile { config, settings } =
+                parse(&format!("[cluster]\nid = 'c'\n{settings}{node}"));
+            let ConfigFile { config: joined, settings: copied } =
+                parse(&joined_config(&config, &settings, &member));
+            assert_eq!(copied, settings);
             assert_eq!((&joined.cluster, &joined.tls), (&config.cluster, &config.tls));
             assert_eq!(joined.membership("w").expect("w is listed").own(), &member);
         }

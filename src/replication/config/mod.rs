@@ -34,7 +34,7 @@ pub use addresses::{
     check_address, check_name, is_unspecified, parse_address, parse_listening_address,
 };
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
-pub use joined::{joined_config, joined_config_with_settings};
+pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use reader::parse_memory;
 pub use settings::{ConfigFile, Settings};

@@ -5,10 +5,9 @@
 
 mod auth;
 mod cluster;
-mod settings;
 mod tls;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::ops::Range;
 use std::path::Path;
 
@@ -19,7 +18,7 @@ use self::tls::TlsTable;
 use super::addresses::{check_listening_address, check_name, is_unspecified, overlap};
 use super::text::{Lookalike, refuse_shell_expansion};
 use super::variables::expand;
-use super::{Config, ConfigError, ConfigFile, EngineKind, NODES_MAX, NodeConfig, Settings};
+use super::{Config, ConfigError, ConfigFile, EngineKind, NODES_MAX, NodeConfig};
 use crate::paxos::MemberRole;
 
 const TOP_KEYS: &[&str] = &["cluster", "node", "auth", "tls"];
@@ -88,7 +87,7 @@ impl<'a> Reader<'a> {
         let top = Table { title: "the file", entries: document.get_ref(), span: 0..0 };
         self.refuse_unknown(&top, TOP_KEYS)?;
 
-        let (cluster, common) = match top.get("cluster") {
+        let (cluster, settings) = match top.get("cluster") {
             None => {
                 return Err(self.file_error(
                     "no [cluster] table; write [cluster] and below it id = \"demo\"".to_string(),
@@ -97,14 +96,14 @@ impl<'a> Reader<'a> {
             Some(value) => self.cluster(&self.table("[cluster]", value)?)?,
         };
         let tls = self.tls(&top)?;
-        let (nodes, settings) = match top.get("node") {
+        let nodes = match top.get("node") {
             None => {
                 return Err(self.file_error(
                     "no nodes; write one [[node]] table for each, with name, client, peer and dir"
                         .to_string(),
                 ));
             }
-            Some(value) => self.nodes(value, &tls, &common)?,
+            Some(value) => self.nodes(value, &tls)?,
         };
         let config = Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config };
         Ok(ConfigFile { config, settings })
@@ -130,8 +129,7 @@ impl<'a> Reader<'a> {
         &self,
         value: &'a Spanned<DeValue<'a>>,
         tls: &TlsTable<'a>,
-        common: &Settings,
-    ) -> Checked<(Vec<NodeConfig>, BTreeMap<String, Settings>)> {
+    ) -> Checked<Vec<NodeConfig>> {
         let Some(tables) = value.get_ref().as_array() else {
             return Err(self.error(
                 value.span(),
@@ -150,7 +148,6 @@ impl<'a> Reader<'a> {
         let mut seen = Seen::default();
         let mut nodes: Vec<NodeConfig> = Vec::new();
         let mut zones = Vec::new();
-        let mut by_name = BTreeMap::new();
         for value in tables.iter() {
             let table = self.table("[[node]]", value)?;
             let node = self.node(&table, tls, &mut seen)?;
@@ -159,8 +156,6 @@ impl<'a> Reader<'a> {
                 return Err(self.error(table.span.clone(), message.to_owned()));
             }
             zones.push((table.span.clone(), node.zone.is_some()));
-            let own = self.read_keys(&table, settings::NODE_KEYS, common.clone())?;
-            by_name.insert(node.name.clone(), own);
             nodes.push(node);
         }
         if zones.iter().any(|(_, has_zone)| *has_zone)
@@ -175,13 +170,11 @@ impl<'a> Reader<'a> {
                 ),
             ));
         }
-        Ok((nodes, by_name))
+        Ok(nodes)
     }
 
     fn node(&self, table: &Table<'a>, tls: &TlsTable<'a>, seen: &mut Seen) -> Checked<NodeConfig> {
-        let mut known = NODE_KEYS.to_vec();
-        known.extend(settings::NODE_KEYS.iter().map(|key| key.name));
-        self.refuse_unknown(table, &known)?;
+        self.refuse_unknown(table, NODE_KEYS)?;
         let (name, span) = self.name(table, "name", "n1")?;
         self.require_unique(seen, "name", &name, span)?;
         let advertise = match table.get("advertise") {

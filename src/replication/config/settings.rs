@@ -1,15 +1,15 @@
 //! The part of the config that can grow.
 //!
 //! Programs build [`Config`] and its tables field by field, so those types gain no field. The value of a new
-//! key belongs in [`Settings`], and `reader/settings.rs` reads it.
+//! key belongs in [`Settings`], and `reader/cluster.rs` reads it.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
 use super::{Config, ConfigError, reader, text};
 
-/// One node's values for the keys of `[cluster]` and `[[node]]` that [`Config`] has no field for. The
-/// default stands for a file without these keys.
+/// The values of the keys of `[cluster]` that [`Config`] has no field for. The default stands for a
+/// file without these keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Settings {
@@ -24,8 +24,7 @@ pub struct Settings {
 pub struct ConfigFile {
     /// The cluster, its nodes, its users and its use of TLS.
     pub config: Config,
-    /// The settings of each node, by its name.
-    pub(super) settings: BTreeMap<String, Settings>,
+    pub(super) settings: Settings,
 }
 
 impl ConfigFile {
@@ -47,12 +46,12 @@ impl ConfigFile {
 
     /// Returns the settings of the node `name`, or the defaults if the file has no such node.
     pub fn settings(&self, name: &str) -> Settings {
-        self.settings.get(name).cloned().unwrap_or_default()
+        self.config.node(name).map(|_| self.settings.clone()).unwrap_or_default()
     }
 
     /// Drops the settings, with a warning if the file has any.
     pub(super) fn into_config(self, file: &Path) -> Config {
-        if self.settings.values().any(|settings| *settings != Settings::default()) {
+        if self.settings != Settings::default() {
             tracing::warn!(
                 file = %file.display(),
                 "this program ignores some keys of the config file; to apply them, it must call ConfigFile::load and \

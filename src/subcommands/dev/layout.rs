@@ -87,7 +87,7 @@ fn require_tls(config: Config, file: &Path) -> anyhow::Result<Config> {
 fn prepare_config(options: &Options) -> anyhow::Result<(Config, PathBuf)> {
     let text = text(options)?;
     let file = options.dir.join(FILE_NAME);
-    let wanted = Config::parse(&file, &text).expect("the config that dev writes is valid");
+    let wanted = ConfigFile::parse(&file, &text).expect("dev writes a valid config").config;
     if file.exists() {
         let existing = ConfigFile::load(&file)?.config;
         let nodes_of = |config: &Config| -> Vec<(String, String, PathBuf)> {

@@ -7,17 +7,17 @@ use std::time::Duration;
 use toml::Value;
 use toml::de::DeValue;
 
-use super::{Checked, GIB, KIB, MIB, Reader, TIB, Table, format_bytes, settings};
+use super::{Checked, GIB, KIB, MIB, Reader, TIB, Table, format_bytes};
 use crate::config::{Allowed, Choice, ClusterConfig, LEASE_MAX, LEASE_MIN, OutputLimits, Settings};
 use crate::keyspace::EventClasses;
 
 /// A key whose value is in a `T`.
-pub(super) struct Key<T> {
-    pub name: &'static str,
+struct Key<T> {
+    name: &'static str,
     /// It is called only if the table has the key.
-    pub read: fn(&Entry, &mut T) -> Checked<()>,
+    read: fn(&Entry, &mut T) -> Checked<()>,
     /// Returns `None` if the key is not set.
-    pub write: fn(&T) -> Option<Value>,
+    write: fn(&T) -> Option<Value>,
 }
 
 /// [`ClusterConfig::new`] has the defaults.
@@ -102,6 +102,14 @@ const KEYS: &[Key<ClusterConfig>] = &[
     },
 ];
 
+/// The keys whose values are in [`Settings`]. `write` must return `None` for a key that is not set,
+/// because an older release refuses a file with that key.
+const SETTINGS_KEYS: &[Key<Settings>] = &[Key {
+    name: "settings",
+    read: |it, settings| it.parameters().map(|value| settings.parameters = value),
+    write: |it| (!it.parameters.is_empty()).then(|| it.parameters.clone().into()),
+}];
+
 fn duration(duration: Duration) -> Option<Value> {
     Some(humantime::format_duration(duration).to_string().into())
 }
@@ -117,23 +125,25 @@ impl ClusterConfig {
     }
 }
 
+impl Settings {
+    /// Returns every key, with its value as a config file would have it.
+    pub(in crate::config) fn cluster_keys(&self) -> Vec<(&'static str, Option<Value>)> {
+        SETTINGS_KEYS.iter().map(|key| (key.name, (key.write)(self))).collect()
+    }
+}
+
 impl<'a> Reader<'a> {
     pub(super) fn cluster(&self, table: &Table<'a>) -> Checked<(ClusterConfig, Settings)> {
         let mut known: Vec<_> = KEYS.iter().map(|key| key.name).collect();
-        known.extend(settings::CLUSTER_KEYS.iter().map(|key| key.name));
+        known.extend(SETTINGS_KEYS.iter().map(|key| key.name));
         self.refuse_unknown(table, &known)?;
         let defaults = ClusterConfig::new(self.name(table, "id", "demo")?.0);
         let config = self.read_keys(table, KEYS, defaults)?;
-        Ok((config, self.read_keys(table, settings::CLUSTER_KEYS, Settings::default())?))
+        Ok((config, self.read_keys(table, SETTINGS_KEYS, Settings::default())?))
     }
 
     /// Returns `config` with the values of those `keys` that `table` has.
-    pub(super) fn read_keys<T>(
-        &self,
-        table: &Table<'a>,
-        keys: &[Key<T>],
-        mut config: T,
-    ) -> Checked<T> {
+    fn read_keys<T>(&self, table: &Table<'a>, keys: &[Key<T>], mut config: T) -> Checked<T> {
         for key in keys {
             let name = self.name_in_use(table, key.name)?;
             if table.get(name).is_some() {

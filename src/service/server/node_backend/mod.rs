@@ -16,7 +16,7 @@ use tokio::sync::{Notify, oneshot};
 use self::frozen_views::FrozenViews;
 use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
-use crate::config::{Config, NodeConfig, ReplicaReads, Settings, joined_config_with_settings};
+use crate::config::{Config, NodeConfig, ReplicaReads, Settings, joined_config};
 use crate::directory::ServerOptions;
 use crate::directory::disk_plan::DiskPlan;
 use crate::keyspace::{Meta, ScriptLimits};
@@ -310,7 +310,7 @@ impl Backend for NodeBackend {
         let membership = self.membership();
         let list = membership.list()?;
         let member = membership.get(list.find(name)?)?;
-        Some((joined_config_with_settings(&self.config, &self.settings, member), list.clone()))
+        Some((joined_config(&self.config, &self.settings, member), list.clone()))
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {
