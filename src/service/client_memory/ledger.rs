@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, Release};
 use std::time::{Duration, Instant};
 
-use super::{BUFFERS, Buffer, Holder, INPUT_COPIES, Limit, Need, PIECE_BYTES, Signal};
+use super::{BUFFERS, Buffer, Holder, INPUT_COPIES, Limit, PIECE_BYTES, Signal, Urgency};
 
 /// How long a client may stall while others wait for memory.
 pub const STALL_MAX: Duration = Duration::from_secs(10);
@@ -41,7 +41,7 @@ struct Waiter {
     holder: Arc<Holder>,
     buffer: Buffer,
     bytes: usize,
-    need: Need,
+    urgency: Urgency,
 }
 
 /// Returns a reservation's key in the queue. Only the frames of a proxy wait as [`Buffer::Output`], and they
@@ -118,21 +118,21 @@ impl Ledger {
     }
 
     /// Returns whether a client may hold `bytes` in all without the overdraft, in order to grow `buffer`.
-    fn fits(&self, holder: &Holder, buffer: Buffer, bytes: usize, need: Need) -> bool {
+    fn fits(&self, holder: &Holder, buffer: Buffer, bytes: usize, urgency: Urgency) -> bool {
         let all_bytes = if self.has_overdraft(holder) { self.bytes } else { self.shared_bytes() };
         let after_bytes = (all_bytes - holder.bytes()).saturating_add(bytes);
         // Stalled input has not been copied, so this much of it takes half of the limit.
         let stalled_input_bytes = self.stalled.input_bytes.min(self.limit.bytes);
-        match need {
-            Need::Continuing => {
+        match urgency {
+            Urgency::Continuing => {
                 return after_bytes <= self.eighths(7).saturating_add(stalled_input_bytes);
             }
-            Need::Relayed => return after_bytes / INPUT_COPIES <= self.limit.bytes,
+            Urgency::Relayed => return after_bytes / INPUT_COPIES <= self.limit.bytes,
             _ => (),
         }
-        let spare_bytes = if need == Need::Optional { 0 } else { bytes.min(self.eighths(1)) };
+        let spare_bytes = if urgency == Urgency::Optional { 0 } else { bytes.min(self.eighths(1)) };
         let needed_bytes = after_bytes.saturating_add(spare_bytes);
-        let is_urgent = matches!(need, Need::Urgent | Need::Immediate);
+        let is_urgent = matches!(urgency, Urgency::Urgent | Urgency::Immediate);
         let mut share_bytes = self.eighths(if is_urgent { 6 } else { 4 });
         // The clients in the queue have probably stalled too, and would use up this memory, also
         // by passing the overdraft on.
@@ -199,13 +199,13 @@ impl Ledger {
         holder: &Arc<Holder>,
         buffer: Buffer,
         bytes: usize,
-        need: Need,
+        urgency: Urgency,
     ) -> bool {
-        let waiter = Waiter { holder: holder.clone(), buffer, bytes, need };
+        let waiter = Waiter { holder: holder.clone(), buffer, bytes, urgency };
         if self.grant(&waiter) {
             return true;
         }
-        if need != Need::Optional {
+        if urgency != Urgency::Optional {
             let place = self.entry(holder).place;
             self.queue.insert(key(place, buffer), waiter);
             holder.is_waiting[buffer as usize].store(true, Relaxed);
@@ -220,29 +220,30 @@ impl Ledger {
         holder: &Arc<Holder>,
         part_bytes: usize,
         whole_bytes: usize,
-        need: Need,
+        urgency: Urgency,
     ) -> bool {
         let had_bytes = holder.bytes_of(Buffer::Input);
         let rest_bytes = (whole_bytes - part_bytes).min(self.eighths(1));
         let bytes = holder.bytes() - had_bytes + part_bytes + rest_bytes;
         let is_waiting = holder.is_waiting[Buffer::Input as usize].load(Relaxed);
-        if is_waiting || !self.fits(holder, Buffer::Input, bytes, need) {
-            return self.reserve(holder, Buffer::Input, whole_bytes, need);
+        if is_waiting || !self.fits(holder, Buffer::Input, bytes, urgency) {
+            return self.reserve(holder, Buffer::Input, whole_bytes, urgency);
         }
         self.record(holder, Buffer::Input, part_bytes.max(had_bytes));
         true
     }
 
     fn grant(&mut self, waiter: &Waiter) -> bool {
-        let Waiter { ref holder, buffer, bytes, need } = *waiter;
+        let Waiter { ref holder, buffer, bytes, urgency } = *waiter;
         let (base_bytes, had_bytes) = (holder.bytes(), holder.bytes_of(buffer));
-        if bytes > had_bytes && !self.fits(holder, buffer, base_bytes + bytes - had_bytes, need) {
+        if bytes > had_bytes && !self.fits(holder, buffer, base_bytes + bytes - had_bytes, urgency)
+        {
             // A proxy's requests may be waiting for the memory that this frame holds on the node.
             let other_output_bytes =
                 self.bytes - self.input_bytes - holder.bytes_of(Buffer::Output);
             let passes_requests = buffer == Buffer::Output && other_output_bytes <= self.eighths(1);
             let is_taken = self.overdraft.is_some() && !self.has_overdraft(holder);
-            if need == Need::Optional || is_taken && !passes_requests {
+            if urgency == Urgency::Optional || is_taken && !passes_requests {
                 return false;
             }
             self.overdraft.get_or_insert_with(|| Overdraft { holder: holder.clone(), base_bytes });
@@ -264,7 +265,7 @@ impl Ledger {
     pub fn grant_in_order(&mut self) {
         if let Some(Overdraft { holder, base_bytes }) = &self.overdraft
             && (holder.bytes() <= *base_bytes
-                || self.fits(holder, Buffer::Input, holder.bytes(), Need::Ordinary))
+                || self.fits(holder, Buffer::Input, holder.bytes(), Urgency::Ordinary))
         {
             self.end_overdraft();
         }

@@ -63,9 +63,9 @@ pub enum Buffer {
 
 const BUFFERS: [Buffer; 3] = [Buffer::Input, Buffer::NextOutput, Buffer::Output];
 
-/// How much a client needs a reservation.
+/// How urgently a client needs a reservation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Need {
+pub enum Urgency {
     /// The client can continue without it, and does not wait.
     Optional,
     /// A reply, or input behind unread replies.
@@ -203,15 +203,15 @@ impl Account {
 
     /// Returns whether the buffer may grow to `bytes`. If not, [`Signal::Granted`] follows, unless the
     /// need is optional. Asking again keeps the client's place in the queue.
-    pub fn reserve(&self, buffer: Buffer, bytes: usize, need: Need) -> bool {
+    pub fn reserve(&self, buffer: Buffer, bytes: usize, urgency: Urgency) -> bool {
         if bytes <= self.reserved_bytes(buffer) {
             return true;
         }
-        if need == Need::Immediate || self.is_exempt() {
+        if urgency == Urgency::Immediate || self.is_exempt() {
             self.set(buffer, bytes);
             return true;
         }
-        self.budget.change(|ledger| ledger.reserve(&self.holder, buffer, bytes, need))
+        self.budget.change(|ledger| ledger.reserve(&self.holder, buffer, bytes, urgency))
     }
 
     fn reserved_bytes(&self, buffer: Buffer) -> usize {
@@ -226,21 +226,26 @@ impl Account {
 
     /// Returns how much more the connection may read now, which is 0 if it must wait. `missing_bytes` is
     /// the rest of an incomplete argument.
-    pub fn readable_bytes(&self, held_bytes: usize, missing_bytes: usize, need: Need) -> usize {
+    pub fn readable_bytes(
+        &self,
+        held_bytes: usize,
+        missing_bytes: usize,
+        urgency: Urgency,
+    ) -> usize {
         self.holder.received_bytes.store(held_bytes, Relaxed);
         let spare_bytes =
             || (self.reserved_bytes(Buffer::Input) / INPUT_COPIES).saturating_sub(held_bytes);
         if spare_bytes() == 0 {
-            self.reserve(Buffer::Input, INPUT_COPIES * held_bytes, Need::Immediate);
-            let guessed_bytes = if need == Need::Urgent { 2 * held_bytes } else { 0 };
+            self.reserve(Buffer::Input, INPUT_COPIES * held_bytes, Urgency::Immediate);
+            let guessed_bytes = if urgency == Urgency::Urgent { 2 * held_bytes } else { 0 };
             let rest_bytes = missing_bytes.max(guessed_bytes.min(GUESSED_BYTES_MAX));
             let ahead_bytes = rest_bytes.min(held_bytes / 4).min(AHEAD_BYTES_MAX);
             let [part_bytes, whole_bytes] = [ahead_bytes, rest_bytes]
                 .map(|bytes| INPUT_COPIES * (held_bytes + bytes + PIECE_BYTES));
             let reserve = |ledger: &mut Ledger| {
-                ledger.reserve_input(&self.holder, part_bytes, whole_bytes, need)
+                ledger.reserve_input(&self.holder, part_bytes, whole_bytes, urgency)
             };
-            if need == Need::Immediate || self.is_exempt() {
+            if urgency == Urgency::Immediate || self.is_exempt() {
                 self.set(Buffer::Input, part_bytes);
             } else if !self.budget.change(reserve) {
                 return 0;

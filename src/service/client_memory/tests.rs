@@ -21,10 +21,10 @@ fn open<const COUNT: usize>() -> (Arc<Budget>, [Account; COUNT], Receiver<(usize
 #[test]
 fn large_replies_wait_in_order_while_smaller_ones_and_requests_pass() {
     let (_, [readers @ .., other], signals) = open::<7>();
-    let granted = readers.each_ref().map(|it| it.reserve(NextOutput, 8 * MIB, Need::Ordinary));
+    let granted = readers.each_ref().map(|it| it.reserve(NextOutput, 8 * MIB, Urgency::Ordinary));
     assert_eq!(granted, [true, true, true, true, false, false]);
-    assert!(other.reserve(NextOutput, MIB, Need::Ordinary));
-    assert!(other.reserve(Input, 8 * MIB, Need::Urgent));
+    assert!(other.reserve(NextOutput, MIB, Urgency::Ordinary));
+    assert!(other.reserve(Input, 8 * MIB, Urgency::Urgent));
     other.close();
     readers[0].close();
     assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(4, Signal::Granted)]);
@@ -35,14 +35,14 @@ fn only_stalled_clients_are_closed_and_only_if_others_wait() {
     let (budget, [reading, exempt, small, stalled, waiting], signals) = open();
     exempt.set_exempt(true);
     for (account, mib) in [(&reading, 12), (&exempt, 12), (&small, 1), (&stalled, 500)] {
-        assert!(account.reserve(Output, mib * MIB, Need::Immediate));
+        assert!(account.reserve(Output, mib * MIB, Urgency::Immediate));
         account.set_awaits_client(true);
     }
     let start = Instant::now();
     budget.evict_stalled(start);
     budget.evict_stalled(start + STALL_MAX);
     assert!(signals.try_recv().is_err());
-    assert!(!waiting.reserve(NextOutput, 20 * MIB, Need::Ordinary));
+    assert!(!waiting.reserve(NextOutput, 20 * MIB, Urgency::Ordinary));
     reading.record_progress(PIECE_BYTES);
     stalled.record_progress(1);
     budget.evict_stalled(start + 2 * STALL_MAX);
@@ -69,7 +69,7 @@ fn a_strict_limit_closes_a_single_stalled_client() {
 fn idle_clients_give_way_and_are_closed_only_if_their_requests_exceed_the_limit() {
     let (budget, accounts, signals) = open::<5>();
     for account in &accounts {
-        account.reserve(Input, INPUT_COPIES * 30 * MIB, Need::Urgent);
+        account.reserve(Input, INPUT_COPIES * 30 * MIB, Urgency::Urgent);
         account.set_awaits_client(true);
         account.set_idle(true);
     }
@@ -84,11 +84,11 @@ fn idle_clients_give_way_and_are_closed_only_if_their_requests_exceed_the_limit(
 fn new_requests_hold_up_neither_the_frames_nor_the_transactions_of_a_proxy() {
     let (_, [writers @ .., first, second, transaction], signals) = open::<20>();
     for writer in &writers {
-        writer.reserve(Input, 4 * MIB, Need::Urgent);
+        writer.reserve(Input, 4 * MIB, Urgency::Urgent);
     }
-    assert!(transaction.reserve(Input, LIMIT.bytes, Need::Relayed));
-    assert!(first.reserve(Output, 20 * MIB, Need::Ordinary));
-    assert!(!second.reserve(Output, 20 * MIB, Need::Ordinary));
+    assert!(transaction.reserve(Input, LIMIT.bytes, Urgency::Relayed));
+    assert!(first.reserve(Output, 20 * MIB, Urgency::Ordinary));
+    assert!(!second.reserve(Output, 20 * MIB, Urgency::Ordinary));
     first.close();
     assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(18, Signal::Granted)]);
 }
@@ -97,23 +97,23 @@ fn new_requests_hold_up_neither_the_frames_nor_the_transactions_of_a_proxy() {
 fn slow_writers_hold_up_no_reply() {
     let (budget, [writers @ .., reader], _signals) = open::<20>();
     for writer in &writers {
-        writer.reserve(Input, 4 * MIB, Need::Urgent);
+        writer.reserve(Input, 4 * MIB, Urgency::Urgent);
     }
-    assert!(budget.waiting() > 0 && reader.reserve(NextOutput, 4 * MIB, Need::Ordinary));
+    assert!(budget.waiting() > 0 && reader.reserve(NextOutput, 4 * MIB, Urgency::Ordinary));
 }
 
 #[test]
 fn a_reply_of_a_third_of_the_budget_leaves_the_overdraft_to_others() {
     let (_, [slow, other], _signals) = open();
-    assert!(slow.reserve(NextOutput, LIMIT.bytes / 3, Need::Ordinary));
-    assert!(other.reserve(NextOutput, LIMIT.bytes, Need::Ordinary));
+    assert!(slow.reserve(NextOutput, LIMIT.bytes / 3, Urgency::Ordinary));
+    assert!(other.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary));
 }
 
 #[test]
 fn a_client_that_may_not_send_its_pipeline_is_not_stalled() {
     let (budget, [large, pipelining], signals) = open();
-    assert!(large.reserve(NextOutput, LIMIT.bytes, Need::Ordinary));
-    assert_eq!(pipelining.readable_bytes(16 * MIB, 0, Need::Ordinary), 0);
+    assert!(large.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary));
+    assert_eq!(pipelining.readable_bytes(16 * MIB, 0, Urgency::Ordinary), 0);
     pipelining.set_awaits_client(true);
     let start = Instant::now();
     budget.evict_stalled(start);
@@ -125,7 +125,7 @@ fn a_client_that_may_not_send_its_pipeline_is_not_stalled() {
 /// Reads up to `sent_bytes` of a request of 5 MiB, as a connection does.
 fn upload(account: &Account, held_bytes: &mut usize, sent_bytes: usize) {
     loop {
-        let readable = account.readable_bytes(*held_bytes, 5 * MIB - *held_bytes, Need::Urgent);
+        let readable = account.readable_bytes(*held_bytes, 5 * MIB - *held_bytes, Urgency::Urgent);
         account.set_awaits_client(readable > 0);
         let count = readable.min(sent_bytes - *held_bytes).min(4 * PIECE_BYTES);
         if count == 0 {
@@ -173,14 +173,14 @@ fn stalled_uploads_of_any_size_hold_up_another_only_briefly() {
 fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
     let (budget, [readers @ .., healthy], signals) = open::<31>();
     for reader in
-        readers.iter().filter(|reader| reader.reserve(NextOutput, 4 * MIB, Need::Ordinary))
+        readers.iter().filter(|reader| reader.reserve(NextOutput, 4 * MIB, Urgency::Ordinary))
     {
         reader.finish_output(4 * MIB);
         reader.set_awaits_client(true);
     }
     let start = Instant::now();
     (0..3).for_each(|round| budget.evict_stalled(start + round * HOLD_UP_MAX));
-    assert!(healthy.reserve(NextOutput, 4 * MIB, Need::Ordinary));
+    assert!(healthy.reserve(NextOutput, 4 * MIB, Urgency::Ordinary));
     assert!(signals.try_iter().all(|(_, signal)| signal == Signal::Granted));
 }
 
@@ -192,17 +192,16 @@ fn clients_that_hold_memory_while_they_wait_all_finish_within_the_budget() {
         let (budget, accounts, signals) = open::<30>();
         let mut steps = [(); 30].map(|()| {
             let bytes = MIB << random.usize(0..7);
-            let input = (1..=4).map(|part| (Input, bytes / part, Need::Urgent));
-            let reply = (NextOutput, MIB << random.usize(0..8), Need::Ordinary);
+            let input = (1..=4).map(|part| (Input, bytes / part, Urgency::Urgent));
+            let reply = (NextOutput, MIB << random.usize(0..8), Urgency::Ordinary);
             std::iter::once(reply).chain(input).collect::<Vec<_>>()
         });
         let mut runnable: Vec<usize> = (0..accounts.len()).collect();
         while !runnable.is_empty() {
             let client = runnable.swap_remove(random.usize(..runnable.len()));
             match steps[client].pop() {
-                Some((buffer, bytes, need)) => {
-                    runnable.extend(accounts[client].reserve(buffer, bytes, need).then_some(client))
-                }
+                Some((buffer, bytes, urgency)) => runnable
+                    .extend(accounts[client].reserve(buffer, bytes, urgency).then_some(client)),
                 None => accounts[client].close(),
             }
             runnable.extend(signals.try_iter().map(|(client, _)| client));

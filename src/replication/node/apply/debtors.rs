@@ -13,8 +13,9 @@ use crate::keyspace::{Debts, JobStatus, OWED_ENTRIES_MAX};
 use crate::node::submission::{SubmissionReplies, Waiter};
 use crate::planted::{Bug, plants};
 
-/// The most clock entries that the held replies may owe. Each counts at most [`OWED_ENTRIES_MAX`], so that
-/// a few large writes never stop the others.
+/// The master stops proposing writes when the debts of all held replies take more than this many
+/// clock entries to repay. One reply adds at most [`OWED_ENTRIES_MAX`] to that sum, so that a few
+/// large writes never stop the others.
 const HELD_ENTRIES_MAX: u64 = 1024 * OWED_ENTRIES_MAX;
 
 /// A submission that has been applied, and what it still owes.

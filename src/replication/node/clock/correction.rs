@@ -45,7 +45,13 @@ impl WallClockReports {
     /// Returns how far the replicated clock is ahead of the wall clock that it should follow. That is the
     /// median of the voters' clocks, or the master's if it agrees with that, because no delay distorts it. A
     /// voter without a report agrees with the cluster's time. The arguments are those of [`Self::look`].
-    pub fn followed_ms(&self, own_ms: i64, known_ms: i64, member_count: usize, now_us: u64) -> i64 {
+    pub fn ahead_of_target_ms(
+        &self,
+        own_ms: i64,
+        known_ms: i64,
+        member_count: usize,
+        now_us: u64,
+    ) -> i64 {
         let agrees = |ahead_ms: i64| own_ms.abs_diff(ahead_ms) <= AGREE_WITHIN_MS.unsigned_abs();
         if self.reports.is_empty() && agrees(known_ms) {
             return own_ms;
@@ -109,7 +115,7 @@ mod tests {
             Some((
                 second,
                 ahead_ms,
-                own_ms - clocks.followed_ms(own_ms, known_ms, 3, second * SECOND_US),
+                own_ms - clocks.ahead_of_target_ms(own_ms, known_ms, 3, second * SECOND_US),
             ))
         })
     }
@@ -132,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_master_follows_its_own_clock_only_near_the_median() {
-        for (own_ms, others, member_count, followed_ms) in [
+        for (own_ms, others, member_count, ahead_of_target_ms) in [
             (HOUR_MS, &[][..], 1, HOUR_MS),
             (HOUR_MS, &[], 2, 0),
             (HOUR_MS, &[], 3, 0),
@@ -143,7 +149,11 @@ mod tests {
         ] {
             let mut clocks = WallClockReports::default();
             (1..).zip(others).for_each(|(id, ahead_ms)| clocks.observe(NodeId(id), *ahead_ms, 0));
-            assert_eq!(clocks.followed_ms(own_ms, 0, member_count, 0), followed_ms, "{others:?}");
+            assert_eq!(
+                clocks.ahead_of_target_ms(own_ms, 0, member_count, 0),
+                ahead_of_target_ms,
+                "{others:?}"
+            );
         }
     }
 }

@@ -80,7 +80,7 @@ impl Driver {
     fn replicated_clock_target_ms(&self, environment: &dyn Environment) -> u64 {
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
         let voters = self.replica.members().voters().len();
-        let ahead_ms = self.wall_clocks.followed_ms(own_ms, known_ms, voters, self.now_us);
+        let ahead_ms = self.wall_clocks.ahead_of_target_ms(own_ms, known_ms, voters, self.now_us);
         self.on_replicated_clock_ms(
             self.stamp_ms().saturating_add_signed(ahead_ms.saturating_neg()),
         )

@@ -5,7 +5,7 @@
 //! recovers on another.
 
 use super::{OUTPUT_BYTES_MAX, Relay, Upstream};
-use crate::client_memory::{Account, Buffer, Need, PIECE_BYTES};
+use crate::client_memory::{Account, Buffer, PIECE_BYTES, Urgency};
 use crate::proxy::protocol::{FRAME_TAG, Header};
 
 impl Relay {
@@ -25,16 +25,16 @@ impl Relay {
 
     /// Returns how much may be read from the client now.
     pub(in crate::proxy) fn readable_bytes(&self, memory: &Account) -> usize {
-        let need = match () {
+        let urgency = match () {
             // The close of a blocked client must be noticed.
-            () if self.is_blocked() => Need::Immediate,
-            () if self.is_output_full() => Need::Ordinary,
-            () if !self.requests.is_empty() => Need::Optional,
+            () if self.is_blocked() => Urgency::Immediate,
+            () if self.is_output_full() => Urgency::Ordinary,
+            () if !self.requests.is_empty() => Urgency::Optional,
             // The transaction may hold memory on the node for which the proxy's other clients wait.
-            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Need::Relayed,
-            () => Need::Urgent,
+            () if self.kept.transaction_bytes() > PIECE_BYTES / 2 => Urgency::Relayed,
+            () => Urgency::Urgent,
         };
-        memory.readable_bytes(self.held_input_bytes(), self.requests.missing_bytes(), need)
+        memory.readable_bytes(self.held_input_bytes(), self.requests.missing_bytes(), urgency)
     }
 
     fn held_input_bytes(&self) -> usize {
@@ -63,20 +63,21 @@ impl Relay {
         if self.is_frame_reserved.is_none() {
             // A large frame is freed only when it has been sent.
             if self.is_output_full() {
-                memory.reserve(Buffer::Output, bytes, Need::Immediate);
+                memory.reserve(Buffer::Output, bytes, Urgency::Immediate);
                 return false;
             }
             memory.set(Buffer::Output, bytes);
         }
         let Some(frame_bytes) = self.incomplete_frame_bytes() else { return false };
-        let need = match () {
-            () if !self.is_replaceable() => Need::Immediate,
-            () if self.is_subscriber() => Need::Urgent,
-            () => Need::Ordinary,
+        let urgency = match () {
+            () if !self.is_replaceable() => Urgency::Immediate,
+            () if self.is_subscriber() => Urgency::Urgent,
+            () => Urgency::Ordinary,
         };
         // The master has answered, so this wait does not count towards the timeout.
         self.waiting_since_us = None;
-        let is_reserved = memory.reserve(Buffer::Output, self.to_client.len() + frame_bytes, need);
+        let is_reserved =
+            memory.reserve(Buffer::Output, self.to_client.len() + frame_bytes, urgency);
         self.is_frame_reserved.replace(is_reserved) == Some(false) && is_reserved
     }
 

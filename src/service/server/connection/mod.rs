@@ -57,7 +57,7 @@ pub use self::immediate::{ImmediateHandler, ImmediateReplies};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
-use crate::client_memory::{Account, Buffer, Need};
+use crate::client_memory::{Account, Buffer, Urgency};
 use crate::net::AnyStream;
 use crate::server::clients::tally::Harm;
 use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
@@ -290,7 +290,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 tokio::select! {
                     biased;
                     () = client.signalled() => {}
-                    transferred = self.transfer(Need::Ordinary) => transferred?,
+                    transferred = self.transfer(Urgency::Ordinary) => transferred?,
                 }
                 Ok(Next::Turn)
             }
@@ -298,8 +298,11 @@ impl<H: ConnectionHandler> Connection<H> {
             (None, Sending::Open) => {
                 // Without input, only an open transaction can need a reservation.
                 let is_idle = state.input.undecoded_bytes() == 0;
-                let bytes_max =
-                    state.readable_bytes(if is_idle { Need::Continuing } else { Need::Urgent });
+                let bytes_max = state.readable_bytes(if is_idle {
+                    Urgency::Continuing
+                } else {
+                    Urgency::Urgent
+                });
                 state.memory().set_idle(is_idle);
                 state.memory().set_awaits_client(bytes_max > 0);
                 state.input.prepare_buffer(state.registration.announced_bytes(), bytes_max);
@@ -331,7 +334,7 @@ impl<H: ConnectionHandler> Connection<H> {
             tokio::select! {
                 biased;
                 () = client.called() => {}
-                transferred = self.transfer(Need::Optional) => transferred?,
+                transferred = self.transfer(Urgency::Optional) => transferred?,
             }
         }
         Ok(())
@@ -344,7 +347,7 @@ impl<H: ConnectionHandler> Connection<H> {
         state.input.decode();
         while state.input.expects_more_requests() {
             let read = poll_fn(|context| {
-                Poll::Ready(state.poll_read_ahead(stream, Need::Optional, context))
+                Poll::Ready(state.poll_read_ahead(stream, Urgency::Optional, context))
             });
             let Poll::Ready(count) = read.await else { break };
             state.record_read(count?);
@@ -426,11 +429,11 @@ impl<H: ConnectionHandler> Connection<H> {
                 Sending::Closed(_) if state.has_unsent_output() => None,
                 Sending::Closed(since) => Some(since + state.limits.half_closed_timeout),
             };
-            let need = if detects_disconnect { Need::Immediate } else { Need::Optional };
+            let urgency = if detects_disconnect { Urgency::Immediate } else { Urgency::Optional };
             tokio::select! {
                 biased;
                 outcome = &mut ticket => return Ok(outcome),
-                transferred = self.transfer(need) => {
+                transferred = self.transfer(urgency) => {
                     transferred.inspect_err(|_| self.state.registration.client().note_unanswered())?;
                 }
                 () = until(half_closed_end) => return Err(End::Immediate),
@@ -466,15 +469,15 @@ impl<H: ConnectionHandler> Connection<H> {
             }
         }
         while self.state.is_backlog_full() {
-            self.transfer(Need::Ordinary).await?;
+            self.transfer(Urgency::Ordinary).await?;
         }
         Ok(())
     }
 
     /// Waits until some output is written or some input is read. It reads only a little ahead if
     /// the need for more input is optional. Cancel safe.
-    async fn transfer(&mut self, need: Need) -> Result<(), End> {
-        let read_bytes = if need == Need::Optional { READ_AHEAD_BYTES } else { usize::MAX };
+    async fn transfer(&mut self, urgency: Urgency) -> Result<(), End> {
+        let read_bytes = if urgency == Urgency::Optional { READ_AHEAD_BYTES } else { usize::MAX };
         let Connection { stream, state } = self;
         state.check_output()?;
         state.memory().set_awaits_client(state.has_unsent_output() || state.handler.is_blocked());
@@ -492,7 +495,7 @@ impl<H: ConnectionHandler> Connection<H> {
             if !reads {
                 return Poll::Pending;
             }
-            state.poll_read_ahead(stream, need, context).map(|count| {
+            state.poll_read_ahead(stream, urgency, context).map(|count| {
                 state.record_read(count?);
                 state.publish_input_size();
                 Ok(())
@@ -527,7 +530,7 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn linger(mut self) {
         self.state.handler.on_close();
         while self.state.has_unsent_output() {
-            if self.transfer(Need::Ordinary).await.is_err() {
+            if self.transfer(Urgency::Ordinary).await.is_err() {
                 return;
             }
         }
@@ -557,18 +560,18 @@ impl<H: ConnectionHandler> State<H> {
         self.memory().set_input(self.held_input_bytes());
     }
 
-    fn readable_bytes(&self, need: Need) -> usize {
-        self.memory().readable_bytes(self.held_input_bytes(), self.input.missing_bytes(), need)
+    fn readable_bytes(&self, urgency: Urgency) -> usize {
+        self.memory().readable_bytes(self.held_input_bytes(), self.input.missing_bytes(), urgency)
     }
 
     /// Reads behind earlier requests, as far as the memory for clients allows.
     fn poll_read_ahead(
         &mut self,
         stream: &mut AnyStream,
-        need: Need,
+        urgency: Urgency,
         context: &mut Context,
     ) -> Poll<io::Result<usize>> {
-        match self.readable_bytes(need) {
+        match self.readable_bytes(urgency) {
             0 => Poll::Pending,
             bytes_max => pin!(self.input.read_ahead(stream, bytes_max)).poll(context),
         }

@@ -6,7 +6,7 @@ use bytes::BytesMut;
 use tokio::task::spawn_blocking;
 
 use super::{Connection, ConnectionHandler, End};
-use crate::client_memory::Need;
+use crate::client_memory::Urgency;
 
 const PIECE_BYTES: u64 = 1 << 20;
 
@@ -31,7 +31,7 @@ impl<H: ConnectionHandler> Connection<H> {
             (self.state.out, self.state.spooled_bytes) = (piece, output.limit() as usize);
             written = self.write().await;
             while written.is_ok() && self.state.backlog.bytes() > 0 {
-                written = self.transfer(Need::Ordinary).await;
+                written = self.transfer(Urgency::Ordinary).await;
             }
         }
         // Freeing a large file takes long.

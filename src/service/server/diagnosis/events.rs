@@ -117,7 +117,7 @@ fn is_probe(command: &str) -> bool {
 
 /// Returns the events that show harm, the most frequent first. Those that are too rare for the window are
 /// judged by the last minute.
-pub fn harmful(figures: &Figures, events: fn(&Second) -> &Events) -> Vec<Harmful<'_>> {
+pub fn harmful_events(figures: &Figures, events: fn(&Second) -> &Events) -> Vec<Harmful<'_>> {
     let mut found = harmful_in(&Vec::from_iter(&figures.seconds), events);
     let mut rare = harmful_in(&Vec::from_iter(figures.history()), events);
     rare.retain(|it| found.iter().all(|known| known.event != it.event));
@@ -219,7 +219,7 @@ pub fn describe(figures: &Figures) -> Vec<Finding> {
     let node = &figures.node;
     let mut found = Vec::new();
     for Harmful { name, event, count, period_s, requests, age_s, command, client } in
-        harmful(figures, |it| &it.errors)
+        harmful_events(figures, |it| &it.errors)
     {
         let such_as = if command.is_empty() { "" } else { ", such as " };
         let (command, ago) = (command.to_uppercase(), ago(age_s));
@@ -230,7 +230,7 @@ pub fn describe(figures: &Figures) -> Vec<Finding> {
         found.push(Finding { client: client.cloned(), ..finding });
     }
     for Harmful { name, event, count, period_s, age_s, client, .. } in
-        harmful(figures, |it| &it.lost_connections)
+        harmful_events(figures, |it| &it.lost_connections)
     {
         let times = if count == 1 { "Once".to_owned() } else { format!("{count} times") };
         let evidence = format!(
@@ -240,7 +240,7 @@ pub fn describe(figures: &Figures) -> Vec<Finding> {
         let finding = LOST_CONNECTIONS.with_step(step_after_loss(event)).on(node, evidence);
         found.push(Finding { client: client.cloned(), ..finding });
     }
-    for Harmful { name, age_s, client, .. } in harmful(figures, |it| &it.late_output) {
+    for Harmful { name, age_s, client, .. } in harmful_events(figures, |it| &it.late_output) {
         let step = "That program reads too slowly, or its link or proxy is too slow. \
             CLIENT LIST shows the backlog as omem.";
         let finding = WAITING_REQUESTS.with_step(step).on(node, format!("{name}{}.", ago(age_s)));

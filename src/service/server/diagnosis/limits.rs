@@ -1,7 +1,7 @@
 //! The configured limits that are reached or nearly reached, and who holds the most of each.
 
 use super::Cause;
-use super::events::harmful;
+use super::events::harmful_events;
 use super::figures::{Figures, Fill, mib};
 use super::lost_keys::rapid_eviction;
 use super::symptoms::{LASTING_SECONDS, Waits};
@@ -20,8 +20,8 @@ pub fn explain(figures: &Figures, waits: &Waits) -> bool {
 
 pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
     let Figures { connections, buffers, store, .. } = figures;
-    let mut events = harmful(figures, |it| &it.errors);
-    events.extend(harmful(figures, |it| &it.lost_connections));
+    let mut events = harmful_events(figures, |it| &it.errors);
+    events.extend(harmful_events(figures, |it| &it.lost_connections));
     let has = |name: &str| events.iter().any(|it| it.name == name && it.age_s < LASTING_SECONDS);
     let mut found = Vec::new();
     // `harms` says that clients suffer from this limit. Only then is its holder named.

@@ -111,7 +111,7 @@ fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
         let resource = format!("The disks and links carry {} of writes a second.", mib(rate));
         // The client that sends the most may still account for little of the log.
         let sender = figures.by_input.as_ref().filter(|it| 4 * it.rate >= rate);
-        return Some((traffic(node, &resource, sender, "send"), None));
+        return Some((heavy_traffic_finding(node, &resource, sender, "send"), None));
     }
     let running_us = figures.threads().find(|it| it.0 == "apply").map_or(0, |it| it.1.running_us);
     let of_jobs_us = running_us.saturating_sub(figures.rate(|it| it.apply.us));
@@ -227,7 +227,7 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
     }
     for (heaviest, verb) in [(&figures.by_input, "send"), (&figures.by_output, "receive")] {
         if !is_apply && heaviest.as_ref().is_some_and(|it| it.rate >= BYTES_RATE) {
-            return (traffic(node, &resource, heaviest.as_ref(), verb), None);
+            return (heavy_traffic_finding(node, &resource, heaviest.as_ref(), verb), None);
         }
     }
     hot_key(figures).unwrap_or_else(|| {
@@ -269,7 +269,12 @@ fn share(it: &Heaviest, verb: &str, amount: fn(u64) -> String) -> String {
     )
 }
 
-fn traffic(node: &str, resource: &str, heaviest: Option<&Heaviest>, verb: &str) -> Finding {
+fn heavy_traffic_finding(
+    node: &str,
+    resource: &str,
+    heaviest: Option<&Heaviest>,
+    verb: &str,
+) -> Finding {
     // The rates miss connections that last less than a second, and those may be the heavy ones.
     let heaviest = heaviest.filter(|it| it.rate >= 512 << 10);
     let user = heaviest.map_or("No client stands out.".to_owned(), |it| share(it, verb, mib));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::Cause;
-use super::events::{Harmful, harmful};
+use super::events::{Harmful, harmful_events};
 use super::figures::{Figures, Second, WINDOW_SECONDS};
 use super::symptoms::ago;
 use crate::proxy::symptoms::recurs;
@@ -38,7 +38,7 @@ fn collapses(figures: &Figures, count: fn(&Second) -> u64) -> BTreeSet<usize> {
 
 /// Describes flushes that recur, or one that has removed most keys.
 fn flushes(figures: &Figures) -> Option<Finding> {
-    let (command, extent, age_s, client) = match harmful(figures, |it| &it.flushes).pop() {
+    let (command, extent, age_s, client) = match harmful_events(figures, |it| &it.flushes).pop() {
         Some(Harmful { command, count, period_s, age_s, client, .. }) => {
             (command, format!("of a database {count} times in {period_s} s"), age_s, client)
         }

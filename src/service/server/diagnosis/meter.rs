@@ -151,7 +151,8 @@ impl Meter {
         let pause_ms = shared.pause.left_ms(|| true, || backend.stamp_ms());
         figures.pause = (pause_ms, shared.pause.client.lock().clone());
         figures.profile = stats.profile.recent(WINDOW_SECONDS);
-        // A call can end just before the second in which the waits behind it do.
+        // A long call ends before the requests that have waited for it. Looking back one more
+        // second finds the call even if only those requests ended inside the window.
         let since_us = now_us.saturating_sub(figures.sum(|it| it.us) + 1_000_000);
         figures.long_calls = stats.long_calls.since(since_us);
         figures.script_runs = shared.scripts.running.in_log.busy(1000, || now_us).is_some();

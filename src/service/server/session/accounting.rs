@@ -32,8 +32,8 @@ const ARGUMENTS_MAX: usize = 16;
 /// instead of in groups.
 const EXACT_BELOW_US: i64 = 1000;
 /// A submission may take this long for each further item, and for each KiB, before it counts as delayed.
-const ITEM_US: u64 = 500;
-const KIB_US: u64 = 100;
+const ALLOWANCE_PER_ITEM_US: u64 = 500;
+const ALLOWANCE_PER_KIB_US: u64 = 100;
 
 /// How the current request is counted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -296,8 +296,8 @@ impl Accounting {
             record_latency_event(shared, us, run_index);
             if began_us > 0 && outcome.is_ok() {
                 let own_us = longest_ns / 1000
-                    + ITEM_US * u64::from(submission.count.saturating_sub(1))
-                    + KIB_US * (submission.items.len() as u64 >> 10);
+                    + ALLOWANCE_PER_ITEM_US * u64::from(submission.count.saturating_sub(1))
+                    + ALLOWANCE_PER_KIB_US * (submission.items.len() as u64 >> 10);
                 shared.stats.waits.add(Wait::Write, us.saturating_sub(own_us));
             }
             if self.sampler.is_drawn() || longest_ns / 1000 >= SLOW_US.min(slowlog_us(shared)) {

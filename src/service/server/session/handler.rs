@@ -12,7 +12,7 @@ use resp::{DecodeError, Request};
 use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
-use crate::client_memory::{Buffer, Need};
+use crate::client_memory::{Buffer, Urgency};
 use crate::command::spec::Flag;
 use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
@@ -272,11 +272,11 @@ impl ConnectionHandler for SessionHandler {
             return Poll::Ready(false);
         };
         let takes_all = !memory.is_short()
-            && memory.reserve(Buffer::NextOutput, mailbox.bytes(), Need::Optional);
+            && memory.reserve(Buffer::NextOutput, mailbox.bytes(), Urgency::Optional);
         let has_more = if takes_all {
             self.session.deliver(out);
             false
-        } else if memory.reserve(Buffer::NextOutput, piece_bytes, Need::Urgent) {
+        } else if memory.reserve(Buffer::NextOutput, piece_bytes, Urgency::Urgent) {
             if due_pieces == 0 {
                 due_pieces = mailbox.end_pieces();
             }

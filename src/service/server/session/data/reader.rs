@@ -25,7 +25,7 @@ use resp::Reply;
 use super::ahead::ReadAhead;
 use super::long_read;
 use super::replica_read::ReplicaRead;
-use crate::client_memory::{Buffer, Need, UNCOUNTED_BYTES};
+use crate::client_memory::{Buffer, UNCOUNTED_BYTES, Urgency};
 use crate::command::scripting::trace;
 use crate::keyspace::{Limit, Quota, View};
 use crate::node::panics::contain;
@@ -416,7 +416,7 @@ impl Reader {
 
 fn reserve(cx: Context, reply_bytes: usize) -> bool {
     match cx.client.connection() {
-        Some(client) => client.memory().reserve(Buffer::NextOutput, reply_bytes, Need::Ordinary),
+        Some(client) => client.memory().reserve(Buffer::NextOutput, reply_bytes, Urgency::Ordinary),
         None => cx.shared.clients.registry().is_none_or(|it| it.has_room_for_replies()),
     }
 }

@@ -226,7 +226,7 @@ impl Layout {
     ) -> Result<(Layout, Vec<LoggedCall<'a>>), Reply> {
         let mut layout = Layout { db_before: cx.client.db(), ..Layout::default() };
         let (mut calls, meter) = (Vec::new(), Meter::new(SESSION_REPLIES));
-        let mut earlier = Earlier::default();
+        let mut earlier = PrecedingCommands::default();
         for call in transaction.calls() {
             earlier.changes_users |= changes_users(call);
             let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
@@ -402,14 +402,14 @@ impl Layout {
 
 /// What the earlier commands of a transaction include.
 #[derive(Clone, Copy, Default)]
-struct Earlier {
+struct PrecedingCommands {
     changes_users: bool,
     is_deferred: bool,
 }
 
 /// Returns whether a command of the session runs before its transaction enters the log. A report
 /// waits if an earlier command may change what it shows.
-fn runs_early(command: Connection, call: Admitted, earlier: Earlier) -> bool {
+fn runs_early(command: Connection, call: Admitted, earlier: PrecedingCommands) -> bool {
     use Connection::{Command, Config, Echo, Info, Ping, Select, Time, Unwatch};
     let is_first = !earlier.changes_users && !earlier.is_deferred;
     match command {

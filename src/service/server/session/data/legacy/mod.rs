@@ -15,7 +15,7 @@ use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::session::context::Context;
 
-/// The most memory of the counts of a submission.
+/// The size limit for the subscriber counts that the scripts of one submission share.
 const SHARED_BYTES_MAX: usize = IN_LOG_BYTES_MAX / 2;
 /// How often the returned items of one pipeline may join a batch again.
 const RETURNS_MAX: u8 = 4;
