@@ -17,11 +17,9 @@ use bytes::Bytes;
 use self::options::options_of;
 use self::recording::{CALLING_SCRIPT, Request};
 
-/// Returns the commits of the releases, which `.ci/soak` lists.
+/// Returns the commits of the releases, oldest first.
 fn releases() -> impl Iterator<Item = &'static str> {
-    let soak = include_str!("../../../.ci/soak");
-    let list = soak.lines().find_map(|line| line.strip_prefix("RELEASES=${ARAKOON_RELEASES:-"));
-    list.expect("the soak lists the releases").trim_end_matches('}').split(' ')
+    include_str!("../../fixtures/releases.txt").lines()
 }
 
 #[test]
