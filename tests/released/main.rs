@@ -7,6 +7,7 @@ mod backups;
 mod common;
 mod directories;
 mod entries;
+mod messages;
 mod raising;
 mod reopening;
 mod rows;

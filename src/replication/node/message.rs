@@ -276,19 +276,6 @@ mod tests {
     }
 
     #[test]
-    fn messages_keep_their_numbers_and_unknown_ones_are_dropped() {
-        let stamp = stamp(None);
-        let ask = NodeMessage::AskForMastership { ballot: paxos::Ballot::ZERO };
-        let received = NodeMessage::Received { number: 1, receivers: 2 };
-        for (number, message) in [(1, stamp), (5, ask), (8, received)] {
-            let frame = message.encode();
-            assert_eq!(frame[0], number);
-            assert_eq!(NodeMessage::decode(&frame), Some(message));
-        }
-        assert_eq!(NodeMessage::decode(&[99, 0, 0]), None);
-    }
-
-    #[test]
     fn a_stamp_of_any_release_decodes_without_the_later_fields() {
         let lack = Some(vec![paxos::NodeId(1)]);
         for (missing_voters, missing_bytes) in [(None, 4), (lack.clone(), 3), (lack, 2)] {

@@ -18,7 +18,7 @@ const SUBSCRIPTIONS: u8 = 120;
 const SCOPES: u8 = 121;
 
 /// A message between two nodes.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub enum PeerMessage {
     /// One of the messages that the released traits of a node carry.
     Node(NodeMessage),
