@@ -9,13 +9,13 @@ use anyhow::Context;
 use super::disk_plan::DiskPlan;
 use super::memory_plan::MemoryPlan;
 pub use super::memory_plan::usable_bytes;
-use super::{ClusterIdentity, data_directory};
+use super::{ClusterIdentity, data_directory, lost_log};
 use crate::config::{EngineKind, OnZoneLoss, ReplicaReads};
 use crate::directory::ServerOptions;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
 use crate::node::disaster_recovery::NewCluster;
-use crate::node::startup::{self, NodeSettings, OpenedNode, StartError};
+use crate::node::startup::{self, LostLog, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock};
 use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
 use crate::store::{
@@ -51,6 +51,7 @@ pub fn is_complete(options: &ServerOptions, index: u64) -> anyhow::Result<bool> 
                 | StartError::NoSnapshot { .. }
                 | StartError::NoSnapshotForEngine { .. },
             ) => Ok(false),
+            Some(error) if LostLog::is_cause_of(error) => Ok(false),
             _ => Err(error),
         },
     }
@@ -162,6 +163,8 @@ fn open_on(
     }
     crate::keyspace::limit_vector_cache(memory.vector_cache_bytes());
     data_directory::make_private(&node.dir);
+    startup::finish_switch(&**disk, &node.dir)?;
+    lost_log::refuse(options)?;
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
@@ -180,6 +183,18 @@ fn open_on(
     let settings = settings(options, memory.store, early_stop);
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
     Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
+}
+
+/// Describes a store of the node's kind below `directory`, whose control file is in memory.
+pub(super) fn store_in(
+    options: &ServerOptions,
+    directory: &Path,
+    control_file: MemoryFile,
+) -> (StoreOptions, StoreLocation) {
+    let memory = MemoryPlan::of(&options.config, options.node());
+    let engine = engine(options.node().engine, directory, &memory);
+    let control_file = Box::new(control_file);
+    (memory.store, StoreLocation { engine, control_file, ..StoreLocation::in_memory() })
 }
 
 fn engine(kind: EngineKind, directory: &Path, memory: &MemoryPlan) -> EngineChoice {

@@ -211,3 +211,91 @@ fn a_running_node_compacts_a_log_whose_old_segment_was_deleted() {
     eventually("the log is compacted", || (!segments[1].exists()).then_some(()));
     assert_has_all_keys(&cluster);
 }
+
+fn sh(cluster: &Cluster, script: &str) {
+    let mut shell = std::process::Command::new("sh");
+    let status = shell.args(["-ec", script]).current_dir(cluster.dir(0)).status();
+    assert!(status.expect("run the shell").success(), "{script}");
+}
+
+/// Runs the command that the node's refusal names.
+fn follow_advice(cluster: &Cluster) {
+    let (_, output) = cluster.refuses_to_start(0);
+    sh(cluster, output.lines().last().and_then(|line| line.split('`').nth(1)).expect(&output));
+}
+
+#[test]
+fn a_single_node_without_its_log_keeps_its_store_and_names_the_way_out() {
+    for (engine, loss) in [
+        ("sled", "rm -r log"),
+        ("fjall", "rm log/*"),
+        ("sled", "rm log/*.log"),
+        ("sled", "truncate -s 0 log/*.log"),
+        ("fjall", "rm -r log heads cluster"),
+        ("sled", "rm log/* heads/*"),
+    ] {
+        let mut cluster = stopped_node(engine, KEYS);
+        sh(&cluster, loss);
+        let (_, output) = cluster.refuses_to_start(0);
+        assert!(output.contains("log is missing"), "{loss}: {output}");
+        follow_advice(&cluster);
+        for _ in 0..2 {
+            cluster.start_node(0);
+            assert_has_all_keys(&cluster);
+            cluster.kill(0);
+        }
+        assert!(!cluster.dir(0).join("accept-lost-log").exists());
+    }
+}
+
+#[test]
+fn a_single_node_serves_without_snapshots_and_with_a_log_that_is_put_back() {
+    let mut cluster = stopped_node("sled", KEYS);
+    cluster.start_node(0);
+    write(&cluster, &["SET", "last", "1"]);
+    cluster.kill(0);
+    sh(&cluster, "mv log away; rm -r heads");
+    follow_advice(&cluster);
+    sh(&cluster, "mv away log");
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
+    assert_eq!(cluster.redis_cli(0, &["GET", "last"]), "1");
+}
+
+#[test]
+fn an_older_log_does_not_replace_the_store_of_a_single_node() {
+    let mut cluster = stopped_node("sled", KEYS);
+    sh(&cluster, "cp -a log older");
+    cluster.start_node(0);
+    write(&cluster, &["SET", "last", "1"]);
+    assert!(cluster.stop(0).success());
+    sh(&cluster, "rm -r log; mv older log");
+    follow_advice(&cluster);
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
+    assert_eq!(cluster.redis_cli(0, &["GET", "last"]), "1");
+}
+
+#[test]
+fn without_a_log_a_damaged_store_is_given_up_only_on_request() {
+    for loss in ["rm -r log", "rm -r log store/manifest"] {
+        let mut cluster = stopped_node("sled", KEYS);
+        damage(&cluster.dir(0).join("store"), 20);
+        sh(&cluster, loss);
+        (0..2).for_each(|_| follow_advice(&cluster));
+        cluster.start_node(0);
+        write(&cluster, &["SET", "probe", "1"]);
+        assert_eq!(cluster.redis_cli(0, &["DBSIZE"]), (KEYS / 2 + 2).to_string());
+        assert!(cluster.dir(0).join("store.old").is_dir());
+    }
+}
+
+#[test]
+fn a_recovery_without_a_log_keeps_the_store() {
+    let mut cluster = stopped_node("sled", KEYS);
+    sh(&cluster, "rm -r log");
+    let (has_recovered, output) = recover(&cluster, 0, &["--yes"]);
+    assert!(has_recovered, "{output}");
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
+}

@@ -1,6 +1,6 @@
 //! The reasons why a node cannot start.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::keyspace::NewerVersion;
 use crate::node::snapshot::SnapshotFileError;
@@ -85,4 +85,47 @@ pub enum StartError {
         /// The name of the engine that wrote the store.
         before: String,
     },
+}
+
+/// The file in a node's directory with which the operator accepts the loss of its log.
+pub(crate) const LOST_LOG_MARKER: &str = "accept-lost-log";
+
+/// The refusal of a single node whose log does not reach its data.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "the transaction log is {state}, and no other node has the data. Put the current log back if it \
+     still exists. To continue with the store and the snapshot, which can lack the last writes \
+     unless the node had stopped cleanly, run `{command}` and start the node again"
+)]
+pub(crate) struct LostLog {
+    state: &'static str,
+    command: String,
+}
+
+impl LostLog {
+    pub fn missing(directory: &Path) -> StartError {
+        LostLog::refusal(directory, "missing", "")
+    }
+
+    pub fn outdated(directory: &Path) -> StartError {
+        let [log, aside] = ["log", "log.old"].map(|name| quoted(&directory.join(name)));
+        let step = format!("mkdir -p {aside} && mv {log}/*.* {aside} && ");
+        LostLog::refusal(directory, "older than the store", &step)
+    }
+
+    fn refusal(directory: &Path, state: &'static str, first_step: &str) -> StartError {
+        let command = format!("{first_step}touch {}", quoted(&directory.join(LOST_LOG_MARKER)));
+        let error = std::io::Error::other(LostLog { state, command });
+        StartError::Io { path: directory.join("log"), error }
+    }
+
+    pub fn is_cause_of(error: &StartError) -> bool {
+        let StartError::Io { error, .. } = error else { return false };
+        error.get_ref().is_some_and(|cause| cause.is::<LostLog>())
+    }
+}
+
+/// Returns a path as one word of a shell command.
+pub(crate) fn quoted(path: &Path) -> String {
+    format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
 }

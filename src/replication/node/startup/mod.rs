@@ -6,7 +6,8 @@
 //! - If a snapshot is ahead of the log, the log is reset to it, because a snapshot holds only
 //!   chosen entries. This happens after a crash in the middle of installing a snapshot.
 //! - A store that cannot be trusted, or does not match the log, is rebuilt from the newest intact
-//!   snapshot, and the log is replayed. The store is kept if that is impossible.
+//!   snapshot, and the log is replayed. The store is kept if that is impossible, or if it is ahead
+//!   of the log of a single node.
 
 mod early_stop;
 mod error;
@@ -36,6 +37,7 @@ use crate::transaction_log::{self, Identity, LogError, TransactionLog};
 
 pub use self::early_stop::EarlyStop;
 pub use self::error::StartError;
+pub(crate) use self::error::{LOST_LOG_MARKER, LostLog, quoted};
 pub use self::switch::{CLUSTER_FILE, KEPT, RESTORE_MARKER, STAGING, finish_switch};
 
 /// The settings with which a node is opened.
@@ -160,6 +162,10 @@ pub fn open(
         settings.membership.own().is_witness() && found.state.member_list.is_none();
     if is_witness_by_config && (opened.applied > 0 || newest.is_some()) {
         return Err(StartError::WitnessWithData(directory.to_path_buf()));
+    }
+    let is_ahead = opened.rebuild_reason.is_none() && opened.applied > found.last.0;
+    if is_ahead && settings.membership.count() == 1 {
+        return Err(LostLog::outdated(directory));
     }
     let applied = match matches_log(&opened, &found) {
         // A witness applies nothing, so its store stays empty however much log it has compacted.
@@ -330,7 +336,7 @@ fn reset_log(
     paxos: &Settings,
 ) -> Result<(), StartError> {
     let position = snapshot.position;
-    tracing::warn!(index = %position.index, "the newest snapshot is ahead of the transaction log; continuing from the snapshot, which loses no data");
+    tracing::warn!(index = %position.index, "the newest snapshot is ahead of the transaction log; continuing from the snapshot");
     merge_members(&mut found.state, &snapshot.members, incarnation, paxos);
     log.append(&Save {
         reset_to: Some(position),

@@ -32,7 +32,7 @@ const MOVE_IN: &str = "move-in";
 pub const RESTORE_MARKER: &str = "restore-incomplete";
 
 /// Fails if a restore into `directory` has begun and not finished.
-pub(super) fn refuse_unfinished_restore(
+pub(crate) fn refuse_unfinished_restore(
     disk: &dyn Disk,
     directory: &Path,
 ) -> Result<(), StartError> {

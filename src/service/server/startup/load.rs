@@ -18,7 +18,7 @@ use crate::config::{Config, Settings};
 use crate::directory::ClusterIdentity;
 use crate::directory::ServerOptions;
 use crate::directory::users_marker::UsersMarker;
-use crate::directory::{data_directory, open};
+use crate::directory::{data_directory, lost_log, open};
 use crate::disk::RealDisk;
 use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
@@ -96,6 +96,8 @@ pub async fn load(
     data_directory::create(&RealDisk, directory)?;
     let lock = data_directory::lock(directory)?;
     finish_switch(&RealDisk, directory)?;
+    let copied = options.clone();
+    spawn_blocking(move || lost_log::replace_if_accepted(&copied)).await??;
     let stored = ClusterIdentity::read(directory)?;
     let users_marker = UsersMarker::read(directory)?;
     let options = open::in_member_order(options, stored.as_ref())?;

@@ -19,7 +19,7 @@ use crate::admin::recover::survivors::{OldCluster, Survivors};
 use crate::client::ClientOptions;
 use crate::config::ConfigFile;
 use crate::directory::ServerOptions;
-use crate::directory::{ClusterIdentity, data_directory, open};
+use crate::directory::{ClusterIdentity, data_directory, lost_log, open};
 use crate::disk::{Disk, RealDisk};
 use crate::node::disaster_recovery::{self, NewCluster, Progress, Recovered, Survivor};
 use crate::node::startup::STAGING;
@@ -75,6 +75,12 @@ pub fn run(request: &Request) -> anyhow::Result<bool> {
         let usable = disaster_recovery::salvage(&disk, dir, &config.cluster.id, name)
             .map_err(survivors::explain)?;
         let own = disaster_recovery::survey(&usable.disk, dir, &config.cluster.id, name)?;
+        if own.is_none() && members.len() == 1 {
+            lost_log::refuse(&open::in_member_order(
+                &options,
+                ClusterIdentity::read(dir)?.as_ref(),
+            )?)?;
+        }
         Ok(((lock, usable), own.with_context(no_data)?))
     });
     if let (Err(_), Ok((_, own))) = (&no_master, &surveyed) {
@@ -137,15 +143,21 @@ pub fn run(request: &Request) -> anyhow::Result<bool> {
         ))?;
         return Ok(false);
     }
-    let opened = open::open_offline(&options, &usable.disk)?;
     let cluster = NewCluster {
         skips_failed_commands: request.skip_failed_commands,
         resets_users: request.reset_users,
         ..open::new_cluster(&options)
     };
-    let Recovered { kept, origin, is_importing } =
+    let Recovered { kept, origin, is_importing } = if lost_log::is_lost(&options)? {
+        print(&format!(
+            "{name} has no log, so the newer of its store and its snapshot is used.\n"
+        ))?;
+        lost_log::recover(&options, &cluster)?
+    } else {
+        let opened = open::open_offline(&options, &usable.disk)?;
         disaster_recovery::recover(&disk, dir, opened, &cluster, &mut log_progress(own.rank.index))
-            .context("the recovery failed, but no data was lost; fix the cause and run it again")?;
+            .context("the recovery failed, but no data was lost; fix the cause and run it again")?
+    };
     // The staging directory now contains only empty directories, so a failure to remove it is
     // harmless.
     let _ = std::fs::remove_dir_all(dir.join(STAGING));
