@@ -70,7 +70,7 @@ fn ends_scopes(plan: &Plan) -> bool {
 pub fn broker_times(plan: &Plan) -> BrokerTimes {
     let mut times = BrokerTimes::for_lease(Duration::from_micros(plan.lease_us));
     if plan.features.contains(&Feature::Counts) {
-        times.settle_us = 100_000;
+        (times.settle_us, times.return_us) = (100_000, 100_000);
     }
     if ends_scopes(plan) {
         times.review_us = PAUSE_US / 3;

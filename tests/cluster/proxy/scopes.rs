@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use arakoon_state::command::scopes::{ScopeSet, of_channel};
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use test_support::{Client, Cluster, Proxy, eventually};
 
@@ -22,7 +23,7 @@ fn entries_for_changes(master: &mut Client, address: &str, kind: &str, prefix: &
 }
 
 /// Returns whether each change of a subscription to `channel` takes a log entry.
-fn is_logged(master: &mut Client, address: &str, kind: &str, channel: &str) -> bool {
+pub fn is_logged(master: &mut Client, address: &str, kind: &str, channel: &str) -> bool {
     let (mut client, before) = (connect(address), log_index(master));
     for change in ["SUBSCRIBE", "UNSUBSCRIBE"].repeat(5) {
         ask(&mut client, &format!("{kind}{change} {channel}"));
@@ -90,6 +91,28 @@ fn a_pause_within_the_lease_closes_no_subscriber_of_an_old_or_a_new_scope() {
     assert_eq!(ask(&mut client, &eval("'publish','old',2")), ":1");
     assert_eq!(next(&mut subscriber), r#"["message", "new", "1"]"#);
     assert_eq!(next(&mut subscriber), r#"["message", "old", "2"]"#);
+}
+
+#[test]
+fn a_proxy_that_pauses_in_a_failover_keeps_the_subscribers_of_a_new_scope() {
+    let mut cluster = Cluster::start_with("lease = \"6s\"");
+    let proxy = Proxy::start(&cluster, "1m");
+    let signal = |signal| kill_process(Pid::from_child(&proxy.process), signal).expect("it runs");
+    let mut subscriber = connect(&proxy.address);
+    ask(&mut subscriber, "SUBSCRIBE news");
+    for node in cluster.addresses() {
+        let is_probed = || ask(&mut connect(&node), "CLIENT LIST").contains("name=arakoon-proxy");
+        eventually("the proxy knows the node", || is_probed().then_some(()));
+    }
+    signal(Signal::STOP);
+    cluster.stop(cluster.master());
+    let mut client = connect(cluster.address(cluster.master()));
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert_eq!(ask(&mut client, &eval("'publish','news',1")), ":1"));
+        std::thread::sleep(Duration::from_secs(3));
+        signal(Signal::CONT);
+    });
+    assert_eq!(next(&mut subscriber), r#"["message", "news", "1"]"#);
 }
 
 #[test]

@@ -148,6 +148,13 @@ impl Broker {
             && self.with_registrar(|it, local| it.awaits_subscribers(local))
     }
 
+    /// Records a probe. It is repeated, so it never waits for the lock, which a long delivery may hold.
+    pub(in crate::server) fn note_proxy(&self) {
+        if let Some(mut incoming) = self.incoming.try_lock() {
+            incoming.registrar.has_proxies = true;
+        }
+    }
+
     /// Runs `work` under the second lock, and then delivers what has become ready.
     fn with_incoming<T>(&self, work: impl FnOnce(&mut Incoming, Local) -> T) -> T {
         let local = Local { links: &self.links, sequence: &self.sequence };

@@ -211,8 +211,10 @@ impl Registrar {
                 && leadership.silent_us(id.0, self.now_us) < times.pause_us()
                 && self.now_us < changed_us + wait_us
         };
-        let returned_us = leadership.returned_us.min(leadership.began_us + times.grace_us());
-        (members.count() == 1 || self.now_us >= returned_us + times.settle_us)
+        let returned_us = leadership.returned_us.min(leadership.began_us + times.wait_us_max());
+        let expects_returns = self.has_proxies && !leadership.is_first;
+        let quiet_us = if expects_returns { times.return_us } else { times.settle_us };
+        (members.count() == 1 || self.now_us >= returned_us + quiet_us)
             && !members.other_ids().any(is_awaited)
     }
 }

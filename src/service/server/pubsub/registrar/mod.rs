@@ -49,19 +49,18 @@ pub struct BrokerTimes {
     pub lease_us: u64,
     /// How often the master ends the scopes that no request has needed since the last time.
     pub review_us: u64,
-    /// How long a new scope waits for the subscribers that proxies bring to a new master, and for
-    /// a node that has had none.
+    /// How long a new scope waits for a node or a proxy from which no subscriber is expected.
     pub settle_us: u64,
+    /// How long a new scope waits for the next subscriber that a proxy brings to a new master.
+    pub return_us: u64,
 }
 
 impl BrokerTimes {
     /// Returns the times for a cluster with this lease.
     pub fn for_lease(lease: Duration) -> BrokerTimes {
-        BrokerTimes {
-            lease_us: lease.as_micros() as u64,
-            review_us: 10_000_000,
-            settle_us: 1_000_000,
-        }
+        let (lease_us, settle_us) = (lease.as_micros() as u64, 1_000_000);
+        let return_us = (lease_us + QUIET_US).max(settle_us);
+        BrokerTimes { lease_us, review_us: 10_000_000, settle_us, return_us }
     }
 
     /// Returns for how long a node that is only paused can be silent.
@@ -140,6 +139,8 @@ pub(in crate::server) struct Registrar {
     ended_scopes: VecDeque<(u64, Scope)>,
     /// The last delivered entry when [`Registrar::count_alone`] last succeeded.
     counted_alone_at: Option<u64>,
+    /// Whether a proxy has probed this node, and so may bring subscribers here after a failover.
+    pub(super) has_proxies: bool,
 }
 
 /// Returns those of `scopes` that cover a subscription.

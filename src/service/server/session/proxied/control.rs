@@ -55,6 +55,7 @@ pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Resul
 /// Returns the reply to a probe.
 pub fn probe(cx: Context) -> Reply {
     PROBE_NAME.clone_into(&mut cx.client.labels().name);
+    cx.shared.pubsub.note_proxy();
     discovery::probe::reply(cx.backend, cx.rights.user().is_some())
 }
 
