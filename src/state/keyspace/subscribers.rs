@@ -306,6 +306,7 @@ impl<'a> Table<'a> {
     }
 
     /// Returns the index of the last entry that has abandoned a subscription of a proxy's client, or 0.
+    /// The end of a scope does that too, because no row then shows which entries have counted the client.
     pub fn abandoned_at(self) -> Result<u64, StoreError> {
         Ok(read(self.0, &ABANDONED_ROW)?.unwrap_or(0))
     }
@@ -420,6 +421,13 @@ impl Keyspace<'_> {
             Update::SetScopes { follows, scopes } => {
                 let states: Vec<_> =
                     scopes.into_iter().map(|scope| summary.inherit(scope)).collect();
+                let ends = |old: &ScopeState| {
+                    old.counts_after.is_some()
+                        && !states.iter().any(|new| new.scope.contains(&old.scope))
+                };
+                if summary.group(Group::Proxies).rows > 0 && summary.scopes.iter().any(ends) {
+                    rows.put(&ABANDONED_ROW, encode(&index));
+                }
                 rows.put(&SCOPES_ROW, encode(&(follows + 1, states)));
             }
             Update::StartScopes(revision) => {
@@ -472,8 +480,8 @@ impl Summary {
             Edit::End => active.map(|span| Span { last: Some(index), ..span }).or(old),
             Edit::Delete | Edit::Abandon => None,
         };
-        // No entry has counted a subscription whose scopes are all still opening. In cluster version 6,
-        // the revision is 0, and every abandoned subscription is recorded.
+        // An opening scope has counted nobody, and the end of an earlier one is already recorded. In
+        // cluster version 6, the revision is 0, and every abandoned subscription is recorded.
         let is_opening = self.revision > 0
             && !self.scopes.is_empty()
             && self.scopes.iter().all(|state| state.counts_after.is_none());

@@ -276,6 +276,29 @@ fn a_subscription_whose_reply_the_proxy_has_lost_gets_its_messages_or_is_closed(
 }
 
 #[test]
+fn the_end_of_a_scope_hides_no_message_that_has_counted_an_unconfirmed_subscriber() {
+    let cluster = Cluster::single_node();
+    let address = cluster.address(cluster.master());
+    let (mut publisher, mut client) = (connect(address), Relayed::connect(address, 1));
+    let publish = eval("'publish','a','m'");
+    assert_eq!(ask(&mut publisher, &publish), ":0");
+    let mut former = Relayed::connect(address, 2);
+    former.send("SUBSCRIBE b\r\nUNSUBSCRIBE b\r\n");
+    former.receive_until(":0");
+    client.send("SUBSCRIBE a\r\n");
+    eventually("it is counted", || (ask(&mut publisher, &publish) == ":1").then_some(()));
+    eventually("the scope ends", || {
+        std::thread::sleep(Duration::from_millis(500));
+        (!super::scopes::is_logged(&mut publisher, address, "", "a")).then_some(())
+    });
+    client.reconnect();
+    assert_eq!(client.receive_until(":1"), "closed");
+    former.reconnect();
+    former.send("PING\r\n");
+    assert_eq!(former.receive_until("+PONG"), "+PONG");
+}
+
+#[test]
 fn a_mixed_batch_whose_replies_the_proxy_has_lost_keeps_its_place_among_the_messages() {
     let cluster = Cluster::single_node();
     let address = cluster.address(cluster.master());

@@ -157,9 +157,11 @@ impl Relay {
             return self.is_closing = true;
         }
         let may_have_flushed = self.note_scripts(&notes) || self.process.is_none();
+        let mut has_unsubscribed = false;
         for left in (0..answered).rev() {
             let Some(request) = self.requests.pop() else { break };
             self.keep_scripts(&request, may_have_flushed);
+            has_unsubscribed |= request.changes_subscriptions() && !request.subscribes();
             if left < queued {
                 self.kept.add_to_transaction(&request);
             }
@@ -238,9 +240,9 @@ impl Relay {
                 Note::Refused { .. } | Note::Goodbye => self.is_closing = true,
             }
         }
-        // The master recognizes an abandoned subscriber by its missing rows.
+        // The master recognizes an abandoned subscriber by its missing rows, and one that has left is owed nothing.
         if self.subscribing_since.is_some()
-            && self.is_subscriber()
+            && (self.is_subscriber() || has_unsubscribed)
             && !self.is_in_transaction()
             && !self.requests.unanswered().iter().any(Queued::subscribes)
         {
