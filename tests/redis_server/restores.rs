@@ -118,6 +118,46 @@ fn either_command_resolves_a_doubt() {
 }
 
 #[test]
+fn a_change_of_all_owners_does_not_hide_a_restore_after_a_kill() {
+    let (site, _) = with_backup();
+    // The node has written the first file, and has only loaded the second.
+    for _ in 0..2 {
+        site.sh("cp -p backup.rdb data/dump.rdb && chown -R $(id -u) data");
+        site.refuses(DIR, "may have put back dump.rdb");
+        site.follow_advice(0);
+        let _node = site.start(DIR);
+        site.expect("GET k", "saved");
+        site.expect("SET k later", "+OK");
+    }
+    site.sh("chown -R $(id -u) data");
+    let _node = site.start(DIR);
+    site.expect("GET k", "later");
+}
+
+#[test]
+fn overwriting_the_dump_restores_no_append_only_file() {
+    let (site, node) = with_backup();
+    let flags = "--dir data --appendonly yes";
+    site.expect("CONFIG SET appendonly yes; SAVE", "+OK");
+    node.stop();
+    site.sh("cp backup.rdb data/dump.rdb");
+    assert!(site.read("data/appendonly.aof").contains("later"));
+    site.refuses(flags, "has written dump.rdb");
+    // Release 0.6.0 left one file with both names.
+    site.sh("ln -f data/dump.rdb data/appendonly.aof");
+    site.refuses(flags, "it is unclear which data to serve");
+}
+
+#[test]
+fn a_deleted_log_costs_no_write_of_a_stopped_node() {
+    let (site, node) = with_backup();
+    site.shut_down(node, "NOSAVE");
+    site.sh("rm -r data/arakoon-node/log");
+    let _node = site.start_as_advised(DIR);
+    site.expect("GET k", "later");
+}
+
+#[test]
 fn a_job_beside_a_running_node_is_no_restore() {
     for job in ["mv data/dump.rdb away", "chmod 400 data/dump.rdb", "ln data/dump.rdb link"] {
         let (site, node) = with_backup();

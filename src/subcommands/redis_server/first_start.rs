@@ -1,7 +1,7 @@
 //! Prepares the node's directory: keeps it, or builds a new one from Redis' files.
 //!
 //! The new one is built under a temporary name. Renaming it completes the load, so a node's
-//! directory never holds a part of the data. Redis' files are only read.
+//! directory never holds a part of the data. The load only reads Redis' files.
 
 use std::fs::{self, File, TryLockError};
 use std::os::unix::fs::PermissionsExt;

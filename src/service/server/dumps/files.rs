@@ -14,7 +14,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, bail};
 use parking_lot::Mutex;
 
-use super::record::{Fingerprint, Generations, RECORD, Record, Stamp};
+use super::record::{Fingerprint, Generations, RECORD, Record, Stamp, preallocate};
 
 /// If the node's directory has this file, the next start keeps the node's data.
 pub(super) const KEEP_MARKER: &str = "keep";
@@ -282,6 +282,17 @@ impl RedisFiles {
         if record == old { Ok(()) } else { record.write(&node_dir) }
     }
 
+    /// Lets a later start notice if the files that this start has accepted are overwritten.
+    pub(in crate::server) fn preallocate_accepted(&self) -> anyhow::Result<()> {
+        if Record::read(&self.node_dir())?.stamps.values().all(|stamp| stamp.is_preallocated) {
+            return Ok(());
+        }
+        self.change(|_, untouched| {
+            untouched.iter().for_each(|name| preallocate(&self.dir.join(name)));
+            Ok(())
+        })
+    }
+
     /// Records that the node has a new snapshot.
     pub(in crate::server) fn note_snapshot(&self) -> anyhow::Result<()> {
         let _changing = CHANGING.lock();
@@ -314,18 +325,27 @@ impl RedisFiles {
         write: impl FnOnce(&mut File) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let path = self.dir.join(format!("temp-{}.part", self.dump));
+        let copy = path.with_extension("aof.part");
         let replace = || {
             remove_if_present(&path)?;
+            remove_if_present(&copy)?;
             let mut file = File::create_new(&path)?;
             write(&mut file)?;
             file.set_permissions(Permissions::from_mode(self.mode))?;
             file.sync_all()?;
-            self.publish(&path, index)
+            // With a hard link, overwriting one file would change the other.
+            if self.is_append_only {
+                fs::copy(&path, &copy)?;
+                sync(&copy)?;
+                preallocate(&copy);
+            }
+            preallocate(&path);
+            self.publish(&path, &copy, index)
         };
-        replace().inspect_err(|_| drop(fs::remove_file(&path)))
+        replace().inspect_err(|_| drop([&path, &copy].map(fs::remove_file)))
     }
 
-    fn publish(&self, new: &Path, index: u64) -> anyhow::Result<()> {
+    fn publish(&self, new: &Path, copy: &Path, index: u64) -> anyhow::Result<()> {
         let (dir, node_dir) = (&self.dir, self.node_dir());
         let content = Fingerprint::of(dir, new)?.context("the new file was removed")?;
         let (found, _changing) = (self.fingerprints()?, CHANGING.lock());
@@ -358,7 +378,7 @@ impl RedisFiles {
         (record.is_changing, record.index) = (true, index);
         record.write(&node_dir)?;
         record.keep_originals(dir)?;
-        second_name.into_iter().try_for_each(|name| link(new, &dir.join(name)))?;
+        second_name.into_iter().try_for_each(|name| fs::rename(copy, dir.join(name)))?;
         fs::rename(new, dir.join(&self.dump))?;
         sync(dir)?;
         record.remove_outdated(dir, &names)?;

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
 use anyhow::Context;
+use rustix::fs::{FallocateFlags, fallocate};
 use serde::{Deserialize, Serialize};
 
 use crate::store::{RealFile, SmallFile};
@@ -22,6 +23,8 @@ const SAVED_SUFFIX: &str = ".saved";
 const LINEAGE: &str = "lineage";
 /// It covers a day of `save 60 1`.
 const LINEAGE_MAX: usize = 1500;
+/// The space that [`preallocate`] adds. A file system's own overhead can hide its loss, but not imitate that.
+const PREALLOCATED_BYTES: u64 = 128 << 10;
 
 /// Identifies a file by its content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +67,9 @@ pub(super) struct Stamp {
     pub links: u64,
     /// The mode, the owner and the group.
     pub access: [u32; 3],
+    /// See [`preallocate`].
+    #[serde(default)]
+    pub is_preallocated: bool,
 }
 
 impl Stamp {
@@ -77,7 +83,24 @@ impl Stamp {
             changed: (file.ctime(), file.ctime_nsec()),
             links: file.nlink(),
             access: [file.mode(), file.uid(), file.gid()],
+            is_preallocated: file.blocks() * 512 >= file.len() + PREALLOCATED_BYTES,
         })
+    }
+}
+
+/// Allocates space behind the end of a file, where the file system can. Overwriting the file frees that
+/// space, but `chown` does not. Nothing else tells `cp -p` of the same content from a change of the owner.
+pub(super) fn preallocate(path: &Path) {
+    let attempt = || {
+        let file = File::options().write(true).open(path)?;
+        let before = file.metadata()?;
+        let allocated =
+            fallocate(&file, FallocateFlags::KEEP_SIZE, before.len(), PREALLOCATED_BYTES);
+        file.set_modified(before.modified()?)?;
+        file.sync_all().and(allocated.map_err(io::Error::from))
+    };
+    if let Err(error) = attempt() {
+        tracing::debug!(%error, "cannot allocate space behind {}", path.display());
     }
 }
 

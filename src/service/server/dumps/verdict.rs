@@ -43,10 +43,13 @@ struct Differences {
     newer: bool,
     /// Its change time differs.
     touched: bool,
+    /// It has lost the space behind its end.
+    truncated: bool,
 }
 
 impl Differences {
-    const ALL: Differences = Differences { rewritten: true, newer: true, touched: true };
+    const ALL: Differences =
+        Differences { rewritten: true, newer: true, touched: true, truncated: true };
 
     fn between(old: &Stamp, new: &Stamp) -> Differences {
         // Inode numbers are reused, and change at each mount of some file systems.
@@ -60,6 +63,7 @@ impl Differences {
             newer: ms(new.modified) > ms(old.modified) + 1 && new.modified.1 != 0,
             // A backup job may make a hard link.
             touched: old.changed != new.changed && new.links <= old.links,
+            truncated: old.is_preallocated && !new.is_preallocated && old.changed != new.changed,
         }
     }
 
@@ -72,13 +76,14 @@ impl Differences {
             rewritten: newer || new.created > Some(time),
             newer,
             touched: new.changed > time,
+            truncated: false,
         }
     }
 
     fn beyond(self, common: Differences) -> Change {
         if self.rewritten && !common.rewritten || self.newer && !common.newer {
             Change::Replaced
-        } else if self.touched && !common.touched {
+        } else if self.touched && !common.touched || self.truncated && !common.rewritten {
             Change::Touched
         } else {
             Change::None
@@ -193,7 +198,11 @@ impl<'a> Evidence<'a> {
         let files = self.files;
         let dump = self.change_among(|name| name == Path::new(&files.dump));
         let append = self.change_among(|name| files.is_append_only && files.is_append_name(name));
-        // Both names belong to one file, whose change time advances when it loses a name.
+        // Release 0.6.0 gave one file both names. Its change time advances when it loses one of them,
+        // and a write to it may have been meant for either.
+        let inode = |name: &str| Stamp::of(&files.dir.join(name)).map(|stamp| stamp.inode);
+        let is_one_file =
+            dump == Change::Replaced && inode(&files.dump) == inode(&files.append_file);
         let has_lost_name = append == Change::Touched && dump > Change::Touched;
         let append = if has_lost_name { Change::None } else { append };
         let has_append = self.found.iter().any(|file| files.is_append_name(&file.name));
@@ -215,9 +224,12 @@ impl<'a> Evidence<'a> {
         let name = "the append-only file";
         Ok(match (append, dump) {
             // A file that was unused while `appendonly` was `no` may be of any age.
-            (Change::Replaced | Change::Touched, _) => {
-                finding(name, append, files.source()?, self.record.append_file.is_some())
-            }
+            (Change::Replaced | Change::Touched, _) => finding(
+                name,
+                append,
+                files.source()?,
+                self.record.append_file.is_some() && !is_one_file,
+            ),
             (Change::Deleted, Change::Replaced | Change::Deleted) => of_dump(!has_append),
             (Change::Deleted, _) => finding(name, append, files.existing_dump(), false),
             (Change::None, Change::Touched) => None,

@@ -36,6 +36,9 @@ pub(super) fn start(
     shared.exports.set_prefers_valkey(prefers_valkey);
     let targets = shared.exports.targets();
     let files = dumps.files();
+    if let Err(error) = files.preallocate_accepted() {
+        tracing::warn!("cannot record Redis' files: {error:#}");
+    }
     // The append-only files may be Redis' own, or lack the writes before a crash.
     if files.is_append_only && !files.append_only_files()?.is_empty() {
         dumps.request();
