@@ -11,7 +11,6 @@ use std::{fs, io};
 use anyhow::{Context, bail};
 
 use super::{ClusterIdentity, ServerOptions, open};
-use crate::command::users::UserTable;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{ClusterOrigin, Meta, OriginKind};
 use crate::node::disaster_recovery::{
@@ -148,7 +147,8 @@ fn stage(
         let old = OldState {
             kind: OriginKind::Recover,
             store,
-            applied: Applied::read(&rows, index, &UserTable::read(&rows)?)?,
+            // Only its times and counters are used. The users stay in the rows.
+            applied: Applied::read(&rows, index, &Default::default())?,
             reached: Reached { index, round, time_ms: 0 },
             incarnation: Incarnation(members(&rows)?.into_iter().max().unwrap_or(0)),
             unconfirmed: None,
