@@ -124,6 +124,20 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("redis_server", &["import", "server", "directory", "command", "keyspace", "config", "disk"]),
+    (
+        "install",
+        &[
+            "admin",
+            "check",
+            "client",
+            "server",
+            "status",
+            "directory",
+            "config",
+            "disk",
+            "terminal",
+        ],
+    ),
     ("bench", &["client", "status", "net"]),
     ("dev", &["admin", "client", "server", "status", "config", "terminal"]),
     (
@@ -134,6 +148,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "backup",
             "bench",
             "dev",
+            "install",
             "redis_server",
             "import",
             "status",

@@ -1,4 +1,7 @@
-"""Follows docs/replace-redis.md under systemd, from Redis' service to the package's. The nodes share the guest."""
+"""Follows docs/replace-redis.md under systemd, from Redis' service to the package's.
+
+Redis and the nodes run on the machines of `guests.systemd`. The guest is the operator's machine, and runs the backup.
+"""
 
 import os
 from pathlib import Path
@@ -6,6 +9,7 @@ from pathlib import Path
 from containers import DEPLOY
 from guests.debian import FILES
 from guests.shell import Shell, booted, from_manual, passed
+from guests.systemd import DIAGNOSIS, MACHINES, start_machines
 from machines import Network, expect, run
 
 # The guest has only redis-tools, whose redis-check-rdb is the server under another name.
@@ -28,7 +32,6 @@ ExecStart=/usr/bin/redis-server /etc/redis/redis.conf --supervised systemd --dae
 END
 systemctl start redis-server
 echo secret >password.txt
-for n in 1 2 3; do ip address add 10.0.0.$n/32 dev lo; done
 """
 
 
@@ -36,32 +39,33 @@ def prepare(files: Path) -> None:
     run(DEPLOY / "debian/build-deb", files, environment={**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none"})
 
 
-def from_page(words: str) -> str:
-    """Returns a block of the page, whose background jobs outlive the shell."""
-    lines = from_manual("../replace-redis.md", words).splitlines()
-    return "\n".join(f"systemd-run --same-dir -p Type=notify {it[:-1]}" if it.endswith(" &") else it for it in lines)
-
-
-def check(guest: Shell, count: int, what: str) -> None:
-    guest.until(f"redis-cli -e sadd steps {count}")
-    expect(guest.sh("redis-cli scard steps") == str(count), f"a write is lost with {what}")
+def check(machine: Shell, count: int, what: str) -> None:
+    machine.until(f"redis-cli -e sadd steps {count}")
+    expect(machine.sh("redis-cli scard steps") == str(count), f"a write is lost with {what}")
     passed(f"used the same URL with {what}")
 
 
 def test(scratch: Path, files: Path) -> None:
-    with booted(Network(scratch), files, "journalctl -n 60; tail /var/log/redis/*") as guest:
-        guest.profile = "export REDISCLI_AUTH=secret"
-        guest.sh(f"dpkg --install {FILES}/*.deb\n{REDIS}")
-        check(guest, 1, "Redis")
-        guest.write("/etc/systemd/system/arakoon-redis.service", from_page("[Service]"))
-        guest.sh(from_page("--now arakoon-redis"))
-        check(guest, 2, "one node")
-        guest.sh("systemctl kill --signal KILL arakoon-redis")
-        check(guest, 3, "that node after a kill")
-        guest.write("/root/cluster.toml", from_page("[[node]]"))
-        guest.sh(f"systemctl disable arakoon-redis\n{from_page('--rejoin')}\n{from_page('--node n2')}")
-        guest.until("test $(arakoon member list --config cluster.toml | grep -c ' active') = 3")
-        check(guest, 4, "three nodes")
-        guest.sh("systemctl stop $(ps -o unit=,args= -C arakoon | awk '/--rejoin|proxy/ { print $1 }')")
-        guest.sh(from_page("NODE=n1"))
-        check(guest, 5, "the package's services")
+    with booted(Network(scratch), files, DIAGNOSIS) as desk:
+        start_machines(desk)
+        for machine in [desk, *MACHINES.values()]:
+            machine.sh(f"dpkg --install {FILES}/*.deb")
+        first = Shell(MACHINES["n1"].address)
+        first.profile = "export REDISCLI_AUTH=secret"
+        first.sh(REDIS)
+        check(first, 1, "Redis")
+        first.write("/etc/systemd/system/arakoon-redis.service", from_manual("../replace-redis.md", "[Service]"))
+        first.sh(from_manual("../replace-redis.md", "--now arakoon-redis"))
+        check(first, 2, "one node")
+        first.sh("systemctl kill --signal KILL arakoon-redis")
+        check(first, 3, "that node after a kill")
+        desk.write("/root/password.txt", "secret")
+        # The tunnel would keep the shell's connection open.
+        init = from_manual("members.md", "init --from").replace("sleep 600", "sleep 600 &>/dev/null")
+        for script in [init, from_manual("members.md", "install --stop")]:
+            desk.sh(script.replace("10.0.0.10", desk.address))
+        check(first, 4, "three nodes")
+        first.reboot()
+        check(first, 5, "the first machine after a reboot")
+        first.sh("systemctl stop arakoon")
+        check(first, 6, "the two new nodes")

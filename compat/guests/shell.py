@@ -27,9 +27,10 @@ def passed(what: str) -> None:
     print(f"    {what} ({time.monotonic() - BEGAN:.0f} s)", flush=True)
 
 
-def from_manual(page: str, words: str) -> str:
-    """Returns the one code block with these words in a page of docs/operate."""
-    text = (PROJECT / "docs/operate" / page).read_text()
+def from_manual(page: str, words: str, commit: str = "") -> str:
+    """Returns the one code block with these words in a page of docs/operate, optionally as of a commit."""
+    path = f"docs/operate/{page}"
+    text = run("git", "-C", PROJECT, "show", f"{commit}:{path}") if commit else (PROJECT / path).read_text()
     blocks = re.findall(r"^```\w*\n((?s:.*?))^```|^\n((?: {4}.*\n)+)", text, re.MULTILINE)
     found = [textwrap.dedent(block) for block in map("".join, blocks) if words in block]
     expect(len(found) == 1, f"{page} has {len(found)} code blocks with `{words}`")

@@ -17,6 +17,8 @@ from machines import Network, expect, run
 
 # The release of ARAKOON_RELEASED, whose package is built by its own script.
 RELEASED_COMMIT = "d479a79f"
+# The last release whose manual installs without bundles, which that package lacks.
+MANUAL_COMMIT = "a6e22a35"
 MACHINES = {f"n{number}": Shell(f"10.0.0.{number}") for number in [1, 2, 3]}
 MACHINE_UNIT = f"""[Service]
 ExecStartPre=mkdir -p /srv/%i/root /srv/%i/upper /srv/%i/work
@@ -73,10 +75,10 @@ def set_up_cluster(desk: Shell) -> Target:
     """Installs three nodes, a backup and a proxy of the earlier release, and returns the way to that proxy."""
     for machine in [desk, *MACHINES.values()]:
         machine.sh(f"cp {FILES}/released/*.deb .\n{from_manual('install.md', 'redis-tools curl')}")
-    desk.sh(from_manual("install.md", "arakoon init"))
+    desk.sh(from_manual("install.md", "arakoon init", MANUAL_COMMIT))
     master(desk)
-    desk.sh(from_manual("install.md", "enable --now arakoon-proxy").replace("10.0.0.20", desk.address))
-    desk.sh(from_manual("install.md", "enable --now arakoon-backup").replace("10.0.0.10", desk.address))
+    desk.sh(from_manual("install.md", "enable --now arakoon-proxy", MANUAL_COMMIT).replace("10.0.0.20", desk.address))
+    desk.sh(from_manual("install.md", "enable --now arakoon-backup", MANUAL_COMMIT).replace("10.0.0.10", desk.address))
     passed(f"set up three nodes of {desk.sh('arakoon --version')} with TLS, a backup and a proxy")
     return Target(desk.address, desk.sh("cat password.txt"))
 

@@ -10,4 +10,5 @@ use arakoon_tools::{backup, bench, client, export, import, terminal};
 pub mod check;
 pub mod cli;
 pub mod dev;
+mod install;
 mod redis_server;

@@ -2,6 +2,7 @@
 
 mod data;
 mod directives;
+mod growth;
 mod logins;
 mod page;
 mod restores;

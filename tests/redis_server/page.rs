@@ -1,4 +1,4 @@
-//! Follows `docs/replace-redis.md` on one machine.
+//! Follows `docs/replace-redis.md` on one machine and without the package. `compat/packages` uses the bundles.
 
 use super::*;
 
@@ -12,19 +12,26 @@ fn the_page_leads_from_redis_to_three_nodes() {
         return test_support::report_skipped("the page needs redis-server and redis-cli");
     }
     let (site, first) = (Site::new(), free_ports(9));
-    let mut page =
-        include_str!("../../docs/replace-redis.md").replace("6379", &site.port.to_string());
-    for at in 0..9 {
-        let address = format!("10.0.0.{}:{}", 1 + at / 3, [4000, 4500, 8000][usize::from(at % 3)]);
-        page = page.replace(&address, &format!("127.0.0.1:{}", first + at));
-    }
+    let pages = [
+        include_str!("../../docs/replace-redis.md"),
+        include_str!("../../docs/reference/package.md"),
+    ];
+    let ports = format!("--port {first} --peer-port {} --http-port {}", first + 3, first + 6);
     let page =
-        page.replace("/etc/redis/", "").replace("/var/lib/redis/", "").replace("/var/lib/", "");
-    site.write("cluster.toml", blocks(&page, "toml\n").next().unwrap());
+        pages.concat().replace("6379", &site.port.to_string()).replace("/etc/redis/", "").replace(
+            "10.0.0.1 10.0.0.2 10.0.0.3",
+            &format!("{ports} --data-dir data 127.0.0.1 127.0.0.1 127.0.0.1"),
+        );
+    let others = ["n2", "n3"]
+        .map(|name| format!("arakoon serve --config cluster.toml --node {name} &\n"))
+        .concat();
     site.write("password.txt", "secret\n");
     site.write(
         "redis.conf",
-        format!("bind 127.0.0.1\nport {}\nrequirepass secret\nappendonly yes", site.port),
+        format!(
+            "bind 127.0.0.1\nport {}\nrequirepass secret\nappendonly yes\ntimeout 300",
+            site.port
+        ),
     );
     let spawn = |line: &str| {
         let mut words = line.trim_end_matches(" &").split(' ');
@@ -34,15 +41,10 @@ fn the_page_leads_from_redis_to_three_nodes() {
 
     let mut servers = vec![site.await_line(spawn("redis-server redis.conf"), "Ready to accept")];
     site.expect("AUTH secret; SADD steps redis", ":");
-    for (step, block) in blocks(&page, "sh\n").enumerate() {
+    for (step, block) in blocks(&page, "sh\n").chain([others.as_str()]).enumerate() {
         for line in block.lines().filter(|line| !line.starts_with("export ")) {
             if line.ends_with('&') || line.contains("redis-server") {
                 servers.push(site.await_line(spawn(line), "ready for clients"));
-                continue;
-            }
-            if let Some(rest) = line.strip_prefix("until ") {
-                let command = rest.trim_end_matches("; do sleep 1; done");
-                eventually(command, || spawn(command).succeeds().then_some(()));
                 continue;
             }
             assert!(spawn(line).succeeds(), "{line}: {}", site.read("output"));
@@ -60,7 +62,7 @@ fn the_page_leads_from_redis_to_three_nodes() {
         spawn("arakoon member list --config cluster.toml").succeeds();
         (site.read("output").matches(" active").count() == 3).then_some(())
     });
-    for port in [first + 3, first + 6] {
+    for port in [first + 1, first + 2] {
         let line =
             format!("redis-cli --tls --cacert tls/ca.crt -p {port} config get slowlog-max-len");
         eventually(&line, || {

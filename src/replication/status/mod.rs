@@ -8,6 +8,7 @@
 //! Programs build these types field by field, so they gain no field. The status grows by further named fields
 //! of INFO, which a reader finds in [`info_fields::RawFields`].
 
+pub mod description;
 pub mod diagnosis;
 pub mod disagreements;
 pub mod exposure;

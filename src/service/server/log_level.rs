@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 const REDIS_LEVELS: [(&str, &str); 4] =
     [("verbose", "debug"), ("notice", "info"), ("warning", "warn"), ("nothing", "off")];
 const LEVELS: [&str; 6] = ["trace", "debug", "info", "warn", "error", "off"];
-const DEFAULT: &str = "notice";
+pub(super) const DEFAULT: &str = "notice";
 const SETTING_BYTES_MAX: usize = 1024;
 
 type SetFilter = Box<dyn Fn(&str) + Send>;

@@ -32,6 +32,7 @@ use crate::node::Eviction;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::proxy;
 use crate::server::threads::relay::Relay;
+use crate::status::description::Description;
 use crate::status::exposure::UnauthenticatedPorts;
 use crate::status::user_warnings::UserWarnings;
 
@@ -72,6 +73,8 @@ pub struct Shared {
     pub(super) rewriter: OnceLock<Rewriter>,
     /// The commands that `rename-command` has removed.
     pub(super) disabled_commands: OnceLock<Vec<String>>,
+    /// The part of the reply to AK.MEMBER DESCRIBE that is fixed at the start.
+    pub(super) description: OnceLock<Description>,
     pub(super) long_reads: Arc<LongReads>,
     pub(super) query_cursors: QueryCursors,
     pub(super) pause: Pause,
@@ -110,6 +113,7 @@ impl Shared {
             dumps: OnceLock::new(),
             rewriter: OnceLock::new(),
             disabled_commands: OnceLock::new(),
+            description: OnceLock::new(),
             long_reads: Arc::default(),
             query_cursors: QueryCursors::new(seed),
             pause: Pause::default(),

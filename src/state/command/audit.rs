@@ -85,7 +85,7 @@ pub(super) fn setting_names(args: &[Bytes]) -> Option<Vec<Bytes>> {
 }
 
 pub(super) fn member_change(args: &[Bytes]) -> Option<Vec<Bytes>> {
-    let only_reads = ["LIST", "JOIN", "HELP"].iter().any(|word| is(&args[1], word));
+    let only_reads = ["LIST", "JOIN", "DESCRIBE", "HELP"].iter().any(|word| is(&args[1], word));
     arguments(args).filter(|_| !only_reads)
 }
 

@@ -12,6 +12,7 @@ use std::path::Path;
 
 use rustix::process::{Resource, getrlimit};
 
+pub(crate) use self::disk::is_in_use;
 use crate::config::{ConfigFile, MEMORY_BYTES_MIN, NodeConfig};
 use crate::directory::ServerOptions;
 use crate::directory::open;

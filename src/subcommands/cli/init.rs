@@ -1,17 +1,26 @@
-//! `arakoon init`, which writes the files of a new cluster.
+//! `arakoon init`, which writes the files of a cluster.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use anyhow::ensure;
 use clap::{Args, value_parser};
 
 use super::path_parser;
-use crate::admin::init::{self, Plan};
+use crate::admin::init::bundle::{self, Bundle};
+use crate::admin::init::single::SingleNode;
+use crate::admin::init::{self, Deployment, Plan, Written};
+use crate::client::{ClientOptions, Cluster, Origin};
 use crate::config::{Config, check_name};
-use crate::terminal::{print, table};
+use crate::net::ClientTlsOptions;
+use crate::terminal::{print, shell_word, table};
+
+const ID_DEFAULT: &str = "arakoon";
 
 const EXAMPLES: &str = "\
 Examples:
+  arakoon init --bundles --backup 10.0.0.10 --proxy 10.0.0.20 10.0.0.1 10.0.0.2 10.0.0.3
+  arakoon init --bundles --from 127.0.0.1:6379 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --id shop --tls --password-file password.txt db1.example db2.example db3.example
   arakoon init --zones east,west,north a=10.0.0.1 b=10.0.1.1 c=10.0.2.1
@@ -29,7 +38,7 @@ pub struct InitArgs {
     #[arg(long, value_name = "FILE", default_value = "cluster.toml", value_parser = path_parser())]
     config: PathBuf,
     /// The cluster's name, which is also the master's name for Sentinel clients.
-    #[arg(long, value_name = "NAME", default_value = "arakoon", value_parser = parse_name)]
+    #[arg(long, value_name = "NAME", default_value = ID_DEFAULT, value_parser = parse_name)]
     id: String,
     /// The data center of each host, in the order of the hosts.
     #[arg(long, value_name = "ZONE,...", value_delimiter = ',', value_parser = parse_name)]
@@ -60,9 +69,46 @@ pub struct InitArgs {
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     password_file: Option<PathBuf>,
     /// The number of keys that the cluster will hold, such as 500k or 50M. Above 2M, the nodes get
-    /// the storage engine fjall instead of sled.
+    /// the storage engine fjall instead of sled. Either engine holds any number of keys.
     #[arg(long, value_name = "COUNT", value_parser = parse_count)]
     expected_keys: Option<u64>,
+    /// Write one file for each machine into `bundles` beside the config file, for `arakoon install`.
+    /// It implies --tls, and by default the --password-file password.txt there.
+    #[arg(long)]
+    bundles: bool,
+    /// Also write a bundle for this machine, which runs a continuous backup.
+    #[arg(long, value_name = "HOST", requires = "bundles")]
+    backup: Option<String>,
+    /// Give the applications on these machines a proxy at 127.0.0.1:6379.
+    #[arg(long, value_name = "HOST,...", value_delimiter = ',', requires = "bundles")]
+    proxy: Vec<String>,
+    #[command(flatten)]
+    single: SingleArgs,
+}
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Growing a single node")]
+struct SingleArgs {
+    /// The running node, as HOST:PORT or a URL, whose data, users and settings the cluster keeps. Its
+    /// machine is the first host. It implies --tls, and logs in with the --password-file, by default
+    /// password.txt. The node is not changed.
+    #[arg(long, value_name = "SERVER")]
+    from: Option<String>,
+    /// The administrator that the password belongs to, if that is not `default`.
+    #[arg(long, value_name = "NAME", requires = "from")]
+    user: Option<String>,
+    /// The authority of that node's certificate.
+    #[arg(long, value_name = "FILE", requires = "from", value_parser = path_parser())]
+    cacert: Option<PathBuf>,
+    /// The name in that node's certificate, if --from has another, as through a tunnel.
+    #[arg(long, value_name = "NAME", requires = "from")]
+    sni: Option<String>,
+    /// A client certificate for that node.
+    #[arg(long, value_name = "FILE", requires = "from", value_parser = path_parser())]
+    cert: Option<PathBuf>,
+    /// The private key of --cert.
+    #[arg(long, value_name = "FILE", requires = "cert", value_parser = path_parser())]
+    key: Option<PathBuf>,
 }
 
 /// Parses a number that may have the suffix k, M or G.
@@ -81,10 +127,14 @@ fn parse_name(text: &str) -> Result<String, String> {
 
 /// Writes the files, and prints the next steps.
 pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
-    let (config, rows) = init::run(&Plan {
+    let is_secured = args.bundles || args.single.from.is_some();
+    let beside_config = is_secured.then(|| args.config.with_file_name(bundle::PASSWORD));
+    let password_file = args.password_file.clone().or(beside_config);
+    let deployment = deployment(args, password_file.as_deref())?;
+    let plan = Plan {
         hosts: args.hosts.clone(),
         config: args.config.clone(),
-        id: args.id.clone(),
+        id: deployment.single.as_ref().map_or(&args.id, |single| &single.id).clone(),
         zones: args.zones.clone(),
         port: args.port,
         peer_port: args.peer_port,
@@ -92,16 +142,88 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
         no_http: args.no_http,
         listen_all: args.listen_all,
         data_dir: args.data_dir.clone(),
-        tls: args.tls,
-        password_file: args.password_file.clone(),
+        tls: args.tls || is_secured,
+        password_file,
         expected_keys: args.expected_keys,
-    })?;
+    };
+    let Written { config, rows, bundles } = init::write(&plan, &deployment)?;
     let mut output = table::render(&["FILE", "STATE", "PURPOSE"], &rows);
-    for warning in config.warnings() {
+    for warning in
+        config.warnings().into_iter().chain(deployment.single.iter().flat_map(SingleNode::warnings))
+    {
         output += &format!("\nWarning: {warning}.\n");
     }
-    print(&format!("{output}\n{}", next_steps(args, &config)))?;
+    let steps = if args.bundles {
+        installation_steps(&plan, &deployment, &bundles)
+    } else if deployment.single.is_some() {
+        "Next, follow docs/reference/package.md#without-the-package.\n".to_owned()
+    } else {
+        next_steps(args, &config)
+    };
+    print(&format!("{output}\n{steps}"))?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<Deployment> {
+    let mut deployment = Deployment {
+        has_bundles: args.bundles,
+        backup: args.backup.clone(),
+        proxies: args.proxy.clone(),
+        ..Deployment::default()
+    };
+    let SingleArgs { from, user, cacert, sni, cert, key } = &args.single;
+    let (Some(server), Some(password_file)) = (from, password_file) else { return Ok(deployment) };
+    ensure!(
+        password_file.exists(),
+        "put the node's password into {}. If it has none, first set one with CONFIG SET requirepass, \
+         and give it to the applications",
+        password_file.display()
+    );
+    let client = ClientOptions {
+        user: user.clone(),
+        password_file: Some(password_file.to_owned()),
+        tls: ClientTlsOptions {
+            ca: cacert.clone(),
+            cert: cert.clone(),
+            key: key.clone(),
+            server_name: sni.clone(),
+            insecure: false,
+        },
+        ..ClientOptions::default()
+    };
+    let cluster = Cluster::of_servers(&[server], &client, Origin::Option("--from"))?;
+    let single = SingleNode::fetch(&cluster)?;
+    ensure!(
+        args.id == ID_DEFAULT || args.id == single.id,
+        "the cluster keeps its name {:?}; leave out --id",
+        single.id
+    );
+    deployment.user =
+        client.user.or(cluster.servers[0].user.clone()).filter(|user| user != "default");
+    deployment.single = Some(single);
+    Ok(deployment)
+}
+
+fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) -> String {
+    let word = |path: &Path| shell_word(&path.to_string_lossy());
+    let mut text =
+        "Next, install the package on each machine, and run these in this order:\n\n".to_owned();
+    for bundle in bundles {
+        let stop = if bundle.predecessor().is_some() { " --stop UNIT" } else { "" };
+        let (host, file) = (&bundle.host, word(&bundle.path(&plan.config)));
+        text += &format!("    ssh root@{host} arakoon install{stop} <{file}\n");
+    }
+    text += &format!("    arakoon status --config {}", word(&plan.config));
+    if let (Some(user), Some(file)) = (&deployment.user, &plan.password_file) {
+        text += &format!(" --user {} --pass-file {}", shell_word(user), word(file));
+    }
+    text += "\n\n";
+    if deployment.single.is_some() {
+        text += "UNIT is the service that runs the node now. Without one, stop the node, and leave out --stop.\n\
+                 A proxy takes over the node's address, as a standalone Redis.\n";
+    }
+    text + "Each bundle has its own copy of the config, so a later edit of that file does not reach it.\n\
+            Keep this directory secret and off the nodes, because its keys sign the certificates.\n"
 }
 
 fn next_steps(args: &InitArgs, config: &Config) -> String {

@@ -34,6 +34,7 @@ mod failover;
 mod history;
 mod import;
 mod init;
+mod install;
 mod journal;
 mod listen;
 mod log_filter;
@@ -65,10 +66,9 @@ Examples:
   One node in place of a Redis, with its config and its data:
     arakoon redis-server /etc/redis/redis.conf
 
-  Write a config for three machines. Then check each machine, and start its node:
-    arakoon init --tls --password-file password.txt 10.0.0.1 10.0.0.2 10.0.0.3
-    arakoon check --config cluster.toml --node n1
-    arakoon serve --config cluster.toml --node n1
+  Write the files for three machines that have the package, and start each node:
+    arakoon init --bundles 10.0.0.1 10.0.0.2 10.0.0.3
+    ssh root@10.0.0.1 arakoon install <bundles/10.0.0.1
 
   Give an application one URL, redis://127.0.0.1:6379, that hides failovers:
     arakoon proxy --connect 10.0.0.1:4000,10.0.0.2:4000,10.0.0.3:4000
@@ -128,8 +128,11 @@ enum Command {
     Dev(dev::DevArgs),
     /// Give applications one address, on which the cluster is a standalone Redis without failovers.
     Proxy(proxy::ProxyArgs),
-    /// Write the config file of a new cluster, and optionally its certificates and password.
+    /// Write the config file of a new cluster, or of one that grows from a single node, and optionally
+    /// its certificates, its password and a bundle for each machine.
     Init(init::InitArgs),
+    /// Check this machine, install its bundle from `init`, and start the package's services.
+    Install(install::InstallArgs),
     /// Validate a config file, and test this machine's ports, certificates, disk, limits and clock.
     /// Exits with 0 only if there is no error.
     Check(check::CheckArgs),
@@ -302,6 +305,7 @@ fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Dev(args) => dev::run(&args, program.log.as_deref()),
         Command::Proxy(args) => proxy::run(&args),
         Command::Init(args) => init::run(&args),
+        Command::Install(args) => install::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Status(args) => status::run(&args),
         Command::Top(args) => top::run(&args),

@@ -3,6 +3,8 @@
 //!
 //! A directive is harmless only if ignoring it admits no further client and loses no data.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use resp::Reply;
 
@@ -15,6 +17,7 @@ use crate::command::session::data_settings;
 use crate::config::Settings;
 use crate::server::backend::NodeSettings;
 use crate::server::dumps::save_points;
+use crate::server::limits::ConnectionLimits;
 use crate::server::log_level;
 use crate::server::registry::ClientRegistry;
 use crate::status::NodeInfo;
@@ -267,6 +270,26 @@ impl Parameters {
     /// Returns the value of a [`Class::Parameter`].
     pub(super) fn value(&self, name: &str, registry: Option<&ClientRegistry>) -> Option<String> {
         Some(self.without_node(registry, parameter(name)?.value))
+    }
+
+    /// Returns each [`Class::Parameter`] that differs from its default.
+    pub(in crate::server) fn customized(
+        &self,
+        registry: Option<&ClientRegistry>,
+    ) -> BTreeMap<String, String> {
+        let defaults = Parameters::default();
+        let allowed = self.clients_allowed.load(std::sync::atomic::Ordering::Relaxed) as usize;
+        let customized = |name: &str| {
+            let default = match name {
+                "loglevel" => log_level::DEFAULT.to_owned(),
+                "maxclients" => allowed.min(ConnectionLimits::default().clients_max).to_string(),
+                // These are older names of other settings.
+                _ if name == "lua-time-limit" || name.contains("ziplist") => return None,
+                _ => defaults.value(name, None)?,
+            };
+            Some((name.to_owned(), self.value(name, registry).filter(|value| *value != default)?))
+        };
+        SETTINGS.iter().filter_map(|setting| customized(setting.name)).collect()
     }
 
     fn without_node<T>(

@@ -7,6 +7,7 @@
 
 pub mod addresses;
 mod callbacks;
+mod description;
 mod dump_writer;
 mod load;
 mod loading;
@@ -223,6 +224,7 @@ impl Server {
             let dumps = Dumps::new(redis.files, node.handle().clone());
             dump_writer::start(dumps, redis.prefers_valkey, shared.clone(), backend.clone())?;
         }
+        shared.description.get_or_init(|| description::at_start(&options, &sockets));
         let mut listener = match options.membership.own().is_witness() {
             true => accept_as_witness(sockets, host, &threads, &shared, &backend)?,
             false => {

@@ -17,8 +17,8 @@ pub struct PlannedNode {
     pub port_offset: u32,
 }
 
-/// Returns one node for each host of `plan`.
-pub fn parse(plan: &Plan) -> anyhow::Result<Vec<PlannedNode>> {
+/// Returns one node for each host of `plan`. `first_name` is the name that the first node already has.
+pub fn parse(plan: &Plan, first_name: Option<&str>) -> anyhow::Result<Vec<PlannedNode>> {
     // A list such as `a, b, c` arrives with empty items.
     let hosts: Vec<&str> =
         plan.hosts.iter().map(|it| it.trim()).filter(|it| !it.is_empty()).collect();
@@ -32,7 +32,11 @@ pub fn parse(plan: &Plan) -> anyhow::Result<Vec<PlannedNode>> {
     let mut nodes: Vec<PlannedNode> = Vec::new();
     for (index, text) in hosts.into_iter().enumerate() {
         let numbered = format!("n{}", index + 1);
-        let (name, host) = text.split_once('=').unwrap_or((&numbered, text));
+        let kept = first_name.filter(|_| index == 0);
+        let (name, host) = text.split_once('=').unwrap_or((kept.unwrap_or(&numbered), text));
+        if let Some(kept) = kept.filter(|kept| *kept != name) {
+            bail!("the first host is that of the running node, which keeps its name {kept}");
+        }
         check_name(name).map_err(|why| anyhow!("the name {name:?} {why}"))?;
         if nodes.iter().any(|node| node.name == name) {
             bail!("two nodes are called {name}; give each its own name, as in a=HOST");
@@ -45,7 +49,7 @@ pub fn parse(plan: &Plan) -> anyhow::Result<Vec<PlannedNode>> {
     Ok(nodes)
 }
 
-fn parse_host(text: &str) -> anyhow::Result<String> {
+pub fn parse_host(text: &str) -> anyhow::Result<String> {
     let host = match text.parse::<Ipv6Addr>() {
         Ok(address) => format!("[{address}]"),
         Err(_) => text.to_owned(),

@@ -1,7 +1,9 @@
-//! `arakoon init`: writes the config file of a new cluster, and optionally its certificates and its
-//! password. It never replaces a file.
+//! `arakoon init`: writes the config file of a cluster, and optionally its certificates, its password
+//! and a bundle for each machine. It never replaces a file.
 
+pub mod bundle;
 mod hosts;
+pub mod single;
 mod template;
 
 use std::fs::File;
@@ -11,8 +13,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow, bail};
 
+use self::bundle::Bundle;
+use self::single::SingleNode;
 use super::certificates;
-use crate::config::Config;
+use crate::config::{AuthConfig, Config, ConfigFile, PasswordSource};
 
 /// The length of a generated password in random bytes.
 const PASSWORD_BYTES: usize = 32;
@@ -51,21 +55,67 @@ pub struct Plan {
     pub expected_keys: Option<u64>,
 }
 
-/// Checks the plan and writes the files. Returns the config, and one table row for each file. The
-/// config is written last, so that it never names a file that could not be created.
+/// Where the cluster's data comes from, and what its machines get. A single node and bundles need a
+/// [`Plan`] with TLS and a password.
+#[derive(Default)]
+pub struct Deployment {
+    /// The running node that becomes the first one.
+    pub single: Option<SingleNode>,
+    /// The user of that node that the password belongs to, unless that is `default`.
+    pub user: Option<String>,
+    /// Whether each machine gets a bundle.
+    pub has_bundles: bool,
+    /// The host that runs the backup.
+    pub backup: Option<String>,
+    /// The hosts that run a proxy for their applications.
+    pub proxies: Vec<String>,
+}
+
+/// The result of [`write()`].
+pub struct Written {
+    /// The cluster's config.
+    pub config: Config,
+    /// One table row for each file.
+    pub rows: Vec<Vec<String>>,
+    /// The bundles, in the order in which they are installed.
+    pub bundles: Vec<Bundle>,
+}
+
+/// Checks the plan of a new cluster and writes its files. Returns the config, and one table row for each file.
 pub fn run(plan: &Plan) -> anyhow::Result<(Config, Vec<Vec<String>>)> {
-    let file = &plan.config;
+    write(plan, &Deployment::default()).map(|written| (written.config, written.rows))
+}
+
+/// Checks the plan and writes the files. The config is written last, so that it never names a file that
+/// could not be created.
+pub fn write(plan: &Plan, deployment: &Deployment) -> anyhow::Result<Written> {
+    let (file, single) = (&plan.config, deployment.single.as_ref());
     if exists(file) {
         bail!("{} exists; edit it, delete it, or pass another --config", file.display());
     }
     let password_file =
         plan.password_file.as_deref().map(|it| as_seen_from(file, it)).transpose()?;
-    let text = template::render(plan, &hosts::parse(plan)?, password_file.as_deref())?;
-    let config = Config::parse(file, &text)
-        .map_err(|error| anyhow!("the arguments give no valid config: {}", error.message))?;
+    let nodes = hosts::parse(plan, single.map(|single| single.name.as_str()))?;
+    let text = template::render(plan, deployment, &nodes, password_file.as_deref())?;
+    let config = ConfigFile::parse(file, &text)
+        .map_err(|error| anyhow!("the arguments give no valid config: {}", error.message))?
+        .config;
+    if let Some(single) = single {
+        single.check_ports(&config.nodes[0])?;
+    }
+    let mut bundles = Vec::new();
+    if deployment.has_bundles {
+        if exists(&bundle::directory(file)) {
+            bail!("{} exists; move it away", bundle::directory(file).display());
+        }
+        bundles = bundle::assign(plan, deployment, &nodes)?;
+    }
+    let password =
+        config.auth.password.clone().or(plan.password_file.clone().map(PasswordSource::File));
+    let auth = AuthConfig { password, users_file: None };
     let new_password = plan.password_file.as_deref().filter(|path| !exists(path));
     if new_password.is_none() {
-        config.auth.read_password().map_err(anyhow::Error::msg)?;
+        auth.read_password().map_err(anyhow::Error::msg)?;
     } else if password_file.as_deref() == file.file_name().map(Path::new) {
         bail!("--password-file and --config name the same file; choose another name for one");
     }
@@ -79,9 +129,16 @@ pub fn run(plan: &Plan) -> anyhow::Result<(Config, Vec<Vec<String>>)> {
     if let Some(path) = new_password {
         create(path, &random_password()?, 0o600, "the password of the user default")?;
     }
+    for bundle in &mut bundles {
+        let password = auth.read_password().map_err(anyhow::Error::msg)?;
+        let text = template::render(plan, deployment, &nodes, Some(Path::new(bundle::PASSWORD)))?;
+        bundle.fill(&config, &text, password.context("a bundle needs a password")?.expose())?;
+        let purpose = format!("the bundle for {}", bundle.purpose());
+        create(&bundle.path(file), &serde_json::to_string_pretty(bundle)?, 0o600, &purpose)?;
+    }
     create(file, &text, 0o644, "the config of all nodes")?;
 
-    Ok((config, rows))
+    Ok(Written { config, rows, bundles })
 }
 
 /// Returns whether anything has this path, even a broken symbolic link.

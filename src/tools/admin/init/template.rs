@@ -1,12 +1,14 @@
 //! The text of the config file that `arakoon init` writes. A line `#key = value` is an optional
 //! setting, which is valid without its `#`.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Context;
 
-use super::Plan;
 use super::hosts::PlannedNode;
+use super::{Deployment, Plan};
+use crate::status::description::Description;
 use crate::store::SLED_KEYS_PER_GIB;
 
 const OPTIONAL_CLUSTER_KEYS: &str = r#"
@@ -40,6 +42,7 @@ const LISTEN_ALL_KEYS: &str = "\
 /// Returns the config for `nodes`. `password_file` is relative to the config file.
 pub fn render(
     plan: &Plan,
+    deployment: &Deployment,
     nodes: &[PlannedNode],
     password_file: Option<&Path>,
 ) -> anyhow::Result<String> {
@@ -48,9 +51,12 @@ pub fn render(
          # a time after a change. `arakoon check` validates it, and docs/reference/configuration.md lists all keys.\n\n\
          [cluster]\n\
          # The cluster's name, which is also the master's name for Sentinel clients.\n\
-         id = \"{}\"\n{OPTIONAL_CLUSTER_KEYS}",
-        plan.id
+         id = \"{}\"\n{}",
+        plan.id,
+        cluster_keys(deployment)
     );
+    // The table can hold only the password of `default`.
+    let password_file = password_file.filter(|_| deployment.user.is_none());
     let off = if password_file.is_some() { "" } else { "#" };
     let path = quoted(password_file.unwrap_or(Path::new("password.txt")))?;
     text += &format!(
@@ -67,12 +73,41 @@ pub fn render(
         text += LISTEN_ALL_KEYS;
     }
     for node in nodes {
-        text += &node_table(plan, node)?;
+        text += &node_table(plan, deployment, node)?;
     }
     Ok(text)
 }
 
-fn node_table(plan: &Plan, node: &PlannedNode) -> anyhow::Result<String> {
+/// Returns the rest of `[cluster]` after its `id`, and `[cluster.settings]`.
+fn cluster_keys(deployment: &Deployment) -> String {
+    let description = deployment.single.as_ref().map(|single| single.description.clone());
+    let Description { mut cluster, settings, .. } = description.unwrap_or_default();
+    if deployment.backup.is_some() {
+        cluster.insert("expected_backups".into(), "1".into());
+    }
+    let mut text = with_keys(OPTIONAL_CLUSTER_KEYS, cluster);
+    if !settings.is_empty() {
+        text += "\n# The settings of the single node, by the names that Redis uses.\n[cluster.settings]\n";
+    }
+    for (name, value) in settings {
+        text += &format!("{name} = {}\n", toml::Value::String(value));
+    }
+    text
+}
+
+/// Sets `keys` in the place of their optional lines in `template`, or else before it.
+fn with_keys(template: &str, mut keys: BTreeMap<String, String>) -> String {
+    let assignment = |(key, value): (String, String)| format!("{key} = {value}\n");
+    let mut text = String::new();
+    for line in template.split_inclusive('\n') {
+        let optional = line.strip_prefix('#').and_then(|rest| rest.split_once(" = "));
+        text +=
+            &optional.and_then(|(key, _)| keys.remove_entry(key)).map_or(line.into(), assignment);
+    }
+    keys.into_iter().map(assignment).collect::<String>() + &text
+}
+
+fn node_table(plan: &Plan, deployment: &Deployment, node: &PlannedNode) -> anyhow::Result<String> {
     let address = |host: &str, port: u16| format!("{host}:{}", u32::from(port) + node.port_offset);
     let listening = match plan.listen_all {
         true if node.host.starts_with('[') => "[::]",
@@ -92,10 +127,22 @@ fn node_table(plan: &Plan, node: &PlannedNode) -> anyhow::Result<String> {
         .into_iter()
         .filter_map(|(key, value)| Some(format!("{key} = \"{}\"\n", value?)))
         .collect();
-    let dir = quoted(&plan.data_dir.join(&node.name))?;
+    let (mut dir, mut tuning) = (plan.data_dir.join(&node.name), BTreeMap::new());
+    if let Some(single) = &deployment.single {
+        tuning = single.description.node.clone();
+        if single.name != node.name {
+            // The other keys depend on the machine.
+            tuning.retain(|key, _| key == "engine");
+        } else if !deployment.has_bundles {
+            dir = single.description.dir.clone();
+        }
+    }
     // Either engine holds any number of keys, but the option keeps its released meaning.
-    let off = if plan.expected_keys > Some(SLED_KEYS_PER_GIB) { "" } else { "#" };
-    Ok(format!("\n[[node]]\n{lines}dir = {dir}\n#memory = \"4GiB\"\n{off}engine = \"fjall\"\n"))
+    if plan.expected_keys > Some(SLED_KEYS_PER_GIB) {
+        tuning.insert("engine".into(), "\"fjall\"".into());
+    }
+    let tuning = with_keys("#memory = \"4GiB\"\n#engine = \"fjall\"\n", tuning);
+    Ok(format!("\n[[node]]\n{lines}dir = {}\n{tuning}", quoted(&dir)?))
 }
 
 fn quoted(path: &Path) -> anyhow::Result<toml::Value> {

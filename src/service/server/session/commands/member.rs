@@ -6,6 +6,7 @@ use resp::Reply;
 use crate::command::admission::NodePolicy;
 use crate::command::outcome::help_reply;
 use crate::command::parse::{SYNTAX, is};
+use crate::command::users::needs_no_password;
 use crate::config::{NodeConfig, check_address, check_name};
 use crate::keyspace::V2;
 use crate::node::ChangeError;
@@ -32,6 +33,8 @@ const HELP: &[&str] = &[
     "    Remove a member for ever. A master first hands over to another node.",
     "JOIN <name>",
     "    Return a config and the member list for an added member. Used by `arakoon serve --join`.",
+    "DESCRIBE",
+    "    Return this node's settings and ports as JSON. Used by `arakoon init --from`.",
     "HELP",
     "    Print this help.",
 ];
@@ -41,8 +44,9 @@ pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, 
     match &args[1..] {
         [word] if is(word, "HELP") => Ok(help_reply(HELP)),
         [word] if is(word, "LIST") => Ok(list(&cx.backend.info(), cx.backend.own_config())),
+        [word] if is(word, "DESCRIBE") => Ok(describe(cx)),
         _ if cx.shared.dumps.get().is_some() => Ok(Reply::error(
-            "ERR a node in the mode `redis-server` stays alone; first restart it with `arakoon serve`, as \
+            "ERR a node in the mode `redis-server` stays alone; grow it with `arakoon init --from`, as \
              in docs/replace-redis.md",
         )),
         [word, name] if is(word, "JOIN") => join(cx, parking, &String::from_utf8_lossy(name)),
@@ -107,6 +111,23 @@ fn join(cx: Context, parking: &mut Parking, name: &str) -> Result<Reply, Wait> {
             name.escape_debug()
         )),
     })
+}
+
+fn describe(cx: Context) -> Reply {
+    let (shared, users) = (cx.shared, cx.shared.users.current());
+    let mut description = shared.description.get().cloned().unwrap_or_default();
+    description.settings = shared.parameters.customized(shared.clients.registry());
+    let open = users.table.iter().filter(|user| needs_no_password(user));
+    description.open_users = open.map(|user| user.name().escape_ascii().to_string()).collect();
+    description.disabled_commands = shared.disabled_commands.get().cloned().unwrap_or_default();
+    if shared.dumps.get().is_some() {
+        // The mode has set this key, and not the operator.
+        description.cluster.remove("redis_cluster");
+    }
+    match serde_json::to_string(&description) {
+        Ok(text) => Reply::bulk(text),
+        Err(error) => Reply::error(format!("ERR {error}")),
+    }
 }
 
 fn list(node: &NodeInfo, config: Option<&NodeConfig>) -> Reply {

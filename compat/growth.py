@@ -1,0 +1,164 @@
+"""Grows single nodes to clusters with the commands of the manual, for `compat/packages`."""
+
+import re
+from collections.abc import Callable
+
+from containers import PROJECT
+from guests.shell import from_manual
+from machines import STEP_SECONDS_MAX, Machine, eventually, expect
+from stand_ins import Manager, allow_ssh
+
+# The stand-in for systemd needs these keys.
+REDIS_KEYS = "\nUser=redis\nGroup=redis\nStateDirectory=redis\nStateDirectoryMode=750\nEnvironmentFile=/dev/null\n"
+REDIS_CLI = "REDISCLI_AUTH=secret redis-cli -e"
+
+
+def at(machine: Machine, script: str) -> str:
+    """Runs commands of the manual, and returns their output and errors."""
+    script = f"cd /run; exec 2>&1\n{script}"
+    return machine.run("timeout", str(2 * STEP_SECONDS_MAX), "bash", "-eo", "pipefail", "-c", script)
+
+
+def refuses(desk: Machine, manager: Manager, arguments: str, reason: str) -> None:
+    """Checks that `arakoon install` refuses, and leaves the machine as it was."""
+
+    def state() -> object:
+        files = "find /etc/arakoon /etc/default -type f -exec md5sum {} + | sort; ls -A /var/lib/arakoon"
+        return manager.machine.shell(files), dict(manager.running), set(manager.enabled)
+
+    before = state()
+    output = at(desk, f"! ssh root@{manager.machine.address} arakoon install {arguments}")
+    expect(reason in output and state() == before, f"`{arguments}` is not refused with `{reason}`: {output}")
+
+
+def replies(machine: Machine, command: str, reply: str) -> None:
+    eventually(f"`{command}` prints {reply}", lambda: at(machine, command).split()[-1:] == [reply])
+
+
+class Site:
+    """The machines of "Grow a single node", in a subnet of their own."""
+
+    def __init__(self, boot: Callable[[str], Manager], subnet: str) -> None:
+        self.managers = [boot(f"{subnet}.{number}") for number in [1, 2, 3, 10]]
+        self.first, self.desk = self.managers[0], boot(f"{subnet}.100").machine
+        self.machine = self.first.machine
+        allow_ssh(self.desk, [manager.machine for manager in self.managers])
+        page = (PROJECT / "docs/operate/members.md").read_text().replace("10.0.0", subnet)
+        self.init, self.install = re.findall(r"^```sh\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
+        for machine in [self.desk, self.machine]:
+            machine.write("/run/password.txt", "secret\n", "600")
+
+    def configure_redis(self, directives: str) -> None:
+        self.machine.shell("id redis || adduser --system --group --no-create-home redis; rm -rf /{etc,var/lib}/redis")
+        self.machine.write("/etc/redis/redis.conf", f"dir /var/lib/redis\n{directives}")
+        for name, unit in [
+            ("redis-server", "Type=simple\nExecStart=redis-server /etc/redis/redis.conf"),
+            ("arakoon-redis", from_manual("../replace-redis.md", "[Service]")),
+        ]:
+            self.machine.write(f"/usr/lib/systemd/system/{name}.service", unit + REDIS_KEYS)
+
+    def fail_over(self, cli: str) -> None:
+        """Kills the first node, uses its former address, and stops all services."""
+        self.first.running.pop("arakoon").process.kill()
+        replies(self.machine, f"{cli} set later yes", "OK")
+        replies(self.machine, f"{cli} get greeting", "hello")
+        replies(self.machine, f"{cli} config get timeout", "300")
+        for manager in reversed(self.managers):
+            for unit in manager.running.values():
+                unit.stop()
+
+
+def from_redis(site: Site) -> None:
+    """Follows docs/replace-redis.md, with an operator's mistakes."""
+    desk, first, machine = site.desk, site.first, site.machine
+    site.configure_redis("bind 127.0.0.1 -::1\nrequirepass secret\ntimeout 300\nuser app on >own ~* +get\n")
+    first.execute("enable", "--now", "redis-server")
+    replies(machine, f"{REDIS_CLI} set greeting hello", "OK")
+    at(machine, from_manual("../replace-redis.md", "--now arakoon-redis"))
+    at(desk, site.init)
+    replies(machine, f"{REDIS_CLI} set after-init yes", "OK")
+
+    second, bundle = site.managers[1], f"<bundles/{machine.address}"
+    refuses(desk, first, bundle, "still runs")
+    refuses(desk, second, f"--behind-nat {bundle}", "does not have the data")
+    for manager in [second, site.managers[3]]:
+        refuses(desk, manager, f"<bundles/{manager.machine.address}", "in the order")
+    other = machine.start(["socat", "TCP-LISTEN:8000", "-"], "redis", "redis", "/var/tmp", {})
+    eventually("the port is taken", lambda: ":8000" in machine.shell("ss -Hltn"))
+    refuses(desk, first, f"--stop arakoon-redis {bundle}", "cannot listen on http")
+    other.kill()
+    other.wait()
+
+    for _ in range(2):
+        at(desk, site.install)
+        starts = [" ".join(manager.starts) for manager in site.managers]
+        wanted = ["redis-server arakoon-redis arakoon arakoon-proxy", "arakoon", "arakoon", "arakoon-backup"]
+        expect(starts == wanted, f"the machines have started {starts}")
+    expect(first.enabled == {"arakoon", "arakoon-proxy"}, f"a reboot would start {first.enabled}")
+    replies(machine, "redis-cli --user app --pass own get after-init", "yes")
+    expect("NOAUTH" in machine.shell("redis-cli get greeting"), "the cluster is open")
+    machine.shell("test ! -e /var/lib/redis/dump.rdb")
+    output = at(machine, "! runuser -u redis -- arakoon redis-server /etc/redis/redis.conf --port 6380")
+    expect("Not a directory" in output, f"the old command prints {output}")
+    output = at(site.managers[3].machine, from_manual("install.md", "--dir trial"))
+    expect("hello" in output.splitlines(), f"the trial restore lacks the key: {output}")
+    site.fail_over(REDIS_CLI)
+
+
+def from_hardened_redis(site: Site) -> None:
+    """The node has TLS, a Unix socket and no user `default`. Its data goes to another file system."""
+    machine = site.machine
+    site.configure_redis(
+        "user default off\nuser admin on >secret ~* &* +@all\ntimeout 300\nunixsocket redis.sock\ntls-port 6380\n"
+        "tls-cert-file /etc/redis/tls/node-n1.crt\ntls-key-file /etc/redis/tls/node-n1.key\ntls-auth-clients no\n"
+    )
+    machine.shell("cd /etc/redis; arakoon init --tls 127.0.0.1; chown -R redis .")
+    for manager in site.managers:
+        manager.machine.shell("mkdir /var/volume; mount -t tmpfs -o mode=755 tmpfs /var/volume")
+    site.first.execute("start", "arakoon-redis")
+    cli = f"{REDIS_CLI} --user admin"
+    replies(machine, f"{cli} set greeting hello", "OK")
+    at(site.desk, site.init.replace("--bundles", "--bundles --user admin --data-dir /var/volume/data"))
+
+    # The first attempt leaves half a copy. The second fails after the original is gone.
+    for fault, error in [('rm -r "$3/log"; exit 1', "cp has failed"), ("touch /var/volume/data/n1", "cannot rename")]:
+        machine.write("/usr/local/bin/cp", f'#!/bin/sh\n/bin/cp "$@"; {fault}\n', "755")
+        output = at(site.desk, f"! {site.install.splitlines()[0]}")
+        expect(error in output, f"`{error}` is not reported: {output}")
+    machine.shell("rm /usr/local/bin/cp /var/volume/data/n1")
+    at(site.desk, site.install.replace("status", "status --user admin --pass-file password.txt"))
+    machine.shell("grep 'ReadWritePaths=\"/var/volume/data/n1\"' /etc/systemd/system/arakoon.service.d/*")
+    replies(site.desk, f"{cli} -h {machine.address} get greeting", "hello")
+    replies(machine, f"{cli} -s /run/arakoon-proxy/redis.sock get greeting", "hello")
+    expect("WRONGPASS" in machine.shell("redis-cli auth default secret"), "the user default is enabled")
+    site.fail_over(f"{cli} -p 6380 --tls --cacert /etc/redis/tls/ca.crt")
+
+
+def from_package(site: Site) -> None:
+    """The package's own node has an edited config, and once had a further member."""
+    machine, cli = site.machine, f"{REDIS_CLI} -p 4000"
+    machine.shell("""sed -i 's/^#memory/memory/; /^id/a lease = "2s"' /etc/arakoon/cluster.toml""")
+    site.first.execute("start", "arakoon")
+    replies(machine, "redis-cli -p 4000 config set requirepass secret", "OK")
+    for command in [
+        "set greeting hello",
+        "config set timeout 300",
+        "ak.member update n1 client localhost:4000 peer localhost:4500",
+        "ak.member add old client 127.0.0.1:1 peer 127.0.0.1:2",
+        "ak.member remove old",
+    ]:
+        replies(machine, f"{cli} {command}", "OK")
+    at(site.desk, f"arakoon init --bundles --config new/cluster.toml {machine.address}")
+    refuses(site.desk, site.first, f"<new/bundles/{machine.address}", "init --from")
+    at(site.desk, site.init.replace(":6379", ":4000").replace("--bundles", f"--bundles --proxy {machine.address}"))
+    at(site.desk, site.install.replace("arakoon-redis", "arakoon"))
+    lines = machine.shell("cat /etc/arakoon/cluster.toml").splitlines()
+    expect('lease = "2s"' in lines and lines.count('memory = "1024MiB"') == 1, f"settings are lost: {lines}")
+    expect("localhost" not in at(site.desk, "arakoon member list --config cluster.toml"), "n1 has its old address")
+    replies(machine, f"{REDIS_CLI} -p 6379 get greeting", "hello")
+    site.fail_over(cli)
+
+
+def test(boot: Callable[[str], Manager]) -> None:
+    for number, scenario in enumerate([from_redis, from_hardened_redis, from_package], start=5):
+        scenario(Site(boot, f"10.0.{number}"))

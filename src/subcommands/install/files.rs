@@ -1,0 +1,191 @@
+//! The files in `/etc` that a bundle sets. They are first written to a temporary directory, where the checks
+//! read them. A file that is replaced stays under another name.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, fchown};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+
+use super::services::{
+    self, Account, CONFIG_DIR, PROXY_CERT, PROXY_CLIENT_CA, PROXY_KEY, STATE_DIR,
+};
+use crate::admin::init::bundle::{Bundle, CONFIG, PASSWORD};
+use crate::config::ConfigFile;
+use crate::terminal::progress::print_line;
+
+const ENVIRONMENT: &str = "/etc/default/arakoon";
+/// The only assignment in the package's own version of [`ENVIRONMENT`].
+const PACKAGED_ASSIGNMENT: &str = "ARAKOON_NODE=n1";
+
+/// The temporary directory, which is removed when this is dropped.
+pub struct Files {
+    /// The temporary and the final path of each file that is missing or differs.
+    changes: Vec<(PathBuf, PathBuf)>,
+    /// The variables to which the operator has given other values.
+    overridden: Vec<&'static str>,
+    /// Keeps a second installation out.
+    _lock: File,
+}
+
+impl Files {
+    pub fn stage(bundle: &Bundle, account: &Account) -> anyhow::Result<Files> {
+        let lock = File::open(CONFIG_DIR).with_context(|| format!("cannot open {CONFIG_DIR}"))?;
+        lock.try_lock().context("another installation is running")?;
+        let mut files = Files { changes: Vec::new(), overridden: Vec::new(), _lock: lock };
+        // An installation that was killed leaves its directory.
+        let _ = fs::remove_dir_all(files.staged());
+        let created = DirBuilder::new().mode(0o700).create(files.staged());
+        created.with_context(|| format!("cannot write to {CONFIG_DIR}"))?;
+        for (name, bytes) in contents(bundle)? {
+            let is_secret = name == PASSWORD || name.ends_with(".key");
+            files.add(
+                name,
+                Path::new(CONFIG_DIR).join(name),
+                &bytes,
+                is_secret.then_some(account),
+            )?;
+        }
+        let text = files.environment(bundle)?;
+        files.add("environment", ENVIRONMENT.into(), text.as_bytes(), None)?;
+        // The operator may have closed the file, because it holds a secret.
+        fs::set_permissions(
+            files.staged().join("environment"),
+            fs::metadata(ENVIRONMENT)?.permissions(),
+        )?;
+        Ok(files)
+    }
+
+    pub fn staged(&self) -> PathBuf {
+        Path::new(CONFIG_DIR).join(".bundle")
+    }
+
+    /// Stages a file. If it has an `owner`, no other user can read it.
+    fn add(
+        &mut self,
+        name: &str,
+        target: PathBuf,
+        bytes: &[u8],
+        owner: Option<&Account>,
+    ) -> anyhow::Result<()> {
+        let path = self.staged().join(name);
+        let write = || {
+            fs::create_dir_all(path.with_file_name(""))?;
+            let mode = if owner.is_some() { 0o600 } else { 0o644 };
+            let mut file = File::options().write(true).create_new(true).mode(mode).open(&path)?;
+            fchown(&file, owner.map(|owner| owner.user), owner.map(|owner| owner.group))?;
+            file.write_all(bytes)?;
+            file.sync_all()
+        };
+        write().with_context(|| format!("cannot write {}", path.display()))?;
+        if fs::read(&target).ok().as_deref() != Some(bytes) {
+            self.changes.push((path, target));
+        }
+        Ok(())
+    }
+
+    /// Returns the text of [`ENVIRONMENT`] with the variables of the bundle's services.
+    fn environment(&mut self, bundle: &Bundle) -> anyhow::Result<String> {
+        let text = fs::read_to_string(ENVIRONMENT)
+            .with_context(|| format!("cannot read {ENVIRONMENT}"))?;
+        let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
+        for (name, value) in services::of(bundle).into_iter().flat_map(|service| service.variables)
+        {
+            ensure!(!value.contains(['"', '\'', '\\', '\n']), "{name} cannot hold {value:?}");
+            let new = format!("{name}=\"{value}\"");
+            let assigns = |line: &&mut String| line.split('=').next().map(str::trim) == Some(name);
+            match lines.iter_mut().rfind(assigns) {
+                Some(line) => {
+                    self.overridden
+                        .extend((*line != new && line != PACKAGED_ASSIGNMENT).then_some(name));
+                    *line = new;
+                }
+                None => lines.push(new),
+            }
+        }
+        Ok(lines.join("\n") + "\n")
+    }
+
+    /// Returns whether the machine already has the file that is staged at `path`.
+    pub fn has(&self, path: &Path) -> bool {
+        self.changes.iter().all(|(staged, _)| staged != path)
+    }
+
+    pub fn differ(&self) -> bool {
+        !self.changes.is_empty()
+    }
+
+    /// Fails if the bundle would replace what the operator or another bundle has set.
+    pub fn refuse_conflicts(&self, bundle: &Bundle) -> anyhow::Result<()> {
+        let mut conflicts = Vec::new();
+        for (_, path) in self.changes.iter().filter(|(_, path)| path.exists()) {
+            if path == Path::new(ENVIRONMENT) {
+                conflicts
+                    .extend(self.overridden.iter().map(|name| format!("{name} in {ENVIRONMENT}")));
+            } else if !(path.ends_with(CONFIG) && is_superseded(path, bundle)) {
+                conflicts.push(path.display().to_string());
+            }
+        }
+        ensure!(
+            conflicts.is_empty(),
+            "this machine is already set up, and the bundle differs in {}. If that setup is no longer \
+             needed, pass --replace. To keep the data of a single node, use `arakoon init --from`",
+            conflicts.join(", ")
+        );
+        Ok(())
+    }
+
+    pub fn install(&self) -> anyhow::Result<()> {
+        for (staged, target) in &self.changes {
+            replace(staged, target)
+                .with_context(|| format!("cannot write {}", target.display()))?;
+        }
+        Ok(File::open(CONFIG_DIR)?.sync_all()?)
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(self.staged());
+    }
+}
+
+/// Returns the bundle's files, and the single node's TLS files, which never leave its machine.
+fn contents(bundle: &Bundle) -> anyhow::Result<Vec<(&str, Vec<u8>)>> {
+    let mut files: Vec<_> =
+        bundle.files.iter().map(|(name, text)| (name.as_str(), text.clone().into())).collect();
+    let Some(single) = bundle.predecessor() else { return Ok(files) };
+    let ports = &single.description.ports;
+    let pair = ports.key_pair.iter().flat_map(|(cert, key)| [(PROXY_CERT, cert), (PROXY_KEY, key)]);
+    for (name, path) in pair.chain(ports.client_ca.iter().map(|ca| (PROXY_CLIENT_CA, ca))) {
+        // An earlier copy may have been renewed, or its original replaced by the bundle.
+        let bytes = fs::read(Path::new(CONFIG_DIR).join(name)).or_else(|_| fs::read(path));
+        // These come first, so that they are installed while their originals exist.
+        files.insert(0, (name, bytes.with_context(|| format!("cannot read {}", path.display()))?));
+    }
+    Ok(files)
+}
+
+/// Returns whether `config` is the package's and was never used, or is that of the node that is taken over.
+fn is_superseded(config: &Path, bundle: &Bundle) -> bool {
+    let Ok(file) = ConfigFile::load(config) else { return false };
+    let [node] = &file.config.nodes[..] else { return false };
+    match node.dir.canonicalize() {
+        Ok(dir) => bundle.predecessor().is_some_and(|single| single.description.dir == dir),
+        Err(_) => node.dir == Path::new(STATE_DIR).join("single"),
+    }
+}
+
+fn replace(staged: &Path, target: &Path) -> io::Result<()> {
+    let parent = target.with_file_name("");
+    fs::create_dir_all(&parent)?;
+    let mut names =
+        (1..u32::MAX).map(|number| target.with_added_extension(format!("replaced-{number}")));
+    if let Some(kept) = names.find(|path| !path.exists()).filter(|_| target.exists()) {
+        fs::hard_link(target, &kept)?;
+        print_line(&format!("The previous file is kept as {}.", kept.display()));
+    }
+    fs::rename(staged, target)?;
+    File::open(parent)?.sync_all()
+}

@@ -1,0 +1,154 @@
+//! The package's user and services.
+
+use std::fs;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, ensure};
+
+use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PASSWORD, PROXY_SOCKET};
+use crate::status::description::Ports;
+use crate::terminal::progress::print_line;
+
+pub const NODE_UNIT: &str = "arakoon";
+pub const CONFIG_DIR: &str = "/etc/arakoon";
+/// The only directory to which the node's unit may write by default.
+pub const STATE_DIR: &str = "/var/lib/arakoon";
+const PROXY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 6379);
+/// The proxy's copies of the single node's TLS files, below [`CONFIG_DIR`].
+pub const PROXY_CERT: &str = "tls/proxy.crt";
+pub const PROXY_KEY: &str = "tls/proxy.key";
+pub const PROXY_CLIENT_CA: &str = "tls/proxy-clients.crt";
+
+/// The user that runs the services.
+pub struct Account {
+    pub user: u32,
+    pub group: u32,
+}
+
+impl Account {
+    pub fn find() -> anyhow::Result<Account> {
+        let id = |option| -> anyhow::Result<u32> {
+            let text = output(Command::new("id").args([option, "arakoon"]));
+            Ok(text.context("install the package first")?.trim().parse()?)
+        };
+        Ok(Account { user: id("-u")?, group: id("-g")? })
+    }
+}
+
+/// A unit, with its variables in `/etc/default/arakoon`.
+pub struct Service {
+    pub unit: &'static str,
+    pub variables: Vec<(&'static str, String)>,
+}
+
+/// Returns the services of a bundle, in the order of their start.
+pub fn of(bundle: &Bundle) -> Vec<Service> {
+    let (mut services, config) = (Vec::new(), format!("--config {CONFIG_DIR}/{CONFIG}"));
+    if let Some(name) = &bundle.node {
+        // The former single node runs before the config's other nodes are members.
+        let rejoin = if bundle.predecessor().is_some() { " --rejoin" } else { "" };
+        let variables =
+            vec![("ARAKOON_NODE", name.clone()), ("ARAKOON_ARGS", format!("{config}{rejoin}"))];
+        services.push(Service { unit: NODE_UNIT, variables });
+    }
+    let former = bundle.predecessor().map(|single| single.description.ports.clone());
+    let mut ports = former.unwrap_or_default();
+    let is_served = |old: &SocketAddr| {
+        *old == PROXY_ADDRESS || (old.ip().is_unspecified() && old.port() == PROXY_ADDRESS.port())
+    };
+    if bundle.has_proxy && !ports.clients.iter().any(is_served) {
+        ports.clients.push(PROXY_ADDRESS);
+    }
+    if bundle.has_proxy || bundle.predecessor().is_some() {
+        let (listen, servers) = (listen_as(&ports), bundle.servers.join(","));
+        let arguments = format!("{listen} --connect {servers} --cacert {CONFIG_DIR}/{AUTHORITY}");
+        services.push(Service {
+            unit: "arakoon-proxy",
+            variables: vec![("ARAKOON_PROXY_ARGS", arguments)],
+        });
+    }
+    if bundle.has_backup {
+        // For `default`, the unit's own arguments fit, and so do those that the operator has set.
+        let variables = bundle.user.iter().map(|user| {
+            let login = format!("--user {user} --pass-file {CONFIG_DIR}/{PASSWORD}");
+            ("ARAKOON_BACKUP_ARGS", format!("{config} --to {STATE_DIR}-backup --keep 7d {login}"))
+        });
+        services.push(Service { unit: "arakoon-backup", variables: variables.collect() });
+    }
+    services
+}
+
+/// Returns the arguments with which a proxy serves the clients of `ports`.
+fn listen_as(ports: &Ports) -> String {
+    let is_covered = |address: &SocketAddr| {
+        let wildcard = (Ipv6Addr::UNSPECIFIED, address.port()).into();
+        address.is_ipv4() && ports.clients.contains(&wildcard) && is_dual_stack()
+    };
+    let addresses = ports.clients.iter().filter(|address| !is_covered(address));
+    let mut arguments: Vec<String> =
+        addresses.map(|address| format!("--listen {address}")).collect();
+    if ports.unix.is_some() {
+        // The clients are not in the service's group, and every user has a password.
+        arguments.push(format!("--listen {PROXY_SOCKET} --socket-mode 666"));
+    }
+    if ports.key_pair.is_some() {
+        arguments.push(format!(
+            "--listen-cert {CONFIG_DIR}/{PROXY_CERT} --listen-key {CONFIG_DIR}/{PROXY_KEY}"
+        ));
+        arguments.extend(ports.accepts_plain.then(|| "--listen-plain".into()));
+    }
+    if ports.client_ca.is_some() {
+        arguments.push(format!("--listen-cacert {CONFIG_DIR}/{PROXY_CLIENT_CA}"));
+    }
+    arguments.join(" ")
+}
+
+/// Returns whether a socket on `[::]` also takes the IPv4 addresses. Those of Redis never do.
+fn is_dual_stack() -> bool {
+    let Ok(socket) = TcpListener::bind((Ipv6Addr::UNSPECIFIED, 0)) else { return false };
+    socket
+        .local_addr()
+        .is_ok_and(|bound| TcpListener::bind((Ipv4Addr::LOCALHOST, bound.port())).is_err())
+}
+
+/// Enables the services, and waits until each is ready.
+pub fn start(services: &[Service]) -> anyhow::Result<()> {
+    for Service { unit, .. } in services {
+        print_line(&format!("Starting the service {unit}."));
+        systemctl(&["enable", unit])?;
+        systemctl(&["start", unit]).with_context(|| format!("see `journalctl -u {unit}`"))?;
+    }
+    Ok(())
+}
+
+/// Opens the sandbox of the node's unit for its data directory.
+pub fn allow_writes(dir: &Path) -> anyhow::Result<()> {
+    if dir.starts_with(STATE_DIR) {
+        return Ok(());
+    }
+    let quoted = format!("{dir:?}").replace('%', "%%");
+    let text = format!("[Unit]\nRequiresMountsFor={quoted}\n[Service]\nReadWritePaths={quoted}\n");
+    let parent = Path::new("/etc/systemd/system/arakoon.service.d");
+    fs::create_dir_all(parent)
+        .and_then(|()| fs::write(parent.join("bundle.conf"), text))
+        .with_context(|| format!("cannot write to {}", parent.display()))?;
+    systemctl(&["daemon-reload"])
+}
+
+pub fn systemctl(arguments: &[&str]) -> anyhow::Result<()> {
+    output(Command::new("systemctl").args(arguments)).map(drop)
+}
+
+/// Runs a program that must succeed, and returns its output.
+pub fn output(command: &mut Command) -> anyhow::Result<String> {
+    let name = command.get_program().display().to_string();
+    let ended = command.output().with_context(|| format!("cannot run {name}"))?;
+    ensure!(
+        ended.status.success(),
+        "{name} has failed: {}",
+        String::from_utf8_lossy(&ended.stderr).trim()
+    );
+    Ok(String::from_utf8_lossy(&ended.stdout).into_owned())
+}

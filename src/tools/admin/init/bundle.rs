@@ -1,0 +1,143 @@
+//! A bundle is one file with all that one machine needs, which `arakoon install` gives to the package's
+//! services. It is JSON, so a copy that was cut short is refused.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+
+use anyhow::{Context, bail, ensure};
+use serde::{Deserialize, Serialize};
+
+use super::hosts::{PlannedNode, parse_host};
+use super::single::SingleNode;
+use super::{Deployment, Plan};
+use crate::config::Config;
+
+/// The name of the config in a bundle.
+pub const CONFIG: &str = "cluster.toml";
+/// The name of the password's file in a bundle.
+pub const PASSWORD: &str = "password.txt";
+/// The name in a bundle of the authority that clients trust.
+pub const AUTHORITY: &str = "tls/ca.crt";
+/// The Unix socket of a proxy that replaces a node with one. The service can write nowhere else.
+pub const PROXY_SOCKET: &str = "/run/arakoon-proxy/redis.sock";
+
+/// What runs on one machine.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Bundle {
+    /// The machine's host name or IP address, without brackets.
+    pub host: String,
+    /// The name of its node.
+    pub node: Option<String>,
+    /// Whether it runs a backup.
+    pub has_backup: bool,
+    /// Whether it runs a proxy for its own applications.
+    pub has_proxy: bool,
+    /// The client addresses of all nodes.
+    pub servers: Vec<String>,
+    /// The user that the password belongs to, unless that is `default`.
+    pub user: Option<String>,
+    /// The node that the cluster grows from. Only the bundle of a node names it.
+    pub single: Option<SingleNode>,
+    /// The text of each file, by its path below the config's directory.
+    pub files: BTreeMap<String, String>,
+}
+
+impl Bundle {
+    /// Reads a bundle. An error quotes nothing, because the input may be a secret.
+    pub fn decode(bytes: &[u8]) -> anyhow::Result<Bundle> {
+        let bundle: Bundle = serde_json::from_slice(bytes).ok().context(
+            "this is not a complete bundle of this release; pass a file from `arakoon init --bundles`",
+        )?;
+        let is_below = |name: &String| {
+            Path::new(name).components().all(|part| matches!(part, Component::Normal(_)))
+        };
+        ensure!(bundle.files.keys().all(is_below), "the bundle names a file outside its directory");
+        Ok(bundle)
+    }
+
+    /// Returns the single node, if this machine's node takes over its data.
+    pub fn predecessor(&self) -> Option<&SingleNode> {
+        self.single.as_ref().filter(|single| self.node.as_ref() == Some(&single.name))
+    }
+
+    /// Returns where `init` writes the bundle, for the config in `config`.
+    pub fn path(&self, config: &Path) -> PathBuf {
+        directory(config).join(&self.host)
+    }
+
+    /// Names the machine's services.
+    pub fn purpose(&self) -> String {
+        let mut services = Vec::from_iter(self.node.iter().map(|name| format!("the node {name}")));
+        services.extend((self.has_proxy || self.predecessor().is_some()).then(|| "a proxy".into()));
+        services.extend(self.has_backup.then(|| "a backup".into()));
+        services.join(" and ")
+    }
+
+    /// Adds the files that the machine's services read. `text` is the config for the machines.
+    pub(super) fn fill(
+        &mut self,
+        config: &Config,
+        text: &str,
+        password: &str,
+    ) -> anyhow::Result<()> {
+        self.servers = config.nodes.iter().map(|node| node.advertised().to_owned()).collect();
+        if self.node.is_some() || self.has_backup {
+            self.files.insert(CONFIG.into(), text.into());
+            self.files.insert(PASSWORD.into(), format!("{password}\n"));
+        }
+        let tls = &config.tls.dir;
+        let mut paths = vec![tls.authority().cert];
+        if let Some(name) = &self.node {
+            let (node, peer) = (tls.node(name), tls.peer(name));
+            paths.extend([tls.peer_authority().cert, node.cert, node.key, peer.cert, peer.key]);
+        }
+        for path in paths {
+            let name = format!("tls/{}", path.file_name().unwrap_or_default().display());
+            let text = std::fs::read_to_string(&path);
+            self.files
+                .insert(name, text.with_context(|| format!("cannot read {}", path.display()))?);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn directory(config: &Path) -> PathBuf {
+    config.with_file_name("bundles")
+}
+
+/// Returns one bundle without files for each machine, in the order in which they are installed.
+pub(super) fn assign(
+    plan: &Plan,
+    deployment: &Deployment,
+    nodes: &[PlannedNode],
+) -> anyhow::Result<Vec<Bundle>> {
+    ensure!(plan.data_dir.is_absolute(), "a service needs an absolute --data-dir");
+    let mut bundles = Vec::new();
+    for node in nodes {
+        let bundle = of_host(&mut bundles, &node.host);
+        if bundle.node.replace(node.name.clone()).is_some() {
+            bail!("{} is listed twice, but the package runs one node on a machine", node.host);
+        }
+        (bundle.single, bundle.user) = (deployment.single.clone(), deployment.user.clone());
+    }
+    if let Some(host) = &deployment.backup {
+        let bundle = of_host(&mut bundles, &parse_host(host)?);
+        // A backup starts only once the cluster serves, which a node's installation cannot wait for.
+        ensure!(bundle.node.is_none(), "{host} has a node; give the backup a machine of its own");
+        (bundle.has_backup, bundle.user) = (true, deployment.user.clone());
+    }
+    for host in &deployment.proxies {
+        of_host(&mut bundles, &parse_host(host)?).has_proxy = true;
+    }
+    Ok(bundles)
+}
+
+fn of_host<'a>(bundles: &'a mut Vec<Bundle>, host: &str) -> &'a mut Bundle {
+    let host = host.trim_matches(['[', ']']);
+    let index = bundles.iter().position(|bundle| bundle.host == host).unwrap_or_else(|| {
+        bundles.push(Bundle { host: host.to_owned(), ..Bundle::default() });
+        bundles.len() - 1
+    });
+    &mut bundles[index]
+}
