@@ -99,7 +99,7 @@ def from_redis(site: Site) -> None:
     expect("NOAUTH" in machine.shell("redis-cli get greeting"), "the cluster is open")
     machine.shell("test ! -e /var/lib/redis/dump.rdb")
     output = at(machine, "! runuser -u redis -- arakoon redis-server /etc/redis/redis.conf --port 6380")
-    expect("Not a directory" in output, f"the old command prints {output}")
+    expect("moved the data" in output, f"the old command prints {output}")
     output = at(site.managers[3].machine, from_manual("install.md", "--dir trial"))
     expect("hello" in output.splitlines(), f"the trial restore lacks the key: {output}")
     site.fail_over(REDIS_CLI)

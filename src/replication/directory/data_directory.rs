@@ -127,6 +127,13 @@ fn check_owner(directory: &Path) -> anyhow::Result<()> {
 /// Locks the directory until the returned file is dropped. Two processes in one directory would
 /// corrupt it.
 pub fn lock(directory: &Path) -> anyhow::Result<File> {
+    if directory.is_file() {
+        bail!(
+            "{} is a file, not a data directory; if `arakoon install` has moved the data to a cluster, \
+             the file says where",
+            directory.display()
+        );
+    }
     check_owner(directory)?;
     let path = directory.join("lock");
     let file = File::options().create(true).truncate(false).write(true).open(&path);

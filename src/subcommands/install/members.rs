@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 
 use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PASSWORD};
 use crate::admin::join::{self, Join};
@@ -94,10 +94,20 @@ impl Members {
         self.await_master()?;
         let mut master = self.contact()?;
         let members = listing::fetch(&mut master)?;
-        members.iter().find(|member| member.name == node.name).context("the node was removed")?;
+        ensure!(
+            members.iter().any(|member| member.name == node.name),
+            "{} was removed from its cluster",
+            node.name
+        );
         // After an earlier change of its members, the log has the single node's old addresses.
         if members.len() == 1 && master.first_status().list_epoch > 0 {
             change(&mut master, &request("UPDATE", node))?;
+        }
+        if members.len() > 1 {
+            let NodeConfig { name, peer, .. } = node;
+            print_line(&format!(
+                "Waiting until {name} has the data. The other nodes must reach {peer}."
+            ));
         }
         wait_until(&mut master, &node.name, |member| member.is_some_and(Listed::counts))
     }
