@@ -94,6 +94,17 @@ impl<'a> Data<'a> {
         matches!(self.source, Source::Single { dir, .. } if is_in_use(dir))
     }
 
+    /// Durably creates the directories above the node's. The service's user must be able to enter them.
+    pub fn create_parents(&self) -> anyhow::Result<()> {
+        let parent = self.node.dir.with_file_name("");
+        if parent.exists() {
+            return Ok(());
+        }
+        fs::create_dir_all(&parent)
+            .with_context(|| format!("cannot create {}", parent.display()))?;
+        Ok(rustix::fs::syncfs(File::open(&parent)?)?)
+    }
+
     /// Stops the single node's `unit`, and moves its data, if that is still to be done.
     pub fn take_over(&self, unit: Option<&str>) -> anyhow::Result<()> {
         let target = &self.node.dir;
@@ -199,7 +210,6 @@ fn size(path: &Path) -> u64 {
 /// Moves the stopped node's `dir` to the temporary name of `target`.
 fn move_away(dir: &Path, target: &Path, needs_copy: bool) -> anyhow::Result<()> {
     let temporary = moving(target);
-    data_directory::create(&RealDisk, &target.with_file_name(""))?;
     if temporary.exists() {
         fs::remove_dir_all(&temporary)?;
     }

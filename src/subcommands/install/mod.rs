@@ -129,6 +129,7 @@ fn apply(
     data: Option<&Data>,
 ) -> anyhow::Result<()> {
     if let Some(data) = data {
+        data.create_parents()?;
         data.take_over(options.stop)?;
     }
     let services = services::of(bundle);
