@@ -76,9 +76,7 @@ fn write(
         let of_interval =
             logged_bytes / every_bytes.max(account.snapshot.file_bytes / 2).max(1) as f64;
         let awaited = began.elapsed().div_duration_f64(LONG).min(1.0) * DiskBudget::AWAITED;
-        // Merges wait while the snapshot keeps many of the files that they have replaced.
-        let of_merges = DiskBudget::of(&context.store).engine_urgency();
-        Ok(lead.max(of_interval).max(awaited).max(of_merges))
+        Ok(lead.max(of_interval).max(awaited))
     };
     let release = |row: &[u8]| frozen.view.release_below(row);
     context.snapshots.write_releasing(frozen, pace(context, urgency), &release)

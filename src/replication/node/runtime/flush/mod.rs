@@ -158,9 +158,10 @@ impl Flusher<'_> {
         self.context.stopping.load(Ordering::SeqCst) || self.context.store.flush_is_awaited()
     }
 
-    /// Pauses as the budget demands.
+    /// Pauses as the budget demands. While writes stall for a snapshot, merges must free their space
+    /// before it ends.
     fn throttle(&self, worked: Duration) {
-        if !self.must_continue() {
+        if !self.must_continue() && self.context.snapshot_delay_us.load(Ordering::Relaxed) == 0 {
             let budget = DiskBudget::of(&self.context.store);
             budget
                 .pause(worked, self.governor.urgency(&self.backlog()).max(budget.engine_urgency()));

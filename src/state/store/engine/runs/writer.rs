@@ -296,6 +296,8 @@ impl Writer {
                 if self.unlisted_bytes().min(input_bytes) > self.slack_bytes(HELD_DIVISOR)
                     && self.current.may_be_in_snapshot(&runs[inputs.clone()])
                 {
+                    // Making up for this wait would take the whole disk afterwards.
+                    self.set_debt(0);
                     return Ok(false);
                 }
                 let free_bytes = self.files.disk.bytes_free(&self.files.directory)?;
