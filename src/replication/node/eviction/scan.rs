@@ -18,6 +18,8 @@ const SCANNED_PER_KEY: u64 = 8;
 const SCANNED_AT_ONCE_MAX: u64 = 16_384;
 /// A new master names no key before it has scanned all keys or this many.
 const SCANNED_FIRST: u64 = 4 * KEYS_MAX as u64;
+/// Scans of cold keys are short and slow, so this many scans with this many keys in all suffice too.
+const SCANS_FIRST: (u64, u64) = (SCANNED_FIRST / SCANNED_AT_ONCE_MAX, 8192);
 /// The range of the sample's size, once there are too many keys for it to hold all.
 const SAMPLE_MIN: usize = 128;
 const SAMPLE_MAX: usize = 2048;
@@ -30,6 +32,7 @@ pub(super) struct Scan {
     /// The number of keys that the scan is behind.
     behind: u64,
     scanned: u64,
+    scans: u64,
     /// The values of `scanned` when the quartile was computed, and when a key was last named.
     computed_at: u64,
     named_at: u64,
@@ -49,6 +52,7 @@ impl Scan {
             hand: Bytes::new(),
             behind: keys,
             scanned: 0,
+            scans: 0,
             computed_at: 0,
             named_at: 0,
             is_urgent: false,
@@ -116,6 +120,7 @@ impl Scan {
     ) {
         self.behind = if count == 0 { 0 } else { self.behind.saturating_sub(count) };
         (self.hand, self.scanned) = (hand, self.scanned + count);
+        self.scans += 1;
         self.first_pass_ms.take_if(|_| has_ended_pass);
         let is_due = std::mem::take(&mut self.is_urgent)
             || has_ended_pass
@@ -133,7 +138,7 @@ impl Scan {
     /// too few keys have been seen.
     pub fn rank_max(&self, usage: Option<&Usage>) -> Option<u64> {
         match (self.first_pass_ms, usage) {
-            (Some(_), _) if self.scanned < SCANNED_FIRST => None,
+            (Some(_), _) if self.scans < SCANS_FIRST.0 || self.scanned < SCANS_FIRST.1 => None,
             (_, None) => Some(u64::MAX),
             // The keys that have not been seen yet may all be idle.
             (Some(began_ms), Some(usage)) => Some(self.quartile.min(usage.rank_of_new(began_ms))),
@@ -145,5 +150,16 @@ impl Scan {
     /// the best ones, even if their ranks rise faster than the quartile is computed.
     pub fn has_searched_all(&self, keys: u64) -> bool {
         self.scanned - self.named_at >= keys
+    }
+}
+
+#[test]
+fn the_first_victims_need_fewer_keys_if_the_scans_are_short() {
+    for (count, expected) in [(SCANNED_AT_ONCE_MAX, SCANNED_FIRST), (512, 8192), (64, 8192)] {
+        let mut scan = Scan::new(u64::MAX, 0);
+        while scan.rank_max(None).is_none() {
+            scan.advance(Bytes::new(), count, false, None);
+        }
+        assert_eq!(scan.scanned, expected);
     }
 }
