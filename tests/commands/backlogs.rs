@@ -297,3 +297,21 @@ fn a_debt_counts_the_cost_of_indexed_texts() {
     (100..150).for_each(|it| log.write(&format!("PEXPIRE doc:{it} 99000")));
     assert!(log.jobs.entries_owed() >= 6, "50 texts owe the removal of 100");
 }
+
+#[test]
+fn the_search_for_the_next_deadline_ends_before_replaced_ones() {
+    let mut log = Log::new();
+    let (began_ms, day_ms) = (log.stamp_ms, 86_400_000);
+    for line in ["SET session 1 EX 3600", "EXPIRE session 86400", "SET lock 1 PX 10"] {
+        log.write(line);
+    }
+    let mut times_ms = Vec::new();
+    while let Some(due_ms) = log.applier.applied().earliest_deadline_ms {
+        log.stamp_ms = due_ms;
+        log.run_jobs(false);
+        times_ms.push(due_ms - began_ms);
+        assert!(times_ms.len() < 350, "an idle cluster needs too many entries");
+    }
+    assert!(times_ms[0] == 10 && times_ms[1] < 2000, "{times_ms:?}");
+    assert_eq!((times_ms.last(), log.applier.applied().expired_keys), (Some(&day_ms), 2));
+}

@@ -4,8 +4,8 @@
 use arakoon_state::command::batch::{
     self, BatchError, Call, OnceMark, RoundMark, ScriptReference, Watch,
 };
-use arakoon_state::command::batch_keys;
 use arakoon_state::command::scripting::questions::Answers;
+use arakoon_state::command::table::find_call;
 use arakoon_state::keyspace::{ClusterRecord, JobOrder, Round, UserRow};
 use bytes::Bytes;
 
@@ -179,6 +179,30 @@ impl Items {
 }
 
 /// Returns up to `count_max` of the keys that a batch names, each with its database.
-pub fn first_keys(batch: Batch, count_max: usize) -> Vec<(u8, Bytes)> {
-    batch_keys::first_keys(batch.decoder, count_max)
+pub fn first_keys(mut batch: Batch, count_max: usize) -> Vec<(u8, Bytes)> {
+    let mut keys = Vec::new();
+    while keys.len() < count_max
+        && let Ok(Some(mut item)) = batch.decoder.next_item()
+    {
+        for call in &*item.calls_mut() {
+            let Some(spec) = find_call(&call.args) else { continue };
+            let named = spec.keys_of(&call.args).take(count_max - keys.len());
+            keys.extend(named.map(|key| (call.db, key.clone())));
+        }
+    }
+    keys
+}
+
+#[test]
+fn keys_are_listed_in_order_up_to_the_limit() {
+    let mut items = bytes::BytesMut::new();
+    for (database, command) in [(0, "SET a 1"), (3, "MSET b 1 c 2"), (0, "DEL d")] {
+        let args: Vec<Bytes> = command.split(' ').map(Bytes::from).collect();
+        batch::encode_command(&mut items, database, &args);
+    }
+    let entry = batch::seal(0, 0, 3, &[items]);
+    let first = |count_max| first_keys(Batch::open(&entry).expect("opens"), count_max);
+    let all = [(0, "a"), (3, "b"), (3, "c"), (0, "d")].map(|(db, key)| (db, Bytes::from(key)));
+    assert_eq!(first(10), all);
+    assert_eq!(first(2), all[..2]);
 }

@@ -308,6 +308,12 @@ pub trait Environment {
     fn disk_needed_bytes(&self) -> u64 {
         0
     }
+    /// Returns whether the rows for a clock entry with `item` are in memory. If not, it loads them, and then
+    /// wakes the driver.
+    #[doc(hidden)]
+    fn has_loaded_jobs(&mut self, _item: &[u8], _stamp_ms: u64) -> bool {
+        true
+    }
     /// Returns the size of the live data, if it is known.
     #[doc(hidden)]
     fn data_size(&self) -> Option<DataSize> {

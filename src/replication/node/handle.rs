@@ -4,12 +4,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
+use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::apply::AppliedCounts;
 use super::clock::StampFloor;
 use super::environment::{HandOverRequest, Input};
 use super::inbox::Inbox;
+use super::load_ahead::{ColdBatch, LoadAhead, Origin};
 use super::member_request::MemberRequest;
 use super::read_index::{BarrierCounts, ReadBarrier, ReadIndexUser, ReadWaiter};
 use super::refusal::Refusal;
@@ -17,6 +19,7 @@ use super::reply_slot::ReplySlot;
 use super::status::{Role, Status};
 use super::submission::Submission;
 use super::timings::Timings;
+use crate::command::batch::Batch;
 use crate::paxos::Index;
 use crate::planted::{Bug, plants};
 use crate::store::Store;
@@ -84,6 +87,7 @@ pub struct Handle {
     barriers: Arc<BarrierCounts>,
     timings: Arc<Timings>,
     log: Option<Reader>,
+    loader: Option<Arc<LoadAhead>>,
 }
 
 impl Handle {
@@ -91,12 +95,27 @@ impl Handle {
     pub fn new(inbox: Arc<Inbox>, store: Store, clock: Clock) -> Handle {
         let published = Arc::new(Published::new());
         let (counts, barriers, timings) = Default::default();
-        Handle { published, inbox, store, clock, counts, barriers, timings, log: None }
+        Handle {
+            published,
+            inbox,
+            store,
+            clock,
+            counts,
+            barriers,
+            timings,
+            log: None,
+            loader: None,
+        }
     }
 
     /// Attaches what only a node with real threads and files has.
-    pub(super) fn with_runtime(self, timings: Arc<Timings>, log: Reader) -> Handle {
-        Handle { timings, log: Some(log), ..self }
+    pub(super) fn with_runtime(
+        self,
+        timings: Arc<Timings>,
+        log: Reader,
+        loader: Arc<LoadAhead>,
+    ) -> Handle {
+        Handle { timings, log: Some(log), loader: Some(loader), ..self }
     }
 
     /// Returns the timings of the stages of a write.
@@ -248,6 +267,23 @@ impl Handle {
     /// Returns the node's latest status, or `None` if the consensus loop has not published one yet.
     pub fn status(&self) -> Option<Arc<Status>> {
         self.published.status.read().clone()
+    }
+
+    /// Returns a client's writes if their rows should be loaded before they are submitted.
+    #[doc(hidden)]
+    pub fn load_ahead(&self, items: &Bytes, count: u32) -> Option<ColdBatch<'_>> {
+        let loader = self.loader.as_ref().filter(|loader| loader.is_on())?;
+        loader.admit(
+            Batch::unsealed(self.stamp_ms(), items.clone(), count),
+            items.len(),
+            Origin::Client,
+        )
+    }
+
+    /// Ends the loads of all such writes.
+    #[doc(hidden)]
+    pub fn release_loading_writes(&self) {
+        self.loader.iter().for_each(|loader| loader.release_all());
     }
 
     /// Queues a client's writes for the log and wakes the consensus loop.

@@ -61,6 +61,12 @@ impl Inbox {
         }
     }
 
+    /// Wakes the driver even if no input is queued.
+    pub(super) fn interrupt(&self) {
+        self.state.lock().is_woken = true;
+        self.arrived.notify_one();
+    }
+
     /// Waits until the driver has been woken since the last [`Inbox::take`], or more than `idle_votes`
     /// votes are queued. Cancel safe.
     pub async fn wait(&self, idle_votes: usize) {

@@ -491,7 +491,7 @@ impl Item {
 }
 
 /// A decoder for a batch, which is the payload of one log entry.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Batch {
     /// The master's time when it proposed the log entry, as Unix time in milliseconds.
     pub stamp_ms: u64,
@@ -509,6 +509,12 @@ pub struct Batch {
 }
 
 impl Batch {
+    /// Returns the decoder of items that are in no entry yet.
+    pub fn unsealed(stamp_ms: u64, items: Bytes, count: u32) -> Batch {
+        let (stamp_us, items) = (stamp_ms.saturating_mul(1000), Items::new(items, count));
+        Batch { stamp_ms, stamp_us, seed: 0, count, victims: None, scripts: Vec::new(), items }
+    }
+
     /// Decodes the header of a log entry's payload. [`Batch::next_item`] then returns the
     /// operations.
     pub fn open(batch: &Bytes) -> Result<Batch, BatchError> {
@@ -598,7 +604,7 @@ impl Batch {
 
 /// A decoder for a sequence of encoded commands and transactions. Its input does not include the
 /// log entry's header.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Items {
     rest: Bytes,
     left: u32,

@@ -23,7 +23,6 @@ pub mod apply;
 pub mod arakoon;
 pub mod audit;
 pub mod batch;
-pub mod batch_keys;
 pub(crate) mod bloom;
 pub mod collection;
 pub mod connection;

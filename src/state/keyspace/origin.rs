@@ -140,7 +140,7 @@ impl Keyspace<'_> {
 /// Returns the keys of a database whose headers pass `test`.
 fn keys_with(view: &View, test: impl Fn(&Header) -> bool) -> Result<Vec<Bytes>, StoreError> {
     let mut keys = Vec::new();
-    let searched = view.search(&KeyRange::of_prefix(b""), false, &mut |key, header, _| {
+    let searched = view.search_headers(&KeyRange::of_prefix(b""), false, &mut |key, header| {
         keys.extend(test(header).then(|| Bytes::copy_from_slice(key)));
         true
     });

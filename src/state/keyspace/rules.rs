@@ -35,6 +35,8 @@ rules! {
     limits_range_deletions_per_item: V2,
     /// Expiry and reads hold only a few MiB of the names of expired keys and fields at a time.
     bounds_expired_names: V3,
+    /// The search for the next expiry time ends at a horizon, which then takes its place.
+    has_expiry_horizon: V7,
     /// A command may name a database above 15, and gets an error if that does not exist.
     has_more_databases: V3,
     /// In a recovered or restored cluster, generated stream ids and new feeds continue from its origin.

@@ -12,13 +12,13 @@ use super::keys::deletion_record::{RangeDeletion, hiding_deletion};
 use super::keys::header::{Header, Stored, Version, is_past};
 use super::keys::meta::{Database, Meta, ReplicatedClock, ViewMeta};
 use super::keys::range::KeyRange;
-use super::limits::meter::{Meter, Quota, ReadError, STEP_BYTES, steps_of};
+use super::limits::meter::{Meter, Quota, ReadError, STEP_BYTES, steps_of, steps_of_length};
 use super::limits::metered_rows::DeletedRows;
 use super::limits::metering::{Candidate, Metering};
 use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix, with_key_row};
 use super::rules::Rules;
 use crate::planted::{Bug, plants};
-use crate::store::{RowList, Rows, StoreError};
+use crate::store::{Part, RowList, Rows, StoreError};
 
 /// A callback that receives a row's key, with its header and value unless the key has expired or is
 /// hidden by a range deletion.
@@ -304,17 +304,30 @@ impl<'a> View<'a> {
     /// loaded.
     pub fn find(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
         let found = self.look_up(key)?;
+        self.count_lookup(found.as_ref().map(|stored| &stored.header))?;
+        Ok(found)
+    }
+
+    /// Like [`View::find`] and with its charges, but does not read a large value.
+    pub(crate) fn find_header(&self, key: &[u8]) -> Result<Option<Header>, ReadError> {
+        let found = self.look_up_header(key)?;
+        self.count_lookup(found.as_ref())?;
+        Ok(found)
+    }
+
+    #[inline]
+    fn count_lookup(&self, found: Option<&Header>) -> Result<(), ReadError> {
         let count = if found.is_some() { &self.hits } else { &self.misses };
         count.set(count.get() + 1);
-        if let Some(stored) = found.as_ref().filter(|it| !it.header.has_rows()) {
-            self.charge_load(stored.header.size as usize)?;
+        match found {
+            Some(header) if !header.has_rows() => self.charge_load(header.size as usize),
+            _ => Ok(()),
         }
-        Ok(found)
     }
 
     /// Returns whether the key exists, and counts a hit or a miss.
     pub fn exists(&self, key: &[u8]) -> Result<bool, ReadError> {
-        self.briefly(|| Ok(self.find(key)?.is_some()))
+        self.briefly(|| Ok(self.find_header(key)?.is_some()))
     }
 
     /// Returns the numbers of hits and misses of [`View::find`].
@@ -324,16 +337,27 @@ impl<'a> View<'a> {
 
     /// Like [`View::find`], but counts neither a hit nor the memory of the value.
     pub(super) fn look_up(&self, key: &[u8]) -> Result<Option<Stored>, ReadError> {
-        if key.len() >= STEP_BYTES {
-            // A long key costs extra work, because it is copied and hashed. SORT can build such a
-            // key for each element.
-            self.spend_on_elements(8 * steps_of(key))?;
-        }
+        self.charge_long_key(key)?;
         let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;
         self.spend(row.as_ref().map_or(1, |row| steps_of(row)))?;
         let Some(row) = row else { return Ok(None) };
         let stored = Stored::decode(row)?;
         Ok(self.is_visible(key, &stored.header).then_some(stored))
+    }
+
+    /// Like [`View::look_up`], but does not read a large value.
+    pub(super) fn look_up_header(&self, key: &[u8]) -> Result<Option<Header>, ReadError> {
+        self.charge_long_key(key)?;
+        let found = with_key_row(self.database.space, key, |row| Header::read(self.rows, row))?;
+        self.spend(found.map_or(1, |(_, length)| steps_of_length(length)))?;
+        Ok(found.map(|(header, _)| header).filter(|header| self.is_visible(key, header)))
+    }
+
+    /// A long key costs extra work, because it is copied and hashed. SORT can build such a key for each
+    /// element.
+    #[inline]
+    fn charge_long_key(&self, key: &[u8]) -> Result<(), ReadError> {
+        if key.len() >= STEP_BYTES { self.spend_on_elements(8 * steps_of(key)) } else { Ok(()) }
     }
 
     /// Prefetches keys that are about to be read. See [`Rows::touch`].
@@ -346,10 +370,17 @@ impl<'a> View<'a> {
 
     /// Returns the key's version, or [`Version::ABSENT`] if it does not exist.
     pub fn version(&self, key: &[u8]) -> Result<Version, ReadError> {
-        match self.look_up(key)? {
-            Some(stored) => self.version_of(&stored),
-            None => Ok(Version::ABSENT),
+        self.look_up_header(key)?
+            .map_or(Ok(Version::ABSENT), |header| self.version_with(key, &header))
+    }
+
+    /// Like [`View::version_of`], for a key whose header has been looked up and charged.
+    pub(super) fn version_with(&self, key: &[u8], header: &Header) -> Result<Version, ReadError> {
+        if !self.may_have_expired(header.fields.first_ms) {
+            return Ok(header.version);
         }
+        let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;
+        self.version_of(&Stored::decode(row.unwrap_or_default())?)
     }
 
     /// Loads the keys of a range in ascending or reverse order until `visit` returns false. `visit`
@@ -360,8 +391,19 @@ impl<'a> View<'a> {
         reverse: bool,
         visit: &mut VisitKey,
     ) -> Result<(), ReadError> {
+        self.scan_part(range, reverse, Part::Whole, visit)
+    }
+
+    /// Like [`View::scan`]. The contents are empty unless `part` is the whole value.
+    pub(crate) fn scan_part(
+        &self,
+        range: &KeyRange,
+        reverse: bool,
+        part: Part,
+        visit: &mut VisitKey,
+    ) -> Result<(), ReadError> {
         let mut visited = Ok(true);
-        self.search(range, reverse, &mut |key, header, content| {
+        self.search_part(range, reverse, part, &mut |key, header, content| {
             visited = self.charge_element(key.len()).and_then(|()| {
                 let content = Candidate::new(content.len(), content.clone());
                 visit(Bytes::copy_from_slice(key), header, content)
@@ -379,10 +421,31 @@ impl<'a> View<'a> {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Header, &Bytes) -> bool,
     ) -> Result<(), ReadError> {
+        self.search_part(range, reverse, Part::Whole, visit)
+    }
+
+    /// Like [`View::search`] and with its charges, but reads no large values.
+    #[doc(hidden)]
+    pub fn search_headers(
+        &self,
+        range: &KeyRange,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], &Header) -> bool,
+    ) -> Result<(), ReadError> {
+        self.search_part(range, reverse, Part::Prefix, &mut |key, header, _| visit(key, header))
+    }
+
+    fn search_part(
+        &self,
+        range: &KeyRange,
+        reverse: bool,
+        part: Part,
+        visit: &mut dyn FnMut(&[u8], &Header, &Bytes) -> bool,
+    ) -> Result<(), ReadError> {
         let visit = &mut |key: &[u8], found: Option<(&Header, &Bytes)>| {
             found.is_none_or(|(header, value)| visit(key, header, value))
         };
-        self.scan_rows(range, reverse, visit)
+        self.scan_rows(range, reverse, part, visit)
     }
 
     /// Like an ascending [`View::search`], but examines at most `rows_max` rows, including tombstones
@@ -392,6 +455,17 @@ impl<'a> View<'a> {
         &self,
         range: &KeyRange,
         rows_max: usize,
+        visit: &mut dyn FnMut(&[u8], &Header, &Bytes) -> bool,
+    ) -> Result<Option<Bytes>, ReadError> {
+        self.search_page(range, rows_max, Part::Whole, visit)
+    }
+
+    /// Like [`View::search_some`]. The contents are empty unless `part` is the whole value.
+    pub(crate) fn search_page(
+        &self,
+        range: &KeyRange,
+        rows_max: usize,
+        part: Part,
         visit: &mut dyn FnMut(&[u8], &Header, &Bytes) -> bool,
     ) -> Result<Option<Bytes>, ReadError> {
         let (mut looked_at, mut last, mut more) = (0, Vec::new(), false);
@@ -406,7 +480,7 @@ impl<'a> View<'a> {
             last.extend_from_slice(key);
             true
         };
-        self.scan_rows(range, false, visit)?;
+        self.scan_rows(range, false, part, visit)?;
         Ok(more.then(|| last.into()))
     }
 
@@ -414,7 +488,7 @@ impl<'a> View<'a> {
     /// only one row, it returns the last row's key even if that key has expired or been deleted.
     pub fn last_key(&self, range: &KeyRange) -> Result<Option<Bytes>, ReadError> {
         let mut last = None;
-        self.scan_rows(range, true, &mut |key, _| {
+        self.scan_rows(range, true, Part::Prefix, &mut |key, _| {
             last = Some(Bytes::copy_from_slice(key));
             false
         })?;
@@ -427,6 +501,7 @@ impl<'a> View<'a> {
         &self,
         range: &KeyRange,
         reverse: bool,
+        part: Part,
         visit: &mut VisitRow,
     ) -> Result<(), ReadError> {
         let Some((from, to)) = range.rows(self.database.space) else { return Ok(()) };
@@ -434,12 +509,17 @@ impl<'a> View<'a> {
             deleted.charge_scan(&from, &to, meter);
         }
         let mut failure = None;
-        self.rows.scan_with_removed(&from, Some(&to), reverse, &mut |row, value| {
+        self.rows.scan_part(&from, Some(&to), reverse, part, &mut |row, value| {
             let key = &row[PREFIX_BYTES..];
-            let found = self.spend(value.map_or(1, |value| steps_of(value))).and_then(|()| {
+            let steps = value.map_or(1, |value| steps_of_length(value.length));
+            let found = self.spend(steps).and_then(|()| {
                 let Some(value) = value else { return Ok(None) };
-                let header = Header::decode(value)?;
-                let content = value.slice(header.bytes()..);
+                let header = Header::decode(&value.bytes)?;
+                let content = if part == Part::Whole {
+                    value.bytes.slice(header.bytes()..)
+                } else {
+                    Bytes::new()
+                };
                 Ok(self.is_visible(key, &header).then_some((header, content)))
             });
             match found {

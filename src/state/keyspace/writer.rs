@@ -225,6 +225,11 @@ impl<'a> Keyspace<'a> {
         self.database = usize::from(database);
     }
 
+    /// See [`RowsMut::is_speculative`].
+    pub(crate) fn is_speculative(&self) -> bool {
+        self.rows.unmetered.is_speculative()
+    }
+
     /// Returns the selected database.
     pub fn selected(&self) -> u8 {
         self.database as u8
@@ -356,6 +361,17 @@ impl<'a> Keyspace<'a> {
             self.charge_load(stored.header.size as usize)?;
         }
         Ok(is_visible.then_some(stored))
+    }
+
+    /// Like [`Keyspace::find_header`], with the charges of [`Keyspace::find`].
+    pub(crate) fn find_replaced(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
+        let found = with_key_row(self.selected_space(), key, |row| self.rows.header(row))?;
+        let Some(header) = found else { return Ok(None) };
+        let is_visible = self.check_visible(key, &header)?;
+        if is_visible && !header.has_rows() {
+            self.charge_load(header.size as usize)?;
+        }
+        Ok(is_visible.then_some(header))
     }
 
     /// Like [`Keyspace::find`], for a value that the caller drops before it loads the next one. See

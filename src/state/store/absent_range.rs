@@ -5,6 +5,7 @@
 //! between the engine's rows.
 
 use super::memtable::Memtables;
+use super::portion::Part;
 use super::rows::RowList;
 use super::shared::Shared;
 
@@ -35,7 +36,7 @@ impl AbsentRange {
             return None;
         }
         let memtables = shared.memtables.read_recursive();
-        if !shared.is_missing(&memtables, first) || !shared.is_missing(&memtables, last) {
+        if ![first, last].iter().all(|row| shared.is_missing(&memtables, row, Part::Prefix)) {
             return None;
         }
         let flushed = memtables.flushed;
@@ -44,8 +45,9 @@ impl AbsentRange {
             return None;
         }
         let mut is_empty = true;
+        let end = [last, &[0]].concat();
         let scanned =
-            shared.engine.scan(first, Some(&[last, &[0]].concat()), false, &mut |_, _| {
+            shared.engine.scan_part(first, Some(&end), false, Part::Prefix, &mut |_, _| {
                 is_empty = false;
                 false
             });

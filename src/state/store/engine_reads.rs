@@ -1,4 +1,4 @@
-//! Measures the point reads that reach the engine, to tell whether they wait for a disk and how
+//! Measures the reads that reach the engine, to tell whether they wait for a disk and how
 //! much time the row cache's misses cost.
 
 use std::cell::Cell;
@@ -10,6 +10,8 @@ use super::row_cache::CACHED_VALUE_BYTES_MAX;
 /// Reads are slow if they take longer than this on average. A read from the kernel's page cache
 /// takes a tenth of it, which is less than it costs to pass the read to another thread.
 const SLOW: Duration = Duration::from_micros(100);
+/// A scan also takes time to open its tables, so only this counts as a wait between two rows.
+const SLOW_IN_SCAN: Duration = Duration::from_micros(300);
 /// The moving average follows about this many reads.
 const AVERAGED_READS: u64 = 256;
 /// A longer read enters the average with this duration, so that one pause is soon forgotten.
@@ -20,14 +22,75 @@ const READ_BYTES: usize = 64 << 10;
 /// Each read lowers [`EngineReads::recent_value_bytes`] by `1 / SIZE_DECAY` of its value.
 const SIZE_DECAY: usize = 16;
 
+thread_local!(static WAITS: Cell<DiskWaits> = const { Cell::new(DiskWaits { count: 0, time: Duration::ZERO }) });
+
+/// The reads of the engine that have waited for a disk.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DiskWaits {
+    /// Their number. Parallel reads count as one.
+    pub count: u64,
+    /// Their duration.
+    pub time: Duration,
+}
+
+impl DiskWaits {
+    /// Returns the totals of the calling thread.
+    pub fn of_thread() -> DiskWaits {
+        WAITS.get()
+    }
+
+    /// Returns the waits of the calling thread since it had these totals.
+    pub fn since(self) -> DiskWaits {
+        let now = WAITS.get();
+        DiskWaits { count: now.count - self.count, time: now.time - self.time }
+    }
+
+    pub(super) fn add(time: Duration) {
+        let before = WAITS.get();
+        WAITS.set(DiskWaits { count: before.count + 1, time: before.time + time });
+    }
+}
+
+fn blocks_of(value_bytes: usize) -> u32 {
+    value_bytes.div_ceil(READ_BYTES).max(1) as u32
+}
+
+/// Returns the duration of this thread's read, and adds it to its [`DiskWaits`] if it exceeds `slow`.
+fn measure(took: Duration, slow: Duration) -> Duration {
+    if took <= slow {
+        return took;
+    }
+    let took = if has_read_from_disk() { took } else { without_preemption(took) };
+    if took > slow {
+        DiskWaits::add(took);
+    }
+    took
+}
+
+/// Measures the lookup of a row.
+pub(super) fn duration_of_lookup(took: Duration, value_bytes: usize) -> Duration {
+    measure(took, SLOW * blocks_of(value_bytes))
+}
+
+/// Measures the step to a scan's next row. Returns its duration if it has waited.
+pub(super) fn wait_in_scan(took: Duration, value_bytes: usize) -> Option<Duration> {
+    let slow = SLOW_IN_SCAN * blocks_of(value_bytes);
+    Some(measure(took, slow)).filter(|took| *took > slow)
+}
+
+/// Returns whether the kernel has read from a block device for this thread since the last call.
+fn has_read_from_disk() -> bool {
+    thread_local!(static READ: Cell<u64> = const { Cell::new(0) });
+    let counts = std::fs::read_to_string("/proc/thread-self/io").unwrap_or_default();
+    let bytes = counts.lines().find_map(|line| line.strip_prefix("read_bytes: ")?.parse().ok());
+    bytes.is_some_and(|bytes| READ.replace(bytes) != bytes)
+}
+
 /// Returns the duration of this thread's read without the time in which the thread waited for a
 /// processor, because loading rows on more threads does not help against that. The kernel is asked
 /// only after a slow read, so all waits since the previous slow read are deducted.
-pub(super) fn without_preemption(took: Duration) -> Duration {
+fn without_preemption(took: Duration) -> Duration {
     thread_local!(static WAITED_NS: Cell<u64> = const { Cell::new(0) });
-    if took <= SLOW {
-        return took;
-    }
     let times = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let Some(waited_ns) = times.split(' ').nth(1).and_then(|ns| ns.parse().ok()) else {
         return took;
@@ -36,7 +99,7 @@ pub(super) fn without_preemption(took: Duration) -> Duration {
     took.saturating_sub(Duration::from_nanos(waited_ns.saturating_sub(before_ns)))
 }
 
-/// The statistics of an engine's point reads.
+/// The statistics of an engine's reads. A scan counts as one read that took as long as its waits.
 #[derive(Default)]
 pub(super) struct EngineReads {
     /// The moving average of their duration. Concurrent updates may overwrite each other.
@@ -52,8 +115,7 @@ impl EngineReads {
         let bytes = value_bytes.unwrap_or(0);
         let recent_bytes = self.recent_value_bytes();
         self.recent_value_bytes.store(bytes.max(recent_bytes - recent_bytes / SIZE_DECAY), Relaxed);
-        let reads = bytes.div_ceil(READ_BYTES).max(1) as u32;
-        let took_ns = (took / reads).min(DURATION_MAX).as_nanos() as u64;
+        let took_ns = (took / blocks_of(bytes)).min(DURATION_MAX).as_nanos() as u64;
         let mean_ns = self.mean_ns.load(Relaxed);
         self.mean_ns.store((mean_ns * (AVERAGED_READS - 1) + took_ns) / AVERAGED_READS, Relaxed);
         if value_bytes.is_some_and(|bytes| bytes <= CACHED_VALUE_BYTES_MAX) {

@@ -11,20 +11,20 @@ use parking_lot::RwLockReadGuard;
 
 use super::absent_range::AbsentRange;
 use super::id_index::SharedIdIndex;
-use super::loader::Purpose;
 use super::local_rows::{LOCAL_FIRST, retired, space_range};
+use super::memtable::Memtables;
 use super::memtable::bulk::is_key;
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
 use super::memtable::entry_changes::{EntryChanges, Written};
 use super::memtable::inline_key::InlineKey;
-use super::memtable::{MemtableRef, Memtables};
-use super::merge::scan_merged;
+use super::merge::{Range, values_only};
+use super::portion::{Part, Portion, VisitPortion};
 use super::prefix_demand::Lookup;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::{Shared, Store};
-use super::view::{clamp, skip_tombstones};
+use super::unlocked::Unlocked;
 
 /// The uncommitted changes of one log entry, overlaid on the previous state. Dropping it without a
 /// commit discards them.
@@ -68,13 +68,7 @@ struct Fetched {
     /// such a row would load it again.
     values: HashMap<Bytes, Bytes>,
     bytes: usize,
-    /// The rows that were loaded in parallel for the next commands.
-    loaded: HashMap<Bytes, Option<Bytes>>,
-    loaded_bytes: usize,
 }
-
-/// The rows in [`Fetched::loaded`] are dropped before the next load if they exceed this size.
-const LOADED_BYTES_MAX: usize = 4 << 20;
 
 /// The values in [`Fetched`] may take as much as the memtables, within these bounds. The lower one
 /// leaves room for the largest value.
@@ -129,66 +123,35 @@ impl EntryRows {
         }
     }
 
-    /// Takes the read lock recursively. A scan's visitor may read again, and would otherwise
-    /// deadlock behind a waiting writer.
     fn memtables(&self) -> RwLockReadGuard<'_, Memtables> {
         self.shared.memtables.read_recursive()
     }
 
-    /// Reads a row that is in no memtable from the engine, or from [`Fetched`]. The caller should not
-    /// hold the memtables' lock: a flush would wait for the disk too, and all reads would queue behind it.
-    fn fetch(&self, row: &[u8], lookup: Lookup) -> Result<Option<Bytes>, StoreError> {
+    /// Reads `part` of a row that is in no memtable from the engine, or from [`Fetched`].
+    fn fetch(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
         if self.absent.as_ref().is_some_and(|range| range.covers(row, &self.memtables())) {
             return Ok(None);
         }
         let mut fetched = self.fetched.borrow_mut();
         if let Some(value) = fetched.values.get(row) {
-            return Ok(Some(value.clone()));
+            return Ok(Some(Portion::whole(value.clone())));
         }
-        let value = match fetched.loaded.get(row) {
-            Some(value) => value.clone(),
-            None => self.shared.get_from_engine(row)?,
+        let found = self.shared.record_corruption(self.shared.read_engine(row, part))?;
+        let Some(value) = found.as_ref().filter(|value| value.has(Part::Whole)) else {
+            return Ok(found);
         };
-        if let (Some(cache), Some(value)) = (&self.shared.cache, &value) {
-            cache.note_miss(row, value, lookup);
+        if let Some(cache) = &self.shared.cache {
+            let lookup = if part == Part::Whole { Lookup::Update } else { Lookup::Overwrite };
+            cache.note_miss(row, &value.bytes, lookup);
         }
         // A key's row is about to be superseded, but many writes read the same branch or script. The
         // value cannot be stale, for the reason given at `Fetched`.
-        if value.is_some() && !is_key(row) {
-            let _memtables = self.memtables();
-            self.shared.cache_row(row, value.as_ref());
+        if !is_key(row) {
+            self.shared.cache_row(&self.memtables(), row, part, Some(value));
         }
         let bytes_max = self.shared.options.memtables_bytes_max;
-        let bytes_max = bytes_max.clamp(FETCHED_BYTES_MIN, FETCHED_BYTES_MAX);
-        value.iter().for_each(|value| fetched.keep(row, value, bytes_max));
-        Ok(value)
-    }
-
-    /// Loads those of `rows` that are not in memory in parallel, and waits for them.
-    fn load(&self, rows: &RowList) {
-        let mut fetched = self.fetched.borrow_mut();
-        if fetched.loaded_bytes > LOADED_BYTES_MAX {
-            (fetched.loaded, fetched.loaded_bytes) = Default::default();
-        }
-        let memtables = self.memtables();
-        let is_missing = |row: &&[u8]| {
-            self.changes.get(HashedKey::new(row)).is_none()
-                && !fetched.loaded.contains_key(*row)
-                && !fetched.values.contains_key(*row)
-                && self.shared.is_missing_for_write(&memtables, row)
-        };
-        let missing: Vec<_> = rows.iter().filter(is_missing).map(Bytes::copy_from_slice).collect();
-        if missing.len() < 2 {
-            return;
-        }
-        let Some(load) = self.shared.start_load(&memtables, missing, Purpose::Write) else {
-            return;
-        };
-        drop(memtables);
-        for (row, value) in load.wait() {
-            fetched.loaded_bytes += row.len() + value.as_ref().map_or(0, Bytes::len);
-            fetched.loaded.insert(row, value);
-        }
+        fetched.keep(row, &value.bytes, bytes_max.clamp(FETCHED_BYTES_MIN, FETCHED_BYTES_MAX));
+        Ok(found)
     }
 
     fn set(&mut self, row: &[u8], value: Option<Bytes>) {
@@ -241,7 +204,9 @@ impl Rows for EntryRows {
         }
         let found = self.shared.get_hashed(&self.memtables(), key);
         match found {
-            Err(StoreError::NotInMemory) => self.fetch(row, Lookup::Update),
+            Err(StoreError::NotInMemory) => {
+                Ok(self.fetch(row, Part::Whole)?.map(|value| value.bytes))
+            }
             found => found,
         }
     }
@@ -258,7 +223,9 @@ impl Rows for EntryRows {
         }
         let found = self.shared.peek_prefix(&self.memtables(), key, look);
         if matches!(found, Err(StoreError::NotInMemory)) {
-            self.fetch(row, Lookup::Overwrite)?.iter().for_each(|value| look(value, value.len()));
+            self.fetch(row, Part::Prefix)?
+                .iter()
+                .for_each(|value| look(&value.bytes, value.length));
             return Ok(());
         }
         found
@@ -271,29 +238,28 @@ impl Rows for EntryRows {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        let mut memtables = self.memtables();
-        if !memtables.request_sort(first, end) {
-            // Sorting the memtables takes the write lock, which would deadlock inside another scan.
-            // That cannot happen, because only scans of user keys or of collections' tree nodes
-            // need a sort. An outer scan of those rows has already sorted the memtables, and no
-            // caller starts such a scan inside a scan of other rows.
-            drop(memtables);
+        self.scan_part(first, end, reverse, Part::Whole, &mut values_only(visit))
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut VisitPortion,
+    ) -> Result<(), StoreError> {
+        if !self.memtables().request_sort(first, end) {
             self.shared.sort_memtables();
-            memtables = self.memtables();
         }
-        if !memtables.ready {
-            return Err(StoreError::Replaced);
-        }
-        let first = match reverse {
-            true => first,
-            false => memtables.empty.first(self.empty.first(first)),
-        };
-        let maps =
-            std::iter::once(MemtableRef::Entry(&self.changes)).chain(memtables.newest_first());
-        let engine = &*self.shared.engine;
-        let visit = &mut skip_tombstones(visit);
-        let scanned = scan_merged(maps, engine, first, Some(clamp(end)), reverse, visit);
-        self.shared.record_corruption(scanned)
+        let memtables = self.memtables();
+        let first = if reverse { first } else { memtables.empty.first(self.empty.first(first)) };
+        let first = InlineKey::new(first);
+        // Tombstones differ between nodes.
+        let visit = &mut |row: &[u8], value: Option<&Portion>| value.is_none() || visit(row, value);
+        let (rows, range) =
+            (Unlocked::new(&self.shared, memtables), Range::of(&first, end, reverse));
+        rows.scan(Some(&self.changes), range, part, &|| Ok(()), visit)
     }
 }
 
@@ -321,9 +287,6 @@ impl RowsMut for EntryRows {
         self.changes.reserve(rows.len());
         self.shared.prefetch_for_write(&self.memtables(), rows);
         self.absent = AbsentRange::find(&self.shared, rows);
-        if self.absent.is_none() && self.shared.loads_in_background() && self.shared.loads_ahead() {
-            self.load(rows);
-        }
     }
 
     fn declare_empty(&mut self, first: Bytes, last: Bytes) {
@@ -446,7 +409,7 @@ mod tests {
         let rows = store.entry();
         let is_cached_by_reading = |row: &[u8]| {
             assert!(rows.get(row).expect("reads").is_some());
-            !store.shared.is_missing(&rows.memtables(), row)
+            !store.shared.is_missing(&rows.memtables(), row, Part::Whole)
         };
         assert!(is_cached_by_reading(node) && !is_cached_by_reading(key));
     }

@@ -2,8 +2,8 @@
 //!
 //! While the engine's reads are slow, a read that misses the memtables and the row cache fails
 //! instead of waiting. Its caller starts a load of the missing rows, and repeats the whole read on
-//! a new view when they have arrived. A log entry loads the rows that it is about to change in the
-//! same way, and waits for them.
+//! a new view when they have arrived. A [`super::Speculation`] loads the rows that a command names
+//! together in the same way, and waits for them.
 //!
 //! A row changes in the engine only while a memtable holds it, and memtables are dropped only when
 //! the [`Epoch`] changes. So a loaded value is current if no memtable holds its row, and the epoch
@@ -20,7 +20,7 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};
 
 use super::memtable::Memtables;
-use super::memtable::changes::HashedKey;
+use super::portion::{Part, Portion};
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
 use super::shared::{Shared, Store};
 
@@ -48,19 +48,10 @@ impl Epoch {
     }
 }
 
-/// The use of the rows of a load.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// A client reads the rows, so they are added to the row cache.
-    Read,
-    /// A log entry is about to change the rows. All writes wait for it, so it is served first.
-    Write,
-}
-
 /// Rows that are requested together.
 pub(super) struct Load {
     epoch: Epoch,
-    purpose: Purpose,
+    part: Part,
     state: Mutex<LoadState>,
     finished: Condvar,
     /// See [`Loader::held_bytes`].
@@ -69,15 +60,13 @@ pub(super) struct Load {
 
 impl Drop for Load {
     fn drop(&mut self) {
-        if self.purpose == Purpose::Read {
-            self.held_bytes.fetch_sub(self.state.get_mut().bytes, Relaxed);
-        }
+        self.held_bytes.fetch_sub(self.state.get_mut().bytes, Relaxed);
     }
 }
 
 #[derive(Default)]
 struct LoadState {
-    values: HashMap<Bytes, Option<Bytes>>,
+    values: HashMap<Bytes, Option<Portion>>,
     bytes: usize,
     /// The number of rows that are queued or being read.
     pending: usize,
@@ -95,21 +84,18 @@ impl LoadState {
 }
 
 impl Load {
-    /// Waits for the load to finish, and takes its values. Some rows may be missing from them.
-    pub fn wait(&self) -> HashMap<Bytes, Option<Bytes>> {
-        let mut state = self.state.lock();
-        self.finished.wait_while(&mut state, |state| state.pending > 0);
-        std::mem::take(&mut state.values)
+    /// Waits for the load to finish.
+    pub fn wait(&self) {
+        self.finished.wait_while(&mut self.state.lock(), |state| state.pending > 0);
     }
 
     /// Counts a row of `bytes` toward the limit for all clients, and returns whether it fits. The load
-    /// already holds `own_bytes`. Loads for log entries are exempt, because only one runs at a time.
+    /// already holds `own_bytes`.
     fn reserve(&self, shared: &Shared, own_bytes: usize, bytes: usize) -> bool {
         let quarters = if own_bytes + bytes <= SMALL_BYTES_MAX { 4 } else { 3 };
         let bytes_max = shared.options.loaded_bytes_max / 4 * quarters;
         let add = |held: usize| Some(held + bytes).filter(|held| *held <= bytes_max);
-        self.purpose == Purpose::Write
-            || self.held_bytes.fetch_update(Relaxed, Relaxed, add).is_ok()
+        self.held_bytes.fetch_update(Relaxed, Relaxed, add).is_ok()
     }
 
     fn load_row(&self, shared: &Shared, row: Bytes) {
@@ -117,18 +103,17 @@ impl Load {
         let _alone = are_large.then(|| shared.loader.large_read.lock());
         let is_wanted = self.state.lock().takes_rows();
         // The engine may change the row during this read, so an error does not prove corruption.
-        let result = is_wanted.then(|| shared.read_engine(&row));
-        if let (Some(Ok(value)), Purpose::Read) = (&result, self.purpose) {
+        let result = is_wanted.then(|| shared.read_engine(&row, self.part));
+        if let Some(Ok(value)) = &result {
             let memtables = shared.memtables.read();
-            let is_in_no_memtable = memtables.peek(HashedKey::new(&row), |_| ()).is_none();
-            if is_in_no_memtable && Epoch::of(&memtables) == self.epoch {
-                shared.cache_row(&row, value.as_ref());
+            if Epoch::of(&memtables) == self.epoch {
+                shared.cache_row(&memtables, &row, self.part, value.as_ref());
             }
         }
         let mut state = self.state.lock();
         match result {
             Some(Ok(value)) => {
-                let bytes = row.len() + value.as_ref().map_or(0, Bytes::len);
+                let bytes = row.len() + value.as_ref().map_or(0, |value| value.bytes.len());
                 if self.reserve(shared, state.bytes, bytes) {
                     state.bytes += bytes;
                     state.values.insert(row, value);
@@ -187,10 +172,16 @@ impl Loads {
             })
     }
 
-    /// Returns the value of a row that none of `memtables` holds, if a current one was loaded.
-    pub(super) fn get(&self, memtables: &Memtables, row: &[u8]) -> Option<Option<Bytes>> {
-        let mut current = self.0.iter().filter(|load| load.epoch == Epoch::of(memtables));
-        current.find_map(|load| load.state.lock().values.get(row).cloned())
+    /// Returns `part` of a row that none of `memtables` holds, if it was loaded and is current.
+    pub(super) fn get(
+        &self,
+        memtables: &Memtables,
+        row: &[u8],
+        part: Part,
+    ) -> Option<Option<Portion>> {
+        let current = self.0.iter().filter(|load| load.epoch == Epoch::of(memtables));
+        let mut found = current.filter_map(|load| load.state.lock().values.get(row).cloned());
+        found.find(|value| value.as_ref().is_none_or(|value| value.has(part)))
     }
 }
 
@@ -235,24 +226,21 @@ impl Shared {
         self.engine_reads.recent_value_bytes() <= CACHED_VALUE_BYTES_MAX
     }
 
-    /// Starts to load rows that none of `memtables` holds. Returns `None` if loading has stopped.
+    /// Starts to load `part` of rows that are not in memory. Returns `None` if loading has stopped.
     pub fn start_load(
         &self,
         memtables: &Memtables,
         mut rows: Vec<Bytes>,
-        purpose: Purpose,
+        part: Part,
     ) -> Option<Arc<Load>> {
         rows.sort_unstable();
         rows.dedup();
         let state = Mutex::new(LoadState { pending: rows.len(), ..LoadState::default() });
         let (epoch, held_bytes) = (Epoch::of(memtables), self.loader.held_bytes.clone());
-        let load = Arc::new(Load { epoch, purpose, state, finished: Condvar::new(), held_bytes });
+        let load = Arc::new(Load { epoch, part, state, finished: Condvar::new(), held_bytes });
         let mut queue = Some(self.loader.queue.lock()).filter(|queue| !queue.is_closed)?;
         for row in rows {
-            match purpose {
-                Purpose::Read => queue.rows.push_back((Arc::downgrade(&load), row)),
-                Purpose::Write => queue.rows.push_front((Arc::downgrade(&load), row)),
-            }
+            queue.rows.push_back((Arc::downgrade(&load), row));
             self.loader.arrived.notify_one();
         }
         Some(load)

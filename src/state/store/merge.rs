@@ -5,13 +5,40 @@ use std::cmp::Ordering;
 use bytes::Bytes;
 
 use super::change::Change;
-use super::engine::EngineRows;
-use super::engine::checksum::verify_checksum;
-use super::memtable::{ChangeIterator, MemtableRef};
+use super::engine::checksum::verify_portion;
+use super::local_rows::LOCAL_FIRST;
+use super::memtable::ChangeIterator;
+use super::portion::{Portion, VisitPortion};
 use super::rows::StoreError;
 
+/// The rows with `first <= row < end`, and the direction in which they are read.
+#[derive(Clone, Copy)]
+pub(super) struct Range<'a> {
+    pub first: &'a [u8],
+    pub end: &'a [u8],
+    pub reverse: bool,
+}
+
+impl<'a> Range<'a> {
+    /// Returns a range without the store's internal rows.
+    pub fn of(first: &'a [u8], end: Option<&'a [u8]>, reverse: bool) -> Range<'a> {
+        Range { first, end: end.map_or(&LOCAL_FIRST, |end| end.min(&LOCAL_FIRST)), reverse }
+    }
+
+    pub fn is_empty(self) -> bool {
+        self.end <= self.first
+    }
+}
+
+/// Wraps a visitor of whole values so that it skips tombstones.
+pub(super) fn values_only(
+    visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
+) -> impl FnMut(&[u8], Option<&Portion>) -> bool {
+    |row, value| value.is_none_or(|value| visit(row, &value.bytes))
+}
+
 /// Merges several scans of changes.
-struct Merged<'a> {
+pub(super) struct Merged<'a> {
     /// Newest first.
     sources: Vec<ChangeIterator<'a>>,
     /// The next change of each source that has one, with the source's position. The last comes first.
@@ -20,7 +47,7 @@ struct Merged<'a> {
 }
 
 impl<'a> Merged<'a> {
-    fn new(sources: Vec<ChangeIterator<'a>>, reverse: bool) -> Self {
+    pub fn new(sources: Vec<ChangeIterator<'a>>, reverse: bool) -> Self {
         let mut merged = Merged { sources, next: Vec::new(), reverse };
         (0..merged.sources.len()).for_each(|source| merged.advance(source));
         merged
@@ -62,62 +89,39 @@ impl Iterator for Merged<'_> {
     }
 }
 
-/// A scan's per-row callback, and whether the callback has asked to stop the scan.
-struct Visitor<'a> {
-    visit: &'a mut dyn FnMut(&[u8], Option<&Bytes>) -> bool,
-    stopped: bool,
-}
-
-impl Visitor<'_> {
-    fn call(&mut self, row: &[u8], value: Option<&Bytes>) {
-        self.stopped = !(self.visit)(row, value);
-    }
-}
-
-/// Scans the merged contents of `memtables` (newest first) and `engine`. Tombstones are visited
-/// too, as in [`super::Rows::scan_with_removed`].
-pub(super) fn scan_merged<'a>(
-    memtables: impl Iterator<Item = MemtableRef<'a>>,
-    engine: &dyn EngineRows,
-    first: &[u8],
-    end: Option<&[u8]>,
-    reverse: bool,
-    visit: &mut dyn FnMut(&[u8], Option<&Bytes>) -> bool,
-) -> Result<(), StoreError> {
-    if end.is_some_and(|end| end <= first) {
-        return Ok(());
-    }
-    let mut merged =
-        Merged::new(memtables.map(|it| it.scan(first, end, reverse)).collect(), reverse);
-    let mut visitor = Visitor { visit, stopped: false };
-    let mut result = Ok(());
-    engine.scan(first, end, reverse, &mut |row, checksummed| {
-        result = visit_through(&mut merged, row, &checksummed, &mut visitor);
-        result.is_ok() && !visitor.stopped
-    })?;
-    result?;
-    while !visitor.stopped
-        && let Some((next, value)) = merged.next()
-    {
-        visitor.call(&next, value.as_ref());
-    }
-    Ok(())
-}
-
-/// Visits the memtable rows that precede `row` in scan order, and then the newest version of `row`.
-/// `row` is the next row from the storage engine.
-fn visit_through(
-    merged: &mut Merged<'_>,
-    row: &[u8],
-    checksummed: &Bytes,
-    visitor: &mut Visitor<'_>,
-) -> Result<(), StoreError> {
-    while let Some((next, value)) = merged.next_through(row) {
-        visitor.call(&next, value.as_ref());
-        if next == row || visitor.stopped {
-            return Ok(());
+impl Merged<'_> {
+    /// Visits these changes together with the rows that `scan_engine` passes to its argument. Tombstones
+    /// are visited too, as in [`super::Rows::scan_with_removed`].
+    pub fn visit_above(
+        mut self,
+        scan_engine: impl FnOnce(&mut dyn FnMut(&[u8], Portion) -> bool) -> Result<(), StoreError>,
+        visit: &mut VisitPortion,
+    ) -> Result<(), StoreError> {
+        let mut continues = Ok(true);
+        scan_engine(&mut |row, stored| {
+            continues = self.visit_through(row, &stored, visit);
+            matches!(continues, Ok(true))
+        })?;
+        if continues? {
+            self.all(|(row, value)| visit(&row, value.map(Portion::whole).as_ref()));
         }
+        Ok(())
     }
-    visitor.call(row, Some(&verify_checksum(row, checksummed)?));
-    Ok(())
+
+    /// Visits the changes that precede the engine's next `row`, and then the newest version of that
+    /// row. Returns whether the scan continues.
+    fn visit_through(
+        &mut self,
+        row: &[u8],
+        stored: &Portion,
+        visit: &mut VisitPortion,
+    ) -> Result<bool, StoreError> {
+        while let Some((next, value)) = self.next_through(row) {
+            let continues = visit(&next, value.map(Portion::whole).as_ref());
+            if next == row || !continues {
+                return Ok(continues);
+            }
+        }
+        Ok(visit(row, Some(&verify_portion(row, stored)?)))
+    }
 }

@@ -9,9 +9,10 @@
 //! snapshots.
 //!
 //! Reads check the memtables from newest to oldest, then the row cache, then the engine. While the
-//! engine waits for a disk, other threads load its rows (see [`Loads`]).
+//! engine waits for a disk, other threads load its rows (see [`Loads`] and [`Speculation`]).
 //!
 //! Invariants:
+//! - The engine is never read under the lock of the memtables.
 //! - A metadata row in the engine holds the engine's applied log index. A flush is atomic.
 //! - The engine's applied index never exceeds the durable index of the local transaction log, as
 //!   reported by the caller, or the index of a live [`FrozenView`] without a snapshot.
@@ -32,6 +33,7 @@ mod engine;
 mod engine_reads;
 mod entry;
 mod flush;
+mod frozen_view;
 mod health;
 mod id_index;
 mod loader;
@@ -41,6 +43,7 @@ mod merge;
 mod options;
 mod overlay;
 mod pace;
+mod portion;
 mod prefix_demand;
 mod recovery;
 mod row_cache;
@@ -49,8 +52,10 @@ mod shared;
 mod size_sample;
 mod small_file;
 mod space;
+mod speculation;
 #[cfg(test)]
 mod tests;
+mod unlocked;
 mod view;
 
 pub use cache_watch::CacheShortage;
@@ -64,8 +69,10 @@ pub use engine::guard::engine_panic_is_caught;
 pub use engine::memory::MemoryEngine;
 pub use engine::sled::SledEngine;
 pub use engine::{Engine, EngineRows, Ingest};
+pub use engine_reads::DiskWaits;
 pub use entry::EntryRows;
 pub use flush::{FlushLimits, FlushProgress};
+pub use frozen_view::{FlushBarrier, FrozenView};
 pub use health::record_engine_thread_panic;
 pub use id_index::{IdIndex, SharedIdIndex};
 pub use loader::{Loads, Missed};
@@ -76,6 +83,7 @@ pub use memtable::usage::MemtableUsage;
 pub use options::StoreOptions;
 pub use overlay::Overlay;
 pub use pace::{Pace, PacedRows};
+pub use portion::{Part, Portion, STORED_PREFIX_BYTES, VisitPortion};
 pub use prefix_demand::VALUE_PREFIX_BYTES;
 pub use recovery::rebuild::Rebuild;
 pub use recovery::{Opened, StoreLocation};
@@ -83,4 +91,5 @@ pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};
 pub use space::StoreSpace;
-pub use view::{FlushBarrier, FrozenView, ReadView};
+pub use speculation::Speculation;
+pub use view::ReadView;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::portion::{Part, VisitPortion};
 use super::rows::{Rows, StoreError};
 
 /// Decides when a long read goes on. Its methods may block, so the caller must hold no lock.
@@ -31,6 +32,25 @@ pub struct PacedRows<'a>(pub &'a dyn Rows, pub Rc<dyn Pace>);
 impl Rows for PacedRows<'_> {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.0.get(row)
+    }
+
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
+        self.0.peek_prefix(row, look)
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut VisitPortion,
+    ) -> Result<(), StoreError> {
+        self.0.scan_part(first, end, reverse, part, visit)
     }
 
     fn index(&self) -> Option<u64> {

@@ -1,7 +1,7 @@
 //! Decides whether the row cache keeps the prefixes of the keys' rows that it evicts.
 //!
 //! Overwriting or deleting a string needs only its header. A cached prefix saves that write a read from
-//! the disk, for which all other writes would wait too. But prefixes take memory from whole rows, so they
+//! the disk. But prefixes take memory from whole rows, so they
 //! are kept only while the lookups that they serve outweigh those that they fail.
 
 use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
@@ -16,12 +16,11 @@ const BALANCE_MAX: i32 = 4096;
 /// A lookup of a row whose value is not in memory, with its weight.
 #[derive(Clone, Copy)]
 pub(super) enum Lookup {
-    /// A write needs only the prefix.
+    /// A command needs only the prefix.
     Overwrite = 2,
     /// A read needs more than the cached prefix, or any lookup misses a row that is never truncated.
     Read = -1,
-    /// A write needs the value. Such writes must be rare, because a row with a cached prefix is not
-    /// loaded ahead for them.
+    /// The apply thread needs the value, so all writes wait for it.
     Update = -16,
 }
 

@@ -22,6 +22,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::memtable::bulk::is_key;
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
+use super::portion::{Part, Portion};
 use super::prefix_demand::{Lookup, PrefixDemand, TRUNCATED_BYTES_MIN, VALUE_PREFIX_BYTES};
 
 /// A row whose value exceeds this size is cached only after a read, within the budget for large rows.
@@ -109,11 +110,15 @@ impl Slot {
 
     fn truncated(&self) -> Option<Slot> {
         let (row, value) = self.parts();
-        (self.holds == Holds::Value && may_truncate(row, value)).then(|| {
-            let length = (value.len() as u32).to_le_bytes();
-            let data = [row, &value[..VALUE_PREFIX_BYTES], &length[..]].concat().into();
-            Slot { data, holds: Holds::Prefix, uses: AtomicU8::default(), ..*self }
-        })
+        let is_long = self.holds == Holds::Value && may_truncate(row, value);
+        is_long.then(|| self.with_prefix(value, value.len()))
+    }
+
+    /// Returns this row with the prefix of a value of `length` that begins with `start`.
+    fn with_prefix(&self, start: &[u8], length: usize) -> Slot {
+        let length = (length as u32).to_le_bytes();
+        let data = [self.parts().0, &start[..VALUE_PREFIX_BYTES], &length[..]].concat().into();
+        Slot { data, holds: Holds::Prefix, uses: AtomicU8::default(), ..*self }
     }
 
     fn prefix_bytes(&self) -> usize {
@@ -196,6 +201,7 @@ impl Shard {
 
     fn add(&mut self, slot: Slot) {
         self.bytes += slot.bytes();
+        self.prefix_bytes += slot.prefix_bytes();
         let position = u32::try_from(self.slots.len()).expect("a shard holds only a few MiB");
         let hash = widened(slot.hash);
         if self.slots.len() == self.slots.capacity() {
@@ -298,17 +304,13 @@ impl RowCache {
         })
     }
 
-    /// Returns whether [`RowCache::get`] would find the row.
-    pub fn has_whole(&self, key: HashedKey) -> bool {
-        self.with_slot(key, |slot| slot.holds != Holds::Prefix) == Some(true)
+    /// Returns whether the cache has `part` of the row.
+    pub fn has(&self, key: HashedKey, part: Part) -> bool {
+        self.with_slot(key, |slot| part == Part::Prefix || slot.holds != Holds::Prefix)
+            == Some(true)
     }
 
-    /// Returns whether the cache has the row's prefix, and a write probably needs no more.
-    pub fn serves_overwrite(&self, key: HashedKey) -> bool {
-        self.demand.keeps_prefixes() && self.with_slot(key, |_| ()).is_some()
-    }
-
-    /// Records that a write had to read a row from the engine.
+    /// Records that a command had to read a row from the engine.
     pub fn note_miss(&self, row: &[u8], value: &[u8], lookup: Lookup) {
         if may_truncate(row, value) {
             self.demand.note(lookup);
@@ -390,6 +392,13 @@ impl RowCache {
             .iter()
             .for_each(|shard| shard.write().shrink_to(self.shard_bytes_max(), &self.demand));
         self.replace(key, Some(Slot { data, ..slot }));
+    }
+
+    /// Caches the prefix of a large value that has not been read.
+    pub fn insert_prefix(&self, key: HashedKey, prefix: &Portion) {
+        if is_short(key) && !self.has(key, Part::Prefix) {
+            self.replace(key, Some(Slot::new(key, None).with_prefix(&prefix.bytes, prefix.length)));
+        }
     }
 
     /// Replaces the cached version of a row with `slot`, or removes it. Returns what was cached.

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use super::id_index::SharedIdIndex;
 use super::loader::{Loads, Missed};
 use super::pace::Pace;
+use super::portion::{Part, Portion, VisitPortion};
 
 /// An error from the store. It is never sent to a client. `Io`, `Engine` and `Damaged` stop the
 /// node.
@@ -29,7 +30,7 @@ pub enum StoreError {
     /// it may block.
     #[error("the row is not in memory")]
     NotInMemory,
-    /// The scan would first have to sort a memtable, which is slow, and the caller disallowed that.
+    /// The read would have to sort a memtable or to wait for the disk, and the caller disallowed that.
     /// The caller should retry on a thread that may block.
     #[error("the store would have to wait")]
     WouldWait,
@@ -81,8 +82,20 @@ pub trait Rows {
 
     /// If the engine's reads are slow, makes later reads of single rows fail with
     /// [`StoreError::NotInMemory`] unless `loads` has the row. The caller must then end its read
-    /// with [`Rows::load_missed`]. This is a hint that an implementation may ignore.
+    /// with [`Rows::load_missed`]. Other reads that wait for the disk fail with
+    /// [`StoreError::WouldWait`]. This is a hint that an implementation may ignore.
     fn defer_slow_reads(&self, _loads: &Loads) {}
+
+    /// Makes later reads fail with [`StoreError::NotInMemory`] once they have read so much from the
+    /// disk, or for so long, that they need a long-lived view.
+    #[doc(hidden)]
+    fn limit_disk_reads(&self) {}
+
+    /// Returns whether a log entry has been applied since this short-lived view was taken.
+    #[doc(hidden)]
+    fn is_outdated(&self) -> bool {
+        false
+    }
 
     /// Starts to load the rows that were read or touched since [`Rows::defer_slow_reads`] and are
     /// not in memory, and adds that load to `loads`.
@@ -119,6 +132,21 @@ pub trait Rows {
         visit: &mut dyn FnMut(&[u8], Option<&Bytes>) -> bool,
     ) -> Result<(), StoreError> {
         self.scan(first, end, reverse, &mut |row, value| visit(row, Some(value)))
+    }
+
+    /// Like [`Rows::scan_with_removed`], but reads only `part` of each value.
+    #[doc(hidden)]
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        _part: Part,
+        visit: &mut VisitPortion,
+    ) -> Result<(), StoreError> {
+        self.scan_with_removed(first, end, reverse, &mut |row, value| {
+            visit(row, value.cloned().map(Portion::whole).as_ref())
+        })
     }
 }
 
@@ -186,6 +214,12 @@ pub trait RowsMut: Rows {
     /// the caller then fills again.
     fn id_index(&self) -> SharedIdIndex {
         SharedIdIndex::default()
+    }
+    /// Returns whether the changes only serve to load rows, and will be discarded. They must then
+    /// leave the indexes and caches in memory alone.
+    #[doc(hidden)]
+    fn is_speculative(&self) -> bool {
+        false
     }
     /// Discards all rows with the key prefix `space` in constant time. They must never be read or
     /// written again. The store deletes them in the background.

@@ -10,10 +10,10 @@ use parking_lot::{Mutex, RwLock};
 use super::cache_watch::CacheWatch;
 use super::control_file::{ControlState, RebuildProgress};
 use super::disk_budget::DiskBudget;
-use super::engine::checksum::verify_checksum;
+use super::engine::checksum::verify_portion;
 use super::engine::watchdog::Calls;
 use super::engine::{Engine, EngineRows};
-use super::engine_reads::{EngineReads, without_preemption};
+use super::engine_reads::{EngineReads, duration_of_lookup};
 use super::flush::FlushProgress;
 use super::flush::state::Flusher;
 use super::id_index::SharedIdIndex;
@@ -22,6 +22,8 @@ use super::memtable::Memtables;
 use super::memtable::changes::{ChangeRef, HashedKey, hash_of};
 use super::memtable::usage::{MemtableUsage, UsageCounters};
 use super::options::StoreOptions;
+use super::portion::{Part, Portion};
+use super::prefix_demand::{Lookup, VALUE_PREFIX_BYTES};
 use super::row_cache::RowCache;
 use super::rows::{RowList, StoreError};
 use super::small_file::{SmallFile, is_full_disk};
@@ -64,29 +66,8 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Returns the current value of a row, and caches it if it came from the engine.
-    pub fn get(&self, memtables: &Memtables, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        match self.get_from_memory(memtables, row) {
-            Err(StoreError::NotInMemory) => {
-                let value = self.get_from_engine(row)?;
-                self.cache_row(row, value.as_ref());
-                Ok(value)
-            }
-            known => known,
-        }
-    }
-
     /// Returns the current value of a row, or [`StoreError::NotInMemory`] if the row would have to
     /// be read from the storage engine.
-    pub fn get_from_memory(
-        &self,
-        memtables: &Memtables,
-        row: &[u8],
-    ) -> Result<Option<Bytes>, StoreError> {
-        self.get_hashed(memtables, HashedKey::new(row))
-    }
-
-    /// Like [`Shared::get_from_memory`], for a key that is already hashed.
     pub fn get_hashed(
         &self,
         memtables: &Memtables,
@@ -132,6 +113,19 @@ impl Shared {
         self.cache.as_ref().and_then(|cache| cache.get(key))
     }
 
+    /// Looks up `part` of a row in the row cache. Returns `None` on a miss.
+    pub fn cached_part(&self, key: HashedKey, part: Part) -> Option<Option<Portion>> {
+        if part == Part::Whole {
+            return Some(self.cached(key)?.map(Portion::whole));
+        }
+        let mut found = None;
+        self.cache.as_ref()?.peek_prefix(key, &mut |start, length| {
+            let bytes = Bytes::copy_from_slice(&start[..length.min(VALUE_PREFIX_BYTES)]);
+            found = Some(Portion { bytes, length });
+        })?;
+        Some(found)
+    }
+
     /// Like [`Shared::get_hashed`], for [`super::Rows::peek_prefix`].
     pub fn peek_prefix(
         &self,
@@ -148,28 +142,18 @@ impl Shared {
             .ok_or(StoreError::NotInMemory)
     }
 
-    /// Returns whether a row would have to be read from the engine.
-    pub fn is_missing(&self, memtables: &Memtables, row: &[u8]) -> bool {
+    /// Returns whether `part` of a row would have to be read from the engine.
+    pub fn is_missing(&self, memtables: &Memtables, row: &[u8], part: Part) -> bool {
         let key = HashedKey::new(row);
         memtables.ready
             && memtables.peek(key, |_| ()).is_none()
-            && !self.cache.as_ref().is_some_and(|cache| cache.has_whole(key))
+            && !self.cache.as_ref().is_some_and(|cache| cache.has(key, part))
     }
 
-    /// Like [`Shared::is_missing`], but a cached prefix suffices while most writes need no more.
-    pub fn is_missing_for_write(&self, memtables: &Memtables, row: &[u8]) -> bool {
-        let has_prefix = |cache: &RowCache| cache.serves_overwrite(HashedKey::new(row));
-        self.is_missing(memtables, row) && !self.cache.as_ref().is_some_and(has_prefix)
-    }
-
-    /// Reads a row from the engine and verifies its checksum. Corruption is recorded.
-    pub fn get_from_engine(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.record_corruption(self.read_engine(row))
-    }
-
-    /// Like [`Shared::get_from_engine`], but does not record corruption.
-    pub fn read_engine(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.read_from(&*self.engine, row)
+    /// Reads `part` of a row from the engine, and verifies it. The caller must not hold the `memtables`
+    /// lock, and must record any corruption.
+    pub fn read_engine(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
+        self.read_from(&*self.engine, row, part)
     }
 
     /// Like [`Shared::read_engine`], for the engine or a snapshot of it.
@@ -177,21 +161,39 @@ impl Shared {
         &self,
         engine: &dyn EngineRows,
         row: &[u8],
-    ) -> Result<Option<Bytes>, StoreError> {
+        part: Part,
+    ) -> Result<Option<Portion>, StoreError> {
         let began = Instant::now();
         crate::planted::delay_read_if_planted(row);
-        let stored = engine.get(row)?;
-        let took = without_preemption(began.elapsed());
-        let value = stored.map(|stored| verify_checksum(row, &stored)).transpose()?;
-        self.engine_reads.record(took, value.as_ref().map(Bytes::len));
+        let (stored, took) = (engine.get_part(row, part)?, began.elapsed());
+        let value = stored.map(|stored| verify_portion(row, &stored)).transpose()?;
+        let bytes = value.as_ref().map(|value| value.bytes.len());
+        self.engine_reads.record(duration_of_lookup(took, bytes.unwrap_or(0)), bytes);
         Ok(value)
     }
 
-    /// Caches the current value of a row that has been read. The caller must hold the `memtables` lock.
-    pub fn cache_row(&self, row: &[u8], value: Option<&Bytes>) {
-        if let Some(cache) = &self.cache {
-            cache.insert_read(HashedKey::new(row), value);
+    /// Caches what a read of `part` has found in the engine, unless one of `memtables` has the row by now.
+    /// No change of the row may have been flushed since that read.
+    pub fn cache_row(
+        &self,
+        memtables: &Memtables,
+        row: &[u8],
+        part: Part,
+        value: Option<&Portion>,
+    ) {
+        let key = HashedKey::new(row);
+        let Some(cache) = self.cache.as_ref().filter(|_| memtables.peek(key, |_| ()).is_none())
+        else {
+            return;
+        };
+        match value {
+            Some(prefix) if !prefix.has(Part::Whole) => return cache.insert_prefix(key, prefix),
+            Some(value) if part == Part::Prefix => {
+                cache.note_miss(row, &value.bytes, Lookup::Overwrite)
+            }
+            _ => {}
         }
+        cache.insert_read(key, value.map(|value| &value.bytes));
     }
 
     /// Caches the values of several rows. The caller must hold the `memtables` lock.

@@ -125,6 +125,47 @@ fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
     assert_eq!(wire.ask("DBSIZE"), count, "the write found its keys");
 }
 
+/// Each read of a cold key takes two seconds.
+#[test]
+fn a_cold_script_is_loaded_ahead_and_delays_no_other_write() {
+    run_alone();
+    let mut cluster = Cluster::single_node();
+    assert_eq!(
+        Wire::to_master(&cluster).ask("MSET a-cold 1 b-cold 1 c-cold 1 d-cold 1"),
+        Reply::OK
+    );
+    cluster.stop_all();
+    cluster.plant("ARAKOON_PLANTED_SLOW_READ", "-cold");
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut wire = Wire::to_master(&cluster);
+    // This read shows the node that its disk is slow.
+    assert_eq!(wire.ask("GET a-cold"), Reply::bulk("1"));
+    let mut cold = wire.another(&cluster);
+    // A write waits only half a second for a disk without progress, and a busy machine can take longer.
+    let was_overtaken = ["b-cold", "c-cold", "d-cold"].iter().any(|key| {
+        cold.send(&format!("EVAL return(redis.call(ARGV[1],ARGV[2])) 0 incr {key}"));
+        let began = Instant::now();
+        while began.elapsed().as_millis() < 200 {
+            assert_eq!(wire.ask("SET hot 1"), Reply::OK);
+        }
+        let took = began.elapsed();
+        assert_eq!(cold.reply(), Reply::Integer(2));
+        took.as_secs() < 1
+    });
+    assert!(was_overtaken, "the other writes have waited for the script's key");
+
+    // A write whose client is gone is overtaken no more.
+    let Reply::Integer(id) = cold.ask("CLIENT ID") else { panic!("an id is a number") };
+    let began = Instant::now();
+    cold.send("MSET e-cold 1 hot old");
+    while !format!("{:?}", wire.ask(&format!("CLIENT LIST ID {id}"))).contains("cmd=mset") {
+        assert!(began.elapsed() < test_support::wait_timeout(), "the write does not arrive");
+    }
+    assert_eq!(wire.ask(&format!("CLIENT KILL ID {id}")), Reply::Integer(1));
+    assert_eq!(wire.ask("SET hot new GET"), Reply::bulk("old"));
+}
+
 #[test]
 fn many_long_reads_are_queued_instead_of_refused() {
     run_alone();

@@ -59,6 +59,7 @@ pub struct Applier {
     /// What remains to be applied until the users are complete, if anything.
     users_needed: Option<UsersNeeded>,
     times_items: bool,
+    refills_eviction: bool,
 }
 
 impl Applier {
@@ -74,6 +75,7 @@ impl Applier {
             users,
             users_needed: None,
             times_items: false,
+            refills_eviction: true,
             counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
             on_node_event: None,
@@ -86,6 +88,11 @@ impl Applier {
     /// Measures from now on how long each item takes that a client waits for.
     pub(in crate::node) fn time_items(&mut self) {
         self.times_items = true;
+    }
+
+    /// Sets whether each entry is followed by eviction's scan for keys, which may wait for the disk.
+    pub(in crate::node) fn set_refills_eviction(&mut self, refills: bool) {
+        self.refills_eviction = refills;
     }
 
     /// Enables keyspace notifications for entries after `replayed_until`. The classes in
@@ -345,7 +352,7 @@ impl Applier {
             if snapshot_requested {
                 frozen.extend(self.freeze(entry.position()));
             }
-            if self.counts.eviction.is_on() {
+            if self.refills_eviction && self.counts.eviction.is_on() {
                 self.counts.eviction.refill(&self.store.read())?;
             }
         }

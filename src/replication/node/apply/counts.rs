@@ -26,7 +26,7 @@ pub struct AppliedCounts {
     pub(super) expired_keys: AtomicU64,
     pub(super) expired_fields: AtomicU64,
     pub(super) evicted_keys: AtomicU64,
-    pub(super) eviction: Arc<Eviction>,
+    pub(in crate::node) eviction: Arc<Eviction>,
     pub(super) changes: AtomicU64,
     pub(super) events: Mutex<EventClasses>,
     pub(super) is_unconfirmed: AtomicBool,

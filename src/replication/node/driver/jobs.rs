@@ -60,9 +60,7 @@ impl Driver {
         {
             self.repayment.progress_us = self.now_us;
         }
-        let is_running = self.lead.is_some()
-            && !self.stopping()
-            && !self.pauses_writes()
+        let is_running = self.takes_writes()
             && self.now_us < self.repayment.progress_us + STALLED_US
             // Below version 5, no job runs while one of them must pause.
             && (self.cluster_version() >= V5 || self.nodes_without_room(environment).is_empty());
@@ -102,16 +100,21 @@ impl Driver {
         };
         let late_ms =
             self.stamp_ms().checked_sub(due_ms).or((hurries && has_orders).then_some(0))?;
+        let keys_max = self.clock_entries.expired_keys_max();
+        match has_orders && (hurries || only_deletes) {
+            true => batch::encode_jobs(items, JobOrder { keys_max, hurries, only_deletes }),
+            false => batch::encode_clock(items, keys_max),
+        }
+        // Several entries for a debt are in flight, so the present state says nothing about the next.
+        if !hurries && !environment.has_loaded_jobs(items, self.stamp_ms()) {
+            items.clear();
+            return None;
+        }
         if environment.stalls_writes() {
             self.clock_entries.note_load(self.now_us);
             if jobs.adds_data && !only_deletes {
                 environment.note_writes_proposed();
             }
-        }
-        let keys_max = self.clock_entries.expired_keys_max();
-        match has_orders && (hurries || only_deletes) {
-            true => batch::encode_jobs(items, JobOrder { keys_max, hurries, only_deletes }),
-            false => batch::encode_clock(items, keys_max),
         }
         let index = self.replica.last().index.next();
         self.clock_entries.proposed(index, late_ms, &self.applied, self.now_us);

@@ -79,6 +79,11 @@ impl Driver {
         while !self.stopping() && self.propose_own(admits_writes, environment) {}
     }
 
+    /// Returns whether this node leads, and is neither stopping nor handing over.
+    pub(in crate::node) fn takes_writes(&self) -> bool {
+        self.lead.is_some() && !self.stopping() && !self.pauses_writes()
+    }
+
     /// Adds the keys that the next entry may evict to its payload.
     fn with_victims(&self, payload: Bytes, demand: Demand) -> Bytes {
         let index = self.replica.last().index.next();

@@ -75,6 +75,13 @@ impl Choice {
         self.meta.maxmemory.policy == meta.maxmemory.policy
     }
 
+    /// Returns whether the policy and the spaces of the databases are those of `meta`.
+    pub fn has_layout_of(&self, meta: &Meta) -> bool {
+        let [own, other] =
+            [&self.meta, meta].map(|meta| meta.databases.iter().map(|database| database.space));
+        self.has_policy_of(meta) && own.eq(other)
+    }
+
     /// Takes in the entry at `index`, which has left the keyspace with `meta`.
     pub fn applied(&mut self, index: u64, meta: Meta, effects: &Effects, usage: Option<&Usage>) {
         for KeySize { space, key, bytes, is_use, .. } in &effects.sizes {
@@ -134,7 +141,8 @@ impl Choice {
         for Sample { db, key, bytes, version } in samples {
             let space = self.meta.databases[db.into()].space;
             let id = id_of(space, &key);
-            if !self.pool.contains(id) {
+            // A newer key arrives with the effects of its entry.
+            if !self.pool.contains(id) && version.index <= self.index {
                 let written_ms = (usage.filter(|usage| !usage.has(id)))
                     .map_or(0, |it| it.time_of(version.index, (self.index, self.meta.clock_ms)));
                 let candidate = Candidate { space, key, bytes, written_ms };

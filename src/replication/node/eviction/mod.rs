@@ -266,15 +266,31 @@ impl Eviction {
     /// Scans further keys for the pool, if it needs any. `rows` must be the state of the last call
     /// of [`Eviction::applied`].
     pub fn refill(&self, rows: &dyn Rows) -> Result<(), StoreError> {
-        let next = self.state.lock().choice.as_mut().and_then(Choice::next_scan);
-        let Some((meta, mut hand, count)) = next else { return Ok(()) };
+        self.refill_some(rows, usize::MAX)
+    }
+
+    fn next_scan(&self) -> Option<(Meta, Bytes, usize)> {
+        self.state.lock().choice.as_mut()?.next_scan()
+    }
+
+    pub(super) fn needs_refill(&self) -> bool {
+        self.is_on() && self.next_scan().is_some()
+    }
+
+    /// Like [`Eviction::refill`], but `rows` may have a slightly different state. A key that is gone by
+    /// then leaves the pool when it is named.
+    pub(super) fn refill_some(&self, rows: &dyn Rows, keys_max: usize) -> Result<(), StoreError> {
+        let Some((meta, mut hand, count)) = self.next_scan() else { return Ok(()) };
+        let count = count.min(keys_max);
         // The driver must not wait for a scan, so the lock is not held.
         let mut samples = sample_keys(rows, &meta, &mut hand, count)?;
         let has_ended_pass = hand.is_empty();
         if has_ended_pass {
             samples.extend(sample_keys(rows, &meta, &mut hand, count - samples.len())?);
         }
-        if let Some(choice) = &mut self.state.lock().choice {
+        if let Some(choice) = &mut self.state.lock().choice
+            && choice.has_layout_of(&meta)
+        {
             choice.scanned(samples, hand, has_ended_pass, ranking(&self.usage.read()));
         }
         Ok(())

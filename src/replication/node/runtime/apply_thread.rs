@@ -4,23 +4,24 @@
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use super::prefetch::load_keys;
+use super::entry_loads::EntryLoads;
 use super::report::timed;
 use super::shared::{SnapshotWork, StoreJob, ThreadContext};
 use crate::node::apply::Applier;
 use crate::node::environment::{Applied, ApplyJob, Input};
 use crate::node::message::SnapshotId;
+use crate::store::DiskWaits;
 
 /// Runs the jobs in order until the queue is closed.
 pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
     context.apply_time.watch_this_thread();
-    let mut jobs = Vec::new();
+    let (mut jobs, mut loads) = (Vec::new(), EntryLoads::default());
     while context.store_jobs.take(&mut jobs) {
-        let (mut rest, mut loaded) = (jobs.drain(..), 0);
+        let mut rest = jobs.drain(..);
         while let Some(job) = rest.next() {
             let done = match job {
                 StoreJob::Apply(job, queued) => {
-                    apply(&mut applier, job, queued, rest.as_slice(), &mut loaded, context)
+                    apply(&mut applier, job, queued, rest.as_slice(), &mut loads, context)
                 }
                 StoreJob::Install(name) => install(&mut applier, name, context),
                 StoreJob::Freeze(position) => {
@@ -38,35 +39,39 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
     }
 }
 
-/// Applies `job`, behind which `later` waits. The keys of the next `loaded` entries are in memory.
+/// Applies `job`, behind which `later` waits.
 fn apply(
     applier: &mut Applier,
     job: ApplyJob,
     queued: Instant,
     later: &[StoreJob],
-    loaded: &mut usize,
+    loads: &mut EntryLoads,
     context: &ThreadContext,
 ) -> Result<(), String> {
     let mut entries = job.entries.into_iter();
-    while let Some((entry, waiters)) = entries.next() {
-        if *loaded == 0 && context.store.loads_in_background() {
+    while let Some(next) = entries.next() {
+        let (is_cold, waits) = (context.load_ahead.is_on(), DiskWaits::of_thread());
+        applier.set_refills_eviction(!is_cold || context.load_ahead.take_refill_failure());
+        if is_cold {
             let later = later.iter().flat_map(|job| match job {
                 StoreJob::Apply(job, _) => &job.entries[..],
                 _ => &[],
             });
-            let next = entries.as_slice().iter().chain(later).map(|(entry, _)| entry);
             let began = Instant::now();
-            *loaded = load_keys(&context.store, std::iter::once(&entry).chain(next));
+            loads.load(&context.load_ahead, &next, entries.as_slice().iter().chain(later));
             context.applying_us.fetch_add(began.elapsed().as_micros() as u64, Ordering::Relaxed);
         }
-        *loaded = loaded.saturating_sub(1);
         let (began, before) = (Instant::now(), applier.applied());
-        let (has_clients, memtables) = (!waiters.is_empty(), context.store.unflushed());
-        let one = ApplyJob { entries: vec![(entry, waiters)] };
+        let (has_clients, memtables) = (!next.1.is_empty(), context.store.unflushed());
+        let one = ApplyJob { entries: vec![next] };
         let applied = timed("slow apply", || applier.apply(one));
         let (after, took_us) = (applier.applied(), began.elapsed().as_micros() as u64);
         context.large_entry.applied(after.index.0, memtables, context.store.unflushed());
         context.applying_us.fetch_add(took_us, Ordering::Relaxed);
+        if is_cold {
+            context.load_ahead.note_missed(waits.since().time);
+            context.load_ahead.refill_eviction();
+        }
         if has_clients {
             context.timings.apply_queue.add((began - queued).as_micros() as u64);
             context.timings.apply.add(took_us);

@@ -6,7 +6,8 @@
 //! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Compacted` |
 //! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled` |
 //! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
-//! | load | 16 threads that read rows from a slow disk for clients and the apply thread | the store's queue | |
+//! | load | 16 threads that read rows from a slow disk | the store's queue | |
+//! | load-ahead | 16 threads that execute cold writes speculatively | their own queue | `Submission` |
 //! | snapshot | writes snapshots | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine, and merges sled's runs | a timer | |
 //! | housekeeping | prepares log segments and keeps the account of disk space | a timer | `DiskSpace`, `LogFull` |
@@ -21,13 +22,13 @@ mod apply_thread;
 mod backup_hold;
 mod check_thread;
 mod engine_watch;
+mod entry_loads;
 mod flush;
 mod housekeeping;
 mod job_queue;
 mod large_entry;
 mod log_thread;
 mod outbox;
-mod prefetch;
 mod processor_time;
 mod read_thread;
 mod report;
@@ -68,6 +69,7 @@ use crate::node::environment::Input;
 use crate::node::event::EventListener;
 use crate::node::handle::Handle;
 use crate::node::inbox::Inbox;
+use crate::node::load_ahead::{self, LoadAhead};
 use crate::node::refusal::Refusal;
 use crate::node::startup::OpenedNode;
 use crate::paxos::{Incarnation, Index, Membership, NodeId};
@@ -171,6 +173,8 @@ impl Node {
         let has_store = !start.membership.own().is_witness();
         let on_sync = dependencies.on_log_sync.clone();
         let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), on_sync, keep_bytes);
+        let applying_us = Arc::<AtomicU64>::default();
+        let loader = LoadAhead::new(store.clone(), counts.eviction.clone(), applying_us.clone());
         let context = ThreadContext {
             inbox,
             timings: log_writer.timings.clone(),
@@ -181,7 +185,8 @@ impl Node {
             stopping: Arc::default(),
             applied_is_awaited: Arc::new(AtomicBool::new(true)),
             apply_time: Arc::default(),
-            applying_us: Arc::default(),
+            applying_us,
+            load_ahead: Arc::new(loader),
             snapshot_delay_us: Arc::default(),
             log_durable,
             large_entry: Arc::default(),
@@ -192,7 +197,7 @@ impl Node {
         };
         let handle = Handle::new(context.inbox.clone(), store, Arc::new(clock::boot_us))
             .with_counts(counts)
-            .with_runtime(context.timings.clone(), reader.clone());
+            .with_runtime(context.timings.clone(), reader.clone(), context.load_ahead.clone());
         let outbox_mutex = Arc::new(parking_lot::Mutex::new(dependencies.outbox));
         let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
             dependencies;
@@ -215,6 +220,10 @@ impl Node {
         spawn("check", Box::new(move || check_thread::run(check, &node, &shared)))?;
         let (shared, outbox) = (context.clone(), outbox_mutex.clone());
         spawn("read", Box::new(move || read_thread::run(&reader, &shared, &outbox)))?;
+        for _ in 0..load_ahead::THREADS {
+            let loader = context.load_ahead.clone();
+            spawn("load-ahead", Box::new(move || loader.serve()))?;
+        }
         for _ in 0..LOAD_THREADS {
             let store = context.store.clone();
             spawn("load", Box::new(move || store.serve_loads()))?;
@@ -253,6 +262,7 @@ impl Node {
             master_changed: dependencies.master_changed,
             membership: start.membership.clone(),
             members_changed: dependencies.members_changed,
+            jobs_load: None,
         };
         let driver = runtime.spawn(async move {
             run_driver(Driver::new(start).with_debtors(debtors), &mut environment).await
@@ -290,6 +300,7 @@ impl Node {
         self.context.store_jobs.close();
         self.context.read_jobs.close();
         self.context.snapshot_work.close();
+        self.context.load_ahead.close();
         self.context.store.stop_loading();
         for worker in self.workers {
             worker.thread().unpark();
@@ -309,6 +320,7 @@ impl Node {
 async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ended {
     let mut inputs = Vec::new();
     let ended = drive(driver, &mut inputs, environment).await;
+    environment.context.load_ahead.close();
     // Refuse the client writes that are still in the inbox, which is safe because they were never
     // proposed. The closed inbox drops any that arrive later.
     environment.context.inbox.close();
@@ -333,7 +345,9 @@ async fn drive(
     soon.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let inbox = environment.context.inbox.clone();
     loop {
-        driver.step(clock::boot_us(), inputs.drain(..), environment);
+        let now_us = clock::boot_us();
+        driver.step(now_us, inputs.drain(..), environment);
+        environment.context.load_ahead.release_overdue(now_us, driver.takes_writes());
         environment.context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
         if let Some(above) = driver.outlived() {
             return Ended::Superseded(above);

@@ -12,6 +12,7 @@ use super::report::Fatal;
 use super::space_account::SpaceAccount;
 use crate::node::environment::{ApplyJob, ReadPurpose};
 use crate::node::inbox::Inbox;
+use crate::node::load_ahead::LoadAhead;
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotSize};
 use crate::node::timings::Timings;
@@ -61,7 +62,7 @@ pub(super) struct ThreadContext {
     /// woken when it does.
     pub(super) applied_is_awaited: Arc<AtomicBool>,
     pub(super) apply_time: Arc<ProcessorTime>,
-    /// The time that the apply thread has spent on entries, including its waits for their rows.
+    /// The time that the apply thread has spent on entries, including all waits for their rows.
     pub(super) applying_us: Arc<AtomicU64>,
     /// The delay between entries with which the snapshot in progress keeps up with the log.
     pub(super) snapshot_delay_us: Arc<AtomicU64>,
@@ -71,6 +72,7 @@ pub(super) struct ThreadContext {
     /// entries can be applied.
     pub(super) log_durable: Arc<AtomicU64>,
     pub(super) store: Store,
+    pub(super) load_ahead: Arc<LoadAhead>,
     pub(super) large_entry: Arc<LargeEntry>,
     pub(super) snapshots: SnapshotDirectory,
     pub(super) space: SpaceAccount,

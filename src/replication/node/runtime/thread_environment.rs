@@ -3,17 +3,21 @@
 
 use std::cell::Cell;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use bytes::Bytes;
 
 use super::MembersListener;
 use super::flush::{stall_delay, write_delay};
 use super::outbox::Outbox;
 use super::shared::{ReadJob, SnapshotWork, StoreJob, ThreadContext};
+use crate::command::batch::Batch;
 use crate::node::clock;
 use crate::node::clock::{DisruptionMarker, PauseDetector};
 use crate::node::environment::{ApplyJob, Environment, ReadPurpose, SnapshotJob};
 use crate::node::event::{EventListener, NodeEvent};
 use crate::node::handle::Handle;
+use crate::node::load_ahead::Origin;
 use crate::node::message::{NodeMessage, SnapshotId};
 use crate::node::snapshot::DataSize;
 use crate::node::status::Status;
@@ -30,6 +34,8 @@ const STORE_STALLED_US: u64 = 10_000_000;
 const OVERFILL_DIVISOR: usize = 4;
 /// The smallest reserve has room for writes of this size.
 const SMALL_WRITE_BYTES: u64 = 1 << 20;
+/// The keys that expire within this time are loaded too, because the entry gets a later timestamp.
+const LOADED_AHEAD_MS: u64 = 10;
 
 /// The driver's `Environment` in a real node, as opposed to a simulated one.
 pub(super) struct ThreadEnvironment {
@@ -55,6 +61,8 @@ pub(super) struct ThreadEnvironment {
     /// The value that was last passed to `members_changed`.
     pub(super) membership: Arc<Membership>,
     pub(super) members_changed: MembersListener,
+    /// Whether the load for the next clock entry has ended, if there is one.
+    pub(super) jobs_load: Option<Arc<AtomicBool>>,
 }
 
 impl ThreadEnvironment {
@@ -173,6 +181,24 @@ impl Environment for ThreadEnvironment {
 
     fn disk_needed_bytes(&self) -> u64 {
         self.context.space.latest().resuming_bytes()
+    }
+
+    fn has_loaded_jobs(&mut self, item: &[u8], stamp_ms: u64) -> bool {
+        let ThreadContext { load_ahead, inbox, .. } = &self.context;
+        if self.jobs_load.is_none() && load_ahead.is_on() {
+            let batch =
+                Batch::unsealed(stamp_ms + LOADED_AHEAD_MS, Bytes::copy_from_slice(item), 1);
+            if let Some(admitted) = load_ahead.admit(batch, 0, Origin::Clock) {
+                let (has_ended, inbox) =
+                    (self.jobs_load.insert(Arc::default()).clone(), inbox.clone());
+                admitted.load(move || {
+                    has_ended.store(true, Ordering::SeqCst);
+                    inbox.interrupt();
+                });
+            }
+        }
+        self.jobs_load.take_if(|has_ended| has_ended.load(Ordering::SeqCst));
+        self.jobs_load.is_none()
     }
 
     fn data_size(&self) -> Option<DataSize> {

@@ -34,6 +34,10 @@ pub trait Backend: Send + Sync {
     /// the views of other reads hold too much memory, and the caller decides whether to keep waiting.
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
+    /// Submits the writes that still wait for their rows, so that no later write overtakes them.
+    #[doc(hidden)]
+    fn release_writes(&self) {}
+
     /// Returns a directory for temporary files, and the space that must stay free on its disk.
     fn scratch_space(&self) -> (PathBuf, u64) {
         (std::env::temp_dir(), 0)

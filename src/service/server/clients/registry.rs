@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
 use super::tally::{Event, Harm, Tally, UNANSWERED};
 use crate::client_memory::{Account, Budget, Limit, Signal};
+use crate::node::Loading;
 use crate::server::clients::announced::AnnouncedBytes;
 
 pub(in crate::server) const REFUSED: Event = ("the node has reached `maxclients`", Harm::Always);
@@ -60,6 +61,7 @@ pub struct Client {
     is_tool: AtomicBool,
     /// Why the node closes the connection against the client's will.
     loss: OnceLock<Event>,
+    loading: Mutex<Loading>,
     has_stalled_on_output: AtomicBool,
     memory: Account,
     counts: Arc<Counts>,
@@ -111,9 +113,25 @@ impl Client {
 
     /// Records that the connection ends during a request, unless the node has asked for that.
     pub(in crate::server) fn note_unanswered(&self) {
+        self.release_writes();
         if !self.must_finish() {
             self.note_loss(UNANSWERED);
         }
+    }
+
+    /// Records that the client's writes wait for their rows.
+    pub(in crate::server) fn set_loading(&self, loading: Loading) {
+        *self.loading.lock() = loading;
+        if self.is_killed() {
+            self.release_writes();
+        }
+    }
+
+    /// Submits those writes at once. A client that has lost its connection may send newer ones on
+    /// another, which must not overtake them.
+    fn release_writes(&self) {
+        let loading = std::mem::take(&mut *self.loading.lock());
+        loading.end();
     }
 
     pub(super) fn loss(&self) -> Option<Event> {
@@ -192,6 +210,7 @@ impl Client {
     /// Closes the connection immediately, and drops pending replies.
     pub fn kill(&self) {
         self.leave(KILL);
+        self.release_writes();
     }
 
     fn leave(&self, how: u8) {
@@ -417,6 +436,7 @@ impl ClientRegistry {
             is_from_node: AtomicBool::new(false),
             is_tool: AtomicBool::new(false),
             loss: OnceLock::new(),
+            loading: Mutex::default(),
             has_stalled_on_output: AtomicBool::new(false),
             last_used_ms: AtomicU64::new(coarse_ms()),
 

@@ -153,11 +153,12 @@ impl NodeBackend {
         thread: usize,
         to: oneshot::Sender<node::Outcome>,
         permit: Option<Permit>,
+        was_loaded: bool,
     ) {
         // Wake the consensus loop immediately if this submission holds a permit, instead of
         // batching the wakeup. Other list pushes or pops are waiting for the permit, and the
-        // submission may come from another thread.
-        let is_urgent = permit.is_some();
+        // submission may come from another thread, as one that was loaded ahead does.
+        let is_urgent = permit.is_some() || was_loaded;
         let outcomes = self.services.outcomes.clone();
         let respond = Box::new(move |outcome| {
             outcomes.send(thread, to, outcome);
@@ -169,6 +170,14 @@ impl NodeBackend {
         }
         self.handle.submit_quietly(submission);
         self.services.outcomes.note_submitted(thread);
+    }
+
+    /// See [`Handle::load_ahead`].
+    pub(in crate::server) fn load_ahead(
+        &self,
+        submission: &ClientSubmission,
+    ) -> Option<node::ColdBatch<'_>> {
+        self.handle.load_ahead(&submission.items, submission.count)
     }
 
     /// Submits writes to the consensus loop. `respond` runs on the thread that determines the
@@ -203,6 +212,10 @@ impl Backend for NodeBackend {
         };
         read(&view);
         Ok(view.applied())
+    }
+
+    fn release_writes(&self) {
+        self.handle.release_loading_writes();
     }
 
     fn scratch_space(&self) -> (PathBuf, u64) {

@@ -99,15 +99,24 @@ impl SessionHandler {
             Step::Long => connection::Step::Long,
             Step::Submit(submission) => {
                 let (to, outcome) = oneshot::channel();
-                let thread = self.thread;
-                match self.session.access() {
-                    None => self.backend.submit(submission, thread, to, None),
+                let (thread, access) = (self.thread, self.session.access());
+                // A load precedes the phase, because the writes of other phases would wait for it.
+                let cold = self.backend.load_ahead(&submission);
+                let was_loaded = cold.is_some();
+                let submit = move |backend: &Arc<NodeBackend>, shared: &Shared| match access {
+                    None => backend.submit(submission, thread, to, None, was_loaded),
                     Some(access) => {
-                        let backend = self.backend.clone();
-                        self.shared.blocked.phases.enter(access, move |permit| {
-                            backend.submit(submission, thread, to, Some(permit));
+                        let backend = backend.clone();
+                        shared.blocked.phases.enter(access, move |permit| {
+                            backend.submit(submission, thread, to, Some(permit), was_loaded);
                         });
                     }
+                };
+                if let Some(cold) = cold {
+                    let (backend, shared) = (self.backend.clone(), self.shared.clone());
+                    self.client.set_loading(cold.load(move || submit(&backend, &shared)));
+                } else {
+                    submit(&self.backend, &self.shared);
                 }
                 connection::Step::Wait(Ticket::Outcome(outcome))
             }

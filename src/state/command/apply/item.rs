@@ -63,7 +63,7 @@ impl Applying<'_> {
     }
 
     /// Adopts what the log records about the item.
-    fn begin(&mut self, next: &NextItem) -> Result<(), ApplyError> {
+    pub(super) fn begin(&mut self, next: &NextItem) -> Result<(), ApplyError> {
         self.update_feeds_for(&next.item)?;
         self.level = next.level;
         self.scripts.seed.set(next.script_seed);

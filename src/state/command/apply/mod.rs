@@ -20,6 +20,7 @@ mod once;
 mod planted;
 mod rights;
 mod rounds;
+pub mod speculation;
 mod stopwatch;
 mod tentative;
 mod trace;

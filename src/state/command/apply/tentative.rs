@@ -25,7 +25,7 @@ use crate::planted::{Bug, plants};
 
 /// The quota of one tentative item. More work than this would cost more on all nodes than the
 /// round of consensus that it saves.
-const ITEM_QUOTA: Quota = Quota { steps: 2_000, bytes: 1 << 20 };
+pub(super) const ITEM_QUOTA: Quota = Quota { steps: 2_000, bytes: 1 << 20 };
 /// The quota that the tentative items of one pipeline share within an entry.
 const PIPELINE_QUOTA: Quota = Quota { steps: 20_000, bytes: 4 << 20 };
 /// The steps that all tentative items of an entry share. Their rows may be on disk, and every writer

@@ -212,7 +212,7 @@ fn assert_range(view: &View, args: &[Bytes]) -> Outcome {
     }
     let mut expected = expected.into_iter();
     let mut wrong = None;
-    view.search(&range, false, &mut |key, _, _| {
+    view.search_headers(&range, false, &mut |key, _| {
         match expected.next() {
             Some(next) if next == key => (),
             // Either the expected key is missing or the found key is unexpected. The lower of the

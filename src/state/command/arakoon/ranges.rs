@@ -19,6 +19,7 @@ use crate::command::spec::{
 use crate::keyspace::{
     BOUND_BYTES_MAX, KeyRange, Keyspace, Metering, RANGE_DELETIONS_MAX, Removed, Type, next_key,
 };
+use crate::store::Part;
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -176,7 +177,8 @@ fn list(view: &ReadContext, range: &KeyRange, options: &[Bytes]) -> Outcome {
     if limit == 0 {
         return Ok(Reply::Array(found));
     }
-    view.scan(range, reverse, &mut |key, header, value| {
+    let part = if with_values { Part::Whole } else { Part::Prefix };
+    view.scan_part(range, reverse, part, &mut |key, header, value| {
         if with_values && header.kind == Type::String {
             view.scripts().note_reached(&key);
         }

@@ -235,7 +235,7 @@ impl<'a> RestoreCall<'a> {
 }
 
 fn restore(keyspace: &mut Keyspace, call: RestoreCall) -> Outcome {
-    let old = keyspace.find(call.key)?.map(|old| old.header);
+    let old = keyspace.find_replaced(call.key)?;
     if old.is_some() && !call.replace {
         return Err(Reply::error("BUSYKEY Target key name already exists.").into());
     }

@@ -195,8 +195,8 @@ fn exists(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn type_of(view: &View, args: &[Bytes]) -> Outcome {
-    let stored = view.find(&args[1])?;
-    Ok(Reply::Simple(stored.map_or("none", |stored| stored.header.kind.name()).into()))
+    let header = view.find_header(&args[1])?;
+    Ok(Reply::Simple(header.map_or("none", |header| header.kind.name()).into()))
 }
 
 /// In a database with at most this many keys, RANDOMKEY picks a key by its rank, so that all keys
@@ -221,7 +221,7 @@ fn randomkey(view: &View, _: &[Bytes]) -> Outcome {
     let mut found = None;
     // The scan can end before it has skipped `skip` keys, because the key count includes expired
     // keys and the random starting point may be near the end. The last key seen is then returned.
-    view.search(&range, false, &mut |key, _, _| {
+    view.search_headers(&range, false, &mut |key, _| {
         found = Some(Bytes::copy_from_slice(key));
         skip = skip.wrapping_sub(1);
         skip != u64::MAX
@@ -236,7 +236,7 @@ fn descend_at_random(view: &View, random: &mut Random) -> Result<Option<Bytes>, 
     let mut range = KeyRange::all();
     loop {
         let mut keys = Vec::new();
-        view.search(&range, false, &mut |key, _, _| {
+        view.search_headers(&range, false, &mut |key, _| {
             keys.push(Bytes::copy_from_slice(key));
             keys.len() <= FEW
         })?;
@@ -261,7 +261,7 @@ fn descend_at_random(view: &View, random: &mut Random) -> Result<Option<Bytes>, 
 /// Returns the lowest key of a range, or the highest if `greatest` is true.
 fn first_key(view: &View, range: &KeyRange, greatest: bool) -> Result<Option<Bytes>, ReadError> {
     let mut found = None;
-    view.search(range, greatest, &mut |key, _, _| {
+    view.search_headers(range, greatest, &mut |key, _| {
         found = Some(Bytes::copy_from_slice(key));
         false
     })?;

@@ -148,7 +148,7 @@ fn encoding_of(view: &View, args: &[Bytes]) -> Outcome {
 
 /// Returns `reply` if the key exists, and null otherwise.
 fn constant(view: &View, key: &[u8], reply: Reply) -> Outcome {
-    Ok(view.find(key)?.map_or(Reply::Null, |_| reply))
+    Ok(view.find_header(key)?.map_or(Reply::Null, |_| reply))
 }
 
 fn reference_count(view: &View, args: &[Bytes]) -> Outcome {
@@ -157,14 +157,14 @@ fn reference_count(view: &View, args: &[Bytes]) -> Outcome {
 
 /// Returns the node's answer about the use of a key, or null if the key does not exist.
 fn ask_about_use(view: &View, name: &'static str, key: &Bytes) -> Outcome {
-    let Some(stored) = view.find(key)? else { return Ok(Reply::Null) };
+    let Some(header) = view.find_header(key)? else { return Ok(Reply::Null) };
     let ask = || questions::ask(&[name.into(), view.space().to_string().into(), key.clone()]);
     let answer = view.rules().has_more_questions.then(ask).flatten().unwrap_or(Reply::Integer(0));
     if view.rules().checks_idle_times
         && let Reply::Array(parts) = &answer
         && let [Reply::Integer(idle_s), Reply::Integer(index)] = parts[..]
     {
-        let is_outdated = stored.header.version.index > index as u64;
+        let is_outdated = header.version.index > index as u64;
         let is_outdated = is_outdated && !plants(Bug::IdleTimeIgnoresLaterWrite);
         return Ok(Reply::Integer(if is_outdated { 0 } else { idle_s }));
     }

@@ -143,7 +143,7 @@ fn move_value(
     if from == to {
         return Ok(false);
     }
-    let old = keyspace.find(to)?.map(|old| old.header);
+    let old = keyspace.find_replaced(to)?;
     if old.is_some() && !replace {
         return Ok(false);
     }
@@ -198,7 +198,7 @@ fn copy(keyspace: &mut Keyspace, call: CopyCall) -> Outcome {
     }
     let Some(stored) = keyspace.find(call.from)? else { return Ok(Reply::Integer(0)) };
     keyspace.select(to_db);
-    let old = keyspace.find(call.to)?.map(|old| old.header);
+    let old = keyspace.find_replaced(call.to)?;
     if old.is_some() && !call.replace {
         return Ok(Reply::Integer(0));
     }

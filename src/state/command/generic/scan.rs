@@ -31,6 +31,7 @@ use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, Tip, read_kind};
 use crate::keyspace::{KeyRange, Version, View, after_prefix, next_key};
 use crate::planted::{Bug, plants};
+use crate::store::Part;
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -162,7 +163,7 @@ fn scan(view: &View, args: &[Bytes]) -> Outcome {
     let mut examined = 0;
     let mut found = ReplyBuilder::new(view);
     let rows_max = call.count.max(ROWS_MIN);
-    let next = view.search_some(&range, rows_max, &mut |key, header, _| {
+    let next = view.search_page(&range, rows_max, Part::Prefix, &mut |key, header, _| {
         if examined == call.count {
             return false;
         }
@@ -222,7 +223,7 @@ fn keys(view: &View, args: &[Bytes]) -> Outcome {
     let pattern = &args[1];
     let range = KeyRange::of_prefix(&glob::literal_prefix(pattern));
     let mut found = ReplyBuilder::new(view);
-    view.search(&range, false, &mut |key, _, _| {
+    view.search_headers(&range, false, &mut |key, _| {
         if matches(view, pattern, key) {
             return found.push(view, Reply::Bulk(Bytes::copy_from_slice(key))).is_ok();
         }

@@ -110,6 +110,8 @@ fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
     let seed = scripts.seed.get().unwrap_or_else(|| context.view().seed());
     scripts.seed.set(Some(seed.wrapping_add(1)));
     let first_step = prepare_meter(context.meter(), job, limits);
+    // A speculation has no second attempt, and need not agree with other nodes.
+    let reused = if context.is_speculative() { whole } else { whole.conservative() };
     // As in Redis, a script keeps what it wrote before it raised an error.
     let mut attempt = |engine: &mut Engine, lua_limits| {
         context.attempt(|keyspace| {
@@ -120,7 +122,7 @@ fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
             ended.map_err(|stop| (stop, host.take_failure())).inspect(|_| host.finish())
         })
     };
-    let ended = match with_engine(|engine| attempt(engine, whole.conservative())) {
+    let ended = match with_engine(|engine| attempt(engine, reused)) {
         Err((Stop::Memory, None)) => attempt(&mut fresh_engine(), whole),
         ended => ended,
     };

@@ -391,7 +391,7 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
     }
     let longest = result.len();
     check_pair(call.destination, longest)?;
-    let old = keyspace.find(call.destination)?.map(|stored| stored.header);
+    let old = keyspace.find_replaced(call.destination)?;
     if longest == 0 {
         if let Some(old) = old {
             keyspace.delete(call.destination, &old)?;

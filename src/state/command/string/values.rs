@@ -202,8 +202,10 @@ fn mget(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn strlen(view: &View, args: &[Bytes]) -> Outcome {
-    let length = view.find(&args[1])?.as_ref().map_or(Ok(0), length_of)?;
-    Ok(Reply::Integer(length as i64))
+    match view.find_header(&args[1])? {
+        Some(header) if header.kind != Type::String => Err(WRONG_TYPE.into()),
+        found => Ok(Reply::Integer(found.map_or(0, |header| header.size as i64))),
+    }
 }
 
 fn first_key(args: &[Bytes]) -> Result<&Bytes, Reply> {

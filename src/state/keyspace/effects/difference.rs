@@ -239,7 +239,7 @@ fn each_name<E: From<StoreError>>(
     visit: &mut dyn FnMut(&[u8]) -> Result<(), E>,
 ) -> Result<(), E> {
     let mut visited = Ok(());
-    let scanned = view.search(range, false, &mut |name, _, _| {
+    let scanned = view.search_headers(range, false, &mut |name, _| {
         visited = visit(name);
         visited.is_ok()
     });

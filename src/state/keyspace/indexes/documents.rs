@@ -253,7 +253,7 @@ impl KeyScan {
             };
             let (mut bytes, mut is_last) = (0, true);
             view.spend(1)?;
-            view.search(&current, false, &mut |key, header, _| {
+            view.search_headers(&current, false, &mut |key, header| {
                 if header.kind == index.kind() {
                     page.push_back(Bytes::copy_from_slice(key));
                     bytes += key.len();

@@ -308,7 +308,10 @@ impl Indexer<'_, '_> {
             let before = bucket.digest;
             bucket.change(key, &old, &new);
             let change = || Change::new(key, [(before, old), (bucket.digest, new.clone())]);
-            vector_cache::note(Shelf::new(index.space, field, definition), bucket_of(key), change);
+            if !self.rows.unmetered.is_speculative() {
+                let shelf = Shelf::new(index.space, field, definition);
+                vector_cache::note(shelf, bucket_of(key), change);
+            }
             self.rows.meter.spend(new.len() as u64 >> 10);
             match bucket.vector_bytes {
                 0 => self.rows.delete(&bucket_row),

@@ -250,7 +250,7 @@ impl<'e> Evaluation<'e> {
         doubtful: Option<&[Bytes]>,
     ) -> Result<bool, ReadError> {
         let is_doubtful = doubtful.is_none_or(|keys| has_key(keys, key));
-        Ok(!is_doubtful || self.documents.view.look_up(key)?.is_some())
+        Ok(!is_doubtful || self.documents.view.look_up_header(key)?.is_some())
     }
 
     /// Returns the document at a key that the index covers, if it matches.

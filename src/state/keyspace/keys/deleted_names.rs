@@ -68,6 +68,9 @@ impl Earlier {
     fn read(rows: &dyn RowsMut) -> Result<Earlier, StoreError> {
         let (pages, tail) = read_counted(rows, &HEAD_ROW)?;
         let index = rows.id_index();
+        if rows.is_speculative() {
+            return Ok(Earlier { pages, tail, index });
+        }
         let mut guard = index.lock();
         let known = &mut guard.deleted_names;
         let first = pages.saturating_sub(KEPT_PAGES);

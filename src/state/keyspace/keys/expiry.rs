@@ -7,13 +7,13 @@
 use bytes::{Buf, Bytes};
 
 use super::deletion_record::hiding_deletion;
-use super::header::{Header, Stored, Type};
+use super::header::{Stored, Type};
 use crate::keyspace::Keyspace;
 use crate::keyspace::debts::Account;
 use crate::keyspace::row_keys::{
     PREFIX_BYTES, TAG_DEADLINE, TAG_FIELD_DEADLINE, deadline_row, index_row, key_row, prefix,
 };
-use crate::store::{Rows, RowsMut, StoreError};
+use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// The cost of deleting one expired hash field, measured in key deletions. A field costs more
 /// because three B-trees change. The value is an estimate, but changing it would change how old log
@@ -24,11 +24,25 @@ const KEYS_PER_FIELD: usize = 4;
 /// stays in memory several times until the entry is applied. All nodes must use the same value.
 const NAME_BYTES_MAX: usize = 4 << 20;
 
+/// The least and the greatest step of [`horizon_ms`] as powers of two: about a second and four minutes.
+/// All nodes must use the same values.
+const HORIZON_BITS: (u32, u32) = (10, 18);
+
+/// Returns the time up to which a scan from `from_ms` looks for the next expiry time. Each renewed key
+/// leaves a tombstone at its old time, and a scan without an end would step over all of them.
+///
+/// The horizon is the next multiple of a power of two. A scan that starts from an earlier horizon uses
+/// a higher power, so an idle cluster needs few clock entries.
+fn horizon_ms(from_ms: u64, clock_ms: u64) -> u64 {
+    let bits = (from_ms.trailing_zeros() + 1).clamp(HORIZON_BITS.0, HORIZON_BITS.1);
+    (clock_ms.max(from_ms) | ((1 << bits) - 1)).saturating_add(1)
+}
+
 /// The result of scanning an expiry index.
 struct IndexScan {
     /// The expired keys with their expiry times.
     expired: Vec<(u64, Bytes)>,
-    /// The next expiry time in the index, or `u64::MAX` if there is none.
+    /// A lower bound on the next expiry time in the index.
     next_ms: u64,
 }
 
@@ -63,6 +77,9 @@ impl Keyspace<'_> {
                 earliest_ms = earliest_ms.min(next_ms);
             }
             self.database_mut(database).earliest_ms = earliest_ms;
+            if self.rules().has_expiry_horizon {
+                self.database_mut(database).reset_earliest();
+            }
         }
         Ok(deleted)
     }
@@ -78,6 +95,16 @@ impl Keyspace<'_> {
         self.feeds.are_full() || self.indexes.are_busy()
     }
 
+    fn expect_expired(&self, database: usize, expired: &[(u64, Bytes)]) {
+        if self.is_speculative() {
+            let mut rows = RowList::with_capacity(expired.len());
+            expired
+                .iter()
+                .for_each(|(_, key)| self.add_to_prefetch(&mut rows, database as u8, key));
+            self.rows.unmetered.touch(&rows);
+        }
+    }
+
     /// Deletes expired keys of one database. Returns their number and the next expiry time.
     fn delete_expired_keys(
         &mut self,
@@ -89,14 +116,15 @@ impl Keyspace<'_> {
         let space = self.meta.databases[database].space;
         let IndexScan { mut expired, mut next_ms } =
             self.scan_index(space, TAG_DEADLINE, from_ms, limit, name_bytes)?;
+        self.expect_expired(database, &expired);
         let mut deleted = 0;
         for (deadline_ms, key) in &expired {
             if self.has_done_enough() {
                 next_ms = *deadline_ms;
                 break;
             }
-            let row = self.rows.get(&key_row(space, key))?.unwrap_or_default();
-            let header = Header::decode(&row)?;
+            let missing = || StoreError::Damaged("the expiry index names a missing key".into());
+            let header = self.rows.header(&key_row(space, key))?.ok_or_else(missing)?;
             assert_eq!(
                 header.deadline_ms, *deadline_ms,
                 "the expiry index disagrees with key {key:?}"
@@ -127,6 +155,7 @@ impl Keyspace<'_> {
         let mut left = limit;
         let found =
             self.scan_index(space, TAG_FIELD_DEADLINE, from_ms, limit, &mut { *name_bytes })?;
+        self.expect_expired(database, &found.expired);
         for (deadline_ms, key) in found.expired {
             if left == 0 || *name_bytes == 0 || self.has_done_enough() {
                 break;
@@ -186,8 +215,13 @@ impl Keyspace<'_> {
         // Start the scan at `from_ms`, so that the store need not step over the tombstones of
         // earlier index rows.
         let first = index_row(space, tag, from_ms, b"");
+        let mut end = Bytes::copy_from_slice(&prefix(space, tag + 1));
+        if self.rules().has_expiry_horizon {
+            scan.next_ms = horizon_ms(from_ms, clock_ms);
+            end = index_row(space, tag, scan.next_ms, b"");
+        }
         let mut damage = None;
-        self.rows.scan(&first, Some(&prefix(space, tag + 1)), false, &mut |row, _| {
+        self.rows.scan(&first, Some(&end), false, &mut |row, _| {
             let mut rest = &row[PREFIX_BYTES..];
             if rest.len() < 8 {
                 damage = Some(format!("invalid expiry index row of {} bytes", row.len()));
@@ -205,7 +239,7 @@ impl Keyspace<'_> {
         damage.map_or(Ok(scan), |damage| Err(StoreError::Damaged(damage)))
     }
 
-    /// Returns the first expiry time in an index from `from_ms` on, or `u64::MAX` if there is none.
+    /// Returns a lower bound on the first expiry time in an index from `from_ms` on.
     pub(in crate::keyspace) fn first_ms(
         &self,
         space: u32,

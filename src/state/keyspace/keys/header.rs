@@ -3,7 +3,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::keyspace::tree::Content;
-use crate::store::{COPIED_BYTES_MAX, StoreError, VALUE_PREFIX_BYTES};
+use crate::store::{COPIED_BYTES_MAX, Rows, StoreError, VALUE_PREFIX_BYTES};
 
 /// Identifies the last change to a key by its position in the log. Versions are ordered like the
 /// log, so clients can use them as fencing tokens.
@@ -228,6 +228,18 @@ impl Header {
             row.put_u64(self.fields.counted_ms);
         }
         row.put_slice(content);
+    }
+
+    /// Reads the header of a key's `row` without its value. Also returns the length of the row's value.
+    pub(in crate::keyspace) fn read(
+        rows: &dyn Rows,
+        row: &[u8],
+    ) -> Result<Option<(Header, usize)>, StoreError> {
+        let mut found = None;
+        rows.peek_prefix(row, &mut |prefix, length| {
+            found = Some(Header::decode(prefix).map(|header| (header, length)));
+        })?;
+        found.transpose()
     }
 
     /// Decodes the header at the start of a key's row.

@@ -8,6 +8,8 @@ use crate::store::{Rows, StoreError};
 
 /// The number of adjacent rows of the expiry index that are read as one sample.
 const SAMPLES: usize = 16;
+/// A sample ends after this many tombstones, which renewed keys leave at their old times.
+const TOMBSTONES_MAX: usize = 256;
 
 /// Returns the mean remaining TTL in ms of the keys that have one, or 0 if there are none.
 ///
@@ -22,7 +24,8 @@ pub fn mean_ttl_ms(
     if database.keys_with_deadline == 0 {
         return Ok(0);
     }
-    let Some(last) = deadlines(rows, database.space, now_ms, true, 1)?.pop() else { return Ok(0) };
+    let (mut latest, stopped_ms) = deadlines(rows, database.space, now_ms, true, 1)?;
+    let Some(last) = latest.pop().or(stopped_ms) else { return Ok(0) };
     let left = |deadline_ms: u64| (deadline_ms - now_ms) as f64;
     let (mut read, mut sum) = (0, 0.0);
     // Sums over the intervals between samples. `weights` adds up each interval's estimated share of
@@ -30,9 +33,13 @@ pub fn mean_ttl_ms(
     let (mut weights, mut weighted) = (0.0, 0.0);
     let mut from = now_ms + 1;
     loop {
-        let found = deadlines(rows, database.space, from, false, SAMPLES)?;
+        let (found, stopped_ms) = deadlines(rows, database.space, from, false, SAMPLES)?;
         read += found.len() as u64;
         sum += found.iter().copied().map(left).sum::<f64>();
+        if let Some(end) = stopped_ms.filter(|end| *end < last) {
+            from = (end + (end - now_ms) / 2 + 1).min(last);
+            continue;
+        }
         let [begin, .., end] = found[..] else { break };
         if found.len() < SAMPLES {
             break;
@@ -52,23 +59,24 @@ pub fn mean_ttl_ms(
 }
 
 /// Returns up to `count` expiry times that are at or after `from_ms`: the earliest ones, or the
-/// latest ones if `reverse` is set.
+/// latest ones if `reverse` is set. Also returns the time at which tombstones have ended the sample.
 fn deadlines(
     rows: &(impl Rows + ?Sized),
     space: u32,
     from_ms: u64,
     reverse: bool,
     count: usize,
-) -> Result<Vec<u64>, StoreError> {
+) -> Result<(Vec<u64>, Option<u64>), StoreError> {
     let (first, end) = (deadline_row(space, from_ms, b""), prefix(space, TAG_DEADLINE + 1));
-    let mut found = Vec::with_capacity(count);
-    rows.scan(&first, Some(&end), reverse, &mut |row, _| {
-        if let Some(mut deadline) = row.get(PREFIX_BYTES..PREFIX_BYTES + 8) {
-            found.push(deadline.get_u64());
-        }
-        found.len() < count
+    let (mut found, mut tombstones, mut stopped_ms) = (Vec::with_capacity(count), 0, None);
+    rows.scan_with_removed(&first, Some(&end), reverse, &mut |row, value| {
+        let deadline_ms = row.get(PREFIX_BYTES..).and_then(|mut rest| rest.try_get_u64().ok());
+        found.extend(value.and(deadline_ms));
+        tombstones += usize::from(value.is_none());
+        stopped_ms = deadline_ms.filter(|_| tombstones >= TOMBSTONES_MAX);
+        found.len() < count && stopped_ms.is_none()
     })?;
-    Ok(found)
+    Ok((found, stopped_ms))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::keyspace::Keyspace;
 use crate::keyspace::debts::Account;
 use crate::keyspace::row_keys::{PREFIX_BYTES, with_key_row};
 use crate::planted::{Bug, plants};
-use crate::store::{Rows, RowsMut, StoreError};
+use crate::store::{Part, Rows, RowsMut, StoreError};
 
 /// The result of deleting a range of keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -264,7 +264,7 @@ impl Keyspace<'_> {
     fn shrink_to_last_row(&self, space: u32, range: KeyRange) -> Result<KeyRange, StoreError> {
         let Some((from, to)) = range.rows(space) else { return Ok(range) };
         let mut end = None;
-        self.rows.scan(&from, Some(&to), true, &mut |row, _| {
+        self.rows.scan_part(&from, Some(&to), true, Part::Prefix, &mut |row, _| {
             end = Some(next_key(&row[PREFIX_BYTES..]));
             false
         })?;
@@ -286,7 +286,8 @@ impl Keyspace<'_> {
         self.rows.skipped_by_scans().inspect(|rows| rows.charge_scan(&from, &to, self.meter()));
         let (mut examined, mut bytes, mut last) = (0, 0, Vec::new());
         let mut damage = None;
-        self.rows.scan(&from, Some(&to), false, &mut |row, value| {
+        self.rows.scan_part(&from, Some(&to), false, Part::Prefix, &mut |row, value| {
+            let Some(value) = value else { return true };
             let key = &row[PREFIX_BYTES..];
             if found.rows.len() == limits.rows
                 || examined == limits.examined
@@ -297,10 +298,10 @@ impl Keyspace<'_> {
                 return false;
             }
             examined += 1;
-            bytes += row.len() + value.len();
+            bytes += row.len() + value.length;
             last.clear();
             last.extend_from_slice(key);
-            match Header::decode(value) {
+            match Header::decode(&value.bytes) {
                 Ok(header) if wanted(key, &header) => found.rows.push((key.to_vec(), header)),
                 Ok(_) => (),
                 Err(error) => damage = Some(error),

@@ -46,7 +46,7 @@ struct Sampler<'v, 'a> {
 impl Sampler<'_, '_> {
     fn keys(&self, range: &KeyRange, reverse: bool, count: usize) -> Result<Vec<Bytes>, ReadError> {
         let mut keys = Vec::new();
-        self.view.search(range, reverse, &mut |key, _, _| {
+        self.view.search_headers(range, reverse, &mut |key, _| {
             keys.push(Bytes::copy_from_slice(key));
             keys.len() < count
         })?;

@@ -161,9 +161,9 @@ impl View<'_> {
 
     /// Returns the version of an existing key in a form that each swap of its database changes.
     fn version_with_swaps(&self, db: u8, key: &[u8]) -> Result<Option<Version>, ReadError> {
-        let Some(stored) = self.look_up(key)? else { return Ok(None) };
+        let Some(header) = self.look_up_header(key)? else { return Ok(None) };
         let version =
-            stored.header.watched_version().map_or_else(|| self.version_of(&stored), Ok)?;
+            header.watched_version().map_or_else(|| self.version_with(key, &header), Ok)?;
         let index = match read_counted(self.rows, &swaps_row(db))?.0 {
             0 => version.index,
             swaps => xxh3_64_with_seed(&version.index.to_be_bytes(), swaps) >> 1,

@@ -34,7 +34,12 @@ const NOTHING: Quota = Quota { steps: 0, bytes: 0 };
 
 /// Returns the work charged for reading a row with this value.
 pub(in crate::keyspace) fn steps_of(value: &[u8]) -> u64 {
-    1 + (value.len() / STEP_BYTES) as u64
+    steps_of_length(value.len())
+}
+
+/// Like [`steps_of`]. The charge is the same if only the value's prefix is read.
+pub(in crate::keyspace) fn steps_of_length(bytes: usize) -> u64 {
+    1 + (bytes / STEP_BYTES) as u64
 }
 
 /// An amount of work and memory.

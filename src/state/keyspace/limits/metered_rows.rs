@@ -16,11 +16,12 @@ use std::ops::Bound::{Excluded, Included};
 use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, STEP_BYTES, steps_of};
+use super::meter::{Checkpoint, Limit, Meter, Quota, ROW_BYTES_MAX, STEP_BYTES, steps_of_length};
 use crate::keyspace::debts::{Account, Debts};
+use crate::keyspace::keys::header::Header;
 use crate::keyspace::row_keys::PREFIX_BYTES;
 use crate::keyspace::tree::{NODE_BYTES_MAX, NODE_TAG};
-use crate::store::{RowList, Rows, RowsMut, SharedIdIndex, StoreError};
+use crate::store::{Part, RowList, Rows, RowsMut, SharedIdIndex, StoreError, VisitPortion};
 
 /// The memory that a changed row takes until its log entry is fully applied, in addition to its key
 /// and value.
@@ -214,12 +215,19 @@ impl<'a> MeteredRows<'a> {
         self.overhead_bytes = 0;
     }
 
-    fn count(&self, value: &[u8]) {
+    /// Reads the header of a key's row, and charges for the whole row.
+    pub fn header(&self, row: &[u8]) -> Result<Option<Header>, StoreError> {
+        let found = Header::read(&*self.unmetered, row)?;
+        self.count(found.map_or(0, |(_, length)| length));
+        self.meter.check().map(|()| found.map(|(header, _)| header))
+    }
+
+    fn count(&self, value_bytes: usize) {
         if self.is_flat.get() {
             self.meter.exempt(1, 0);
         }
         if !self.writes_parts {
-            self.meter.spend(steps_of(value));
+            self.meter.spend(steps_of_length(value_bytes));
         }
     }
 
@@ -266,7 +274,7 @@ impl<'a> MeteredRows<'a> {
 impl Rows for MeteredRows<'_> {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let value = self.unmetered.get(row)?;
-        self.count(value.as_deref().unwrap_or_default());
+        self.count(value.as_ref().map_or(0, Bytes::len));
         self.meter.check().map(|()| value)
     }
 
@@ -275,12 +283,10 @@ impl Rows for MeteredRows<'_> {
         row: &[u8],
         look: &mut dyn FnMut(&[u8], usize),
     ) -> Result<(), StoreError> {
-        self.count(&[]);
+        self.count(0);
         self.meter.check()?;
         self.unmetered.peek_prefix(row, &mut |prefix, value_bytes| {
-            // Charge for the whole value even though only part of it is used, because all of it may
-            // be read from disk. Cluster version 1 charges a fixed amount per row, regardless of
-            // its size.
+            // The charge is that of the whole value. Cluster version 1 charges a fixed amount per row.
             if self.meter.is_enforced() {
                 self.meter.spend((value_bytes / STEP_BYTES) as u64);
             }
@@ -296,7 +302,23 @@ impl Rows for MeteredRows<'_> {
         visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
     ) -> Result<(), StoreError> {
         self.unmetered.scan(first, end, reverse, &mut |row, value| {
-            self.count(value);
+            self.count(value.len());
+            self.meter.exceeded().is_none() && visit(row, value)
+        })?;
+        self.meter.check()
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut VisitPortion,
+    ) -> Result<(), StoreError> {
+        self.unmetered.scan_part(first, end, reverse, part, &mut |row, value| {
+            let Some(found) = value else { return true };
+            self.count(found.length);
             self.meter.exceeded().is_none() && visit(row, value)
         })?;
         self.meter.check()
@@ -305,7 +327,7 @@ impl Rows for MeteredRows<'_> {
 
 impl RowsMut for MeteredRows<'_> {
     fn put(&mut self, row: &[u8], value: Bytes) {
-        self.count(&value);
+        self.count(value.len());
         self.hold_row(row, Some(value.len()));
         // A node that is only changed counts too, because telling it from a new one would take a read.
         self.debts.incur(Account::Nodes, (row.get(PREFIX_BYTES - 1) == Some(&NODE_TAG)).into());
@@ -313,7 +335,7 @@ impl RowsMut for MeteredRows<'_> {
     }
 
     fn delete(&mut self, row: &[u8]) {
-        self.count(&[]);
+        self.count(0);
         self.hold_row(row, None);
         self.unmetered.delete(row);
     }

@@ -20,7 +20,7 @@ use crate::keyspace::legacy::eviction::Search;
 use crate::keyspace::row_keys::key_row;
 use crate::keyspace::{EventClass, Header};
 use crate::planted::{Bug, plants};
-use crate::store::{Rows, StoreError};
+use crate::store::StoreError;
 
 /// The most keys that are evicted for one item. Later entries evict whatever excess remains.
 const KEYS_PER_ITEM_MAX: usize = 100_000;
@@ -180,9 +180,7 @@ impl Eviction<'_, '_> {
         database: usize,
         key: &[u8],
     ) -> Result<Option<Header>, StoreError> {
-        let row =
-            self.keyspace.rows.get(&key_row(self.keyspace.meta.databases[database].space, key))?;
-        row.map(|row| Header::decode(&row)).transpose()
+        self.keyspace.rows.header(&key_row(self.keyspace.meta.databases[database].space, key))
     }
 
     fn has_evictable_key(&self) -> Result<bool, StoreError> {

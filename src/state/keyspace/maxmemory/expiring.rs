@@ -10,7 +10,7 @@ use crate::keyspace::feeds::is_stream_of_feed;
 use crate::keyspace::row_keys::{
     PREFIX_BYTES, TAG_DEADLINE, TAG_FIELD_DEADLINE, deadline_row, prefix,
 };
-use crate::store::{Rows, StoreError};
+use crate::store::{RowList, Rows, StoreError};
 
 /// The number of keys that a node examines together. All nodes must use the same value.
 pub(in crate::keyspace) const WINDOW_KEYS: usize = 32;
@@ -81,6 +81,14 @@ impl Eviction<'_, '_> {
             self.keyspace.database_mut(db).earliest_ms = earliest_ms;
             found.sort();
             found.truncate(WINDOW_KEYS);
+        }
+        if self.keyspace.is_speculative() {
+            // Parallel speculations would all evict the first key.
+            let mut rows = RowList::default();
+            found
+                .iter()
+                .for_each(|(_, db, key)| self.keyspace.add_to_prefetch(&mut rows, *db as u8, key));
+            self.keyspace.expect(&rows);
         }
         Ok(found)
     }

@@ -11,7 +11,7 @@ use crate::keyspace::collections::measuring::measure_stored;
 use crate::keyspace::row_keys::{TAG_KEY, key_row};
 use crate::keyspace::tree::Content;
 use crate::keyspace::{Header, Keyspace, Stored, Type};
-use crate::store::{Rows, RowsMut, StoreError};
+use crate::store::{Part, Rows, RowsMut, StoreError};
 
 /// The row that holds the row key at which the pass continues.
 const NEXT_ROW: [u8; 6] = [0, 0, 0, 0, b'W', 2];
@@ -45,13 +45,13 @@ impl Sizes<'_, '_> {
         let from = self.keyspace.rows.get(&NEXT_ROW)?.unwrap_or(FIRST_ROW);
         let (mut found, mut keys, mut bytes) = (Vec::new(), 0, 0);
         let Keyspace { rows, meta, .. } = &*self.keyspace;
-        let mut next = walk_rows(rows, meta, TAG_KEY, &from, &mut |db, key, row| {
+        let mut next = walk_rows(rows, meta, TAG_KEY, &from, Part::Whole, &mut |db, key, row| {
             if keys == KEYS_MAX || bytes >= BYTES_MAX || found.len() == COLLECTIONS_MAX {
                 return Ok(false);
             }
-            (keys, bytes) = (keys + 1, bytes + key.len() + row.len());
-            if may_be_estimated(Header::decode(row)?.kind) {
-                found.push((db, Bytes::copy_from_slice(key), Stored::decode(row.clone())?));
+            (keys, bytes) = (keys + 1, bytes + key.len() + row.length);
+            if may_be_estimated(Header::decode(&row.bytes)?.kind) {
+                found.push((db, Bytes::copy_from_slice(key), Stored::decode(row.bytes.clone())?));
             }
             Ok(true)
         })?;

@@ -11,24 +11,27 @@ use crate::keyspace::row_keys::{TAG_KEY, with_key_row};
 use crate::keyspace::tree::Content;
 use crate::keyspace::{HEADER_BYTES, Header, Keyspace};
 use crate::planted::{Bug, plants};
-use crate::store::{RowsMut, StoreError};
+use crate::store::{Part, Portion, RowsMut, StoreError};
 
 /// The most rows, and bytes of them, that one step of counting reads. All nodes must use the same
 /// values.
 const COUNTED_ROWS_MAX: usize = 10_000;
 const COUNTED_BYTES_MAX: usize = 4 << 20;
 
-fn size_of_key(key: &[u8], header: &Header, content: &[u8]) -> u64 {
-    let value_bytes =
-        if header.kind.is_collection() { Content::bytes_in(content) } else { header.size };
+fn size_of_key(key: &[u8], header: &Header, content: &[u8], length: usize) -> u64 {
+    let value_bytes = if header.kind.is_collection() {
+        Content::bytes_in_prefix(content, length)
+    } else {
+        header.size
+    };
     (key.len() + HEADER_BYTES) as u64 + value_bytes
 }
 
 /// Returns the header and the size of the key that has this row.
-pub(super) fn measure(key: &[u8], row: &[u8]) -> Result<(Header, u64), StoreError> {
-    let header = Header::decode(row)?;
-    let content = row.get(header.bytes()..).unwrap_or_default();
-    Ok((header, size_of_key(key, &header, content)))
+pub(super) fn measure(key: &[u8], row: &Portion) -> Result<(Header, u64), StoreError> {
+    let header = Header::decode(&row.bytes)?;
+    let content = row.bytes.get(header.bytes()..).unwrap_or_default();
+    Ok((header, size_of_key(key, &header, content, row.length.saturating_sub(header.bytes()))))
 }
 
 impl Sizes<'_, '_> {
@@ -83,7 +86,8 @@ impl Sizes<'_, '_> {
         old: Option<&Header>,
         new: Option<(&Header, &[u8])>,
     ) -> Result<(), StoreError> {
-        let new_bytes = new.map(|(header, content)| size_of_key(key, header, content));
+        let new_bytes =
+            new.map(|(header, content)| size_of_key(key, header, content, content.len()));
         let header = new.map(|(header, _)| header);
         self.keyspace.eviction().note_change(database, key, header.zip(new_bytes));
         let space = self.keyspace.meta.databases[database].space;
@@ -94,12 +98,12 @@ impl Sizes<'_, '_> {
         }
         let old_bytes = match old {
             None => 0,
-            Some(old) if !old.kind.is_collection() => size_of_key(key, old, &[]),
+            Some(old) if !old.kind.is_collection() => size_of_key(key, old, &[], 0),
             Some(_) if plants(Bug::OldCollectionStaysCounted) => 0,
             // The command has paid for reading this row, so a limit changes no command's charges.
             Some(_) => {
                 let row = with_key_row(space, key, |row| self.keyspace.rows.unmetered.get(row))?;
-                measure(key, &row.unwrap_or_default())?.1
+                measure(key, &Portion::whole(row.unwrap_or_default()))?.1
             }
         };
         let bytes = &mut self.keyspace.database_mut(database).bytes;
@@ -112,11 +116,11 @@ impl Sizes<'_, '_> {
         let Some(from) = self.keyspace.meta.maxmemory.uncounted_from.clone() else { return Ok(()) };
         let (mut sizes, mut keys, mut bytes) = (vec![0; self.keyspace.databases()], 0, 0);
         let Keyspace { rows, meta, .. } = &*self.keyspace;
-        let next = walk_rows(rows, meta, TAG_KEY, &from, &mut |db, key, row| {
+        let next = walk_rows(rows, meta, TAG_KEY, &from, Part::Prefix, &mut |db, key, row| {
             if keys == COUNTED_ROWS_MAX || bytes >= COUNTED_BYTES_MAX {
                 return Ok(false);
             }
-            (keys, bytes) = (keys + 1, bytes + key.len() + row.len());
+            (keys, bytes) = (keys + 1, bytes + key.len() + row.length);
             sizes[db] += measure(key, row)?.1;
             Ok(true)
         })?;

@@ -1,18 +1,18 @@
 //! Visits the keys of all databases in the order of their rows, a part at a time.
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use super::size::measure;
 use crate::keyspace::feeds::{is_stream_of_feed, read_feeds};
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_DEADLINE, TAG_KEY, key_row, prefix};
-use crate::keyspace::{Meta, Version};
-use crate::store::{Rows, StoreError};
+use crate::keyspace::{Header, Meta, Version};
+use crate::store::{Part, Portion, RowList, Rows, StoreError};
 
 /// A row key before those of all databases.
 pub(super) const FIRST_ROW: Bytes = Bytes::from_static(&[0]);
 
 /// Gets a database, the rest of a row key and its value. Returns whether it has taken the row.
-type Visit<'a> = dyn FnMut(usize, &[u8], &Bytes) -> Result<bool, StoreError> + 'a;
+type Visit<'a> = dyn FnMut(usize, &[u8], &Portion) -> Result<bool, StoreError> + 'a;
 
 /// Visits the rows with `tag` from the row key `from` on. Returns the first row key that `visit` has
 /// not taken, or `None` at the end of the last database.
@@ -21,6 +21,7 @@ pub(super) fn walk_rows(
     meta: &Meta,
     tag: u8,
     from: &[u8],
+    part: Part,
     visit: &mut Visit,
 ) -> Result<Option<Bytes>, StoreError> {
     let used = meta.databases.iter().enumerate().filter(|(_, database)| database.keys > 0);
@@ -32,7 +33,8 @@ pub(super) fn walk_rows(
             continue;
         }
         let mut stopped = Ok(None);
-        rows.scan(from.max(&first[..]), Some(&end), false, &mut |row, value| {
+        rows.scan_part(from.max(&first[..]), Some(&end), false, part, &mut |row, value| {
+            let Some(value) = value else { return true };
             let taken = visit(db, &row[PREFIX_BYTES..], value);
             stopped = taken.map(|is_taken| (!is_taken).then(|| Bytes::copy_from_slice(row)));
             matches!(stopped, Ok(None))
@@ -74,18 +76,23 @@ pub fn sample_keys(
     let (mut found, mut read_bytes) = (Vec::new(), 0);
     // A row of the expiry index has the expiry time before the key.
     let (tag, key_at) = if is_volatile { (TAG_DEADLINE, 8) } else { (TAG_KEY, 0) };
-    let next = walk_rows(rows, meta, tag, hand, &mut |db, rest, value| {
+    let next = walk_rows(rows, meta, tag, hand, Part::Prefix, &mut |db, rest, value| {
         if found.len() == count || read_bytes >= SAMPLED_BYTES_MAX {
             return Ok(false);
         }
         if rest.get(key_at..).is_some_and(|key| !is_stream_of_feed(&feeds, db, key)) {
-            read_bytes += rest.len() + value.len();
+            read_bytes += rest.len() + value.length;
             let measured = (!is_volatile).then(|| measure(rest, value)).transpose()?;
             found.push((db, Bytes::copy_from_slice(rest), measured));
         }
         Ok(true)
     })?;
     *hand = next.unwrap_or_default();
+    let mut unread = RowList::default();
+    for (db, rest, _) in found.iter().filter(|_| is_volatile) {
+        unread.add(&[&prefix(meta.databases[*db].space, TAG_KEY), &rest[key_at..]]);
+    }
+    rows.touch(&unread);
     let (mut samples, mut loaded_bytes) = (Vec::with_capacity(found.len()), 0);
     for (db, rest, measured) in found {
         let (space, key) = (meta.databases[db].space, rest.slice(key_at..));
@@ -96,12 +103,24 @@ pub fn sample_keys(
                 break;
             }
             None => {
-                let row = rows.get(&key_row(space, &key))?.unwrap_or_default();
-                loaded_bytes += row.len();
+                let row = read_for_size(rows, &key_row(space, &key))?;
+                loaded_bytes += row.length;
                 measure(&key, &row)?
             }
         };
         samples.push(Sample { db: db as u8, key, bytes, version: header.version });
     }
     Ok(samples)
+}
+
+/// Reads enough of a key's row to measure it. A log entry reads all of it, because of its charges.
+fn read_for_size(rows: &dyn Rows, row: &[u8]) -> Result<Portion, StoreError> {
+    if rows.index().is_some()
+        && let Some((header, length)) = Header::read(rows, row)?
+        && !header.kind.is_collection()
+    {
+        let mut buffer = BytesMut::with_capacity(header.bytes());
+        return Ok(Portion { bytes: header.encode(&[], &mut buffer), length });
+    }
+    Ok(Portion::whole(rows.get(row)?.unwrap_or_default()))
 }

@@ -68,7 +68,9 @@ impl OnceChanges {
     /// Starts a log entry, which must not have changed `rows` yet.
     pub(super) fn begin(rows: &dyn RowsMut, before: OnceQueue) -> Result<OnceChanges, StoreError> {
         let index = rows.id_index();
-        update_index(&mut index.lock(), rows, &before)?;
+        if !rows.is_speculative() {
+            update_index(&mut index.lock(), rows, &before)?;
+        }
         let (new_rows, new_ids) = Default::default();
         Ok(OnceChanges { before, index, new_rows, new_ids, deletions_left: 0 })
     }

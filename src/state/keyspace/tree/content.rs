@@ -10,7 +10,7 @@ use super::insertion_order::ORDER_NODE;
 use super::leaf::{put_string, string_at};
 use super::node::{Data, Nodes};
 use super::{Id, Location, U48_BYTES, damaged, read_u48, u48};
-use crate::store::{Rows, StoreError};
+use crate::store::{Rows, STORED_PREFIX_BYTES, StoreError, VALUE_PREFIX_BYTES};
 
 const SMALL: u8 = 0;
 const LARGE: u8 = 1;
@@ -23,6 +23,7 @@ const STALE_BYTES: usize = 3 * 8 + 2 * BOUND_BYTES;
 /// The total length of the fixed-size fields in a collection's main row, if its tree has more than
 /// one leaf.
 const LARGE_BYTES: usize = 1 + 8 + 4 + U48_BYTES + 8;
+const _: () = assert!(VALUE_PREFIX_BYTES + LARGE_BYTES <= STORED_PREFIX_BYTES);
 
 /// A tree's root.
 #[derive(Clone, Debug, Default)]
@@ -147,8 +148,13 @@ impl Content {
 
     /// Returns [`Content::bytes`] of an encoded content, or 0 if it is malformed.
     pub fn bytes_in(content: &[u8]) -> u64 {
+        Content::bytes_in_prefix(content, content.len())
+    }
+
+    /// Like [`Content::bytes_in`], for the prefix that a scan returns of a content with `length`.
+    pub(in crate::keyspace) fn bytes_in_prefix(content: &[u8], length: usize) -> u64 {
         match content {
-            [SMALL, leaf @ ..] => leaf.len() as u64,
+            [SMALL, ..] => length as u64 - 1,
             _ => content.get(LARGE_BYTES - 8..LARGE_BYTES).map_or(0, |mut bytes| bytes.get_u64()),
         }
     }

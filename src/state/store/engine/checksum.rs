@@ -4,6 +4,8 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::store::memtable::bulk::is_key;
+use crate::store::portion::{Part, Portion, STORED_PREFIX_BYTES};
 use crate::store::rows::StoreError;
 
 const CHECKSUM_BYTES: usize = 4;
@@ -34,6 +36,28 @@ pub(in crate::store) fn verify_checksum(
         return Err(damaged(row, "fails its checksum"));
     }
     Ok(value)
+}
+
+/// Like [`verify_checksum`]. A prefix is covered only by the checksums of its table.
+pub(in crate::store) fn verify_portion(
+    row: &[u8],
+    stored: &Portion,
+) -> Result<Portion, StoreError> {
+    if stored.has(Part::Whole) {
+        return verify_checksum(row, &stored.bytes).map(Portion::whole);
+    }
+    if !(CHECKSUM_BYTES + STORED_PREFIX_BYTES..stored.length).contains(&stored.bytes.len()) {
+        return Err(damaged(row, "has an invalid prefix"));
+    }
+    Ok(Portion {
+        bytes: stored.bytes.slice(CHECKSUM_BYTES..),
+        length: stored.length - CHECKSUM_BYTES,
+    })
+}
+
+/// Returns the prefix that a table keeps apart from a large value. Only a key's row has one.
+pub(super) fn stored_prefix<'a>(row: &[u8], checksummed: &'a [u8]) -> Option<&'a [u8]> {
+    checksummed.get(..CHECKSUM_BYTES + STORED_PREFIX_BYTES).filter(|_| is_key(row))
 }
 
 fn damaged(row: &[u8], what: &str) -> StoreError {

@@ -5,6 +5,7 @@
 //! because rows were deleted, and the library takes no other strategy.
 
 mod builder;
+mod large_values;
 mod long_keys;
 mod table;
 
@@ -75,6 +76,10 @@ impl Format for FjallFormat {
         details: &[u8],
     ) -> Result<Arc<dyn TableFile>, StoreError> {
         Ok(Arc::new(guarded(|| Table::open(self.clone(), path, number, details))?))
+    }
+
+    fn second_file(&self, path: &Path) -> Option<PathBuf> {
+        Some(large_values::path_beside(path))
     }
 
     /// This includes the blocks of deleted tables, which fjall evicts only from a full cache.

@@ -25,6 +25,7 @@ use bytes::Bytes;
 
 pub(super) use self::runs::has_manifest;
 use crate::store::change::Change;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// The rows of an engine, or of a snapshot of it.
@@ -41,6 +42,25 @@ pub trait EngineRows: Send + Sync {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError>;
+
+    /// Like [`EngineRows::get`], but reads only `part` of the value.
+    #[doc(hidden)]
+    fn get_part(&self, row: &[u8], _part: Part) -> Result<Option<Portion>, StoreError> {
+        Ok(self.get(row)?.map(Portion::whole))
+    }
+
+    /// Like [`EngineRows::scan`], but reads only `part` of each value.
+    #[doc(hidden)]
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        _part: Part,
+        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+    ) -> Result<(), StoreError> {
+        self.scan(first, end, reverse, &mut |row, value| visit(row, Portion::whole(value)))
+    }
 
     /// Promises that nothing below `row` will be read from this snapshot, so that files which only
     /// it still needs can be removed.
@@ -104,7 +124,7 @@ pub trait Engine: EngineRows {
         rows_max: usize,
     ) -> Result<usize, StoreError> {
         let mut changes = Vec::new();
-        self.scan(first, end, false, &mut |row, _| {
+        self.scan_part(first, end, false, Part::Prefix, &mut |row, _| {
             changes.push((Bytes::copy_from_slice(row), None));
             changes.len() < rows_max
         })?;

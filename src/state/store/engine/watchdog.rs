@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 
 use super::{Engine, EngineRows, EngineSpace, GarbageLimit, Ingest};
 use crate::store::change::Change;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// The most that one interval between watchdog checks can add to an engine call's measured stall
@@ -111,6 +112,21 @@ impl EngineRows for WatchedEngine {
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
         self.engine.scan(first, end, reverse, visit)
+    }
+
+    fn get_part(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
+        self.engine.get_part(row, part)
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+    ) -> Result<(), StoreError> {
+        self.engine.scan_part(first, end, reverse, part, visit)
     }
 }
 

@@ -177,7 +177,7 @@ impl Flusher {
     ) -> Result<FlushProgress, StoreError> {
         let (memtables, from) = {
             let memtables = shared.memtables.read();
-            let pinned = memtables.pins.keys().next().copied().unwrap_or(u64::MAX);
+            let pinned = memtables.flushable();
             let log_durable = (limits.log_durable)();
             // Allow for two full memtables, each of which is slightly larger than the threshold at
             // which it was frozen.

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use super::state::Flusher;
 use crate::store::engine::checksum::add_checksum;
 use crate::store::local_rows::{PURGED, retired, space_range};
+use crate::store::portion::Part;
 use crate::store::rows::StoreError;
 use crate::store::shared::Shared;
 
@@ -27,16 +28,17 @@ impl Flusher {
             if next.is_none() {
                 shared.engine.drop_files_within(&first, end)?;
             }
-            shared.engine.scan(
+            shared.engine.scan_part(
                 next.as_deref().unwrap_or(&first),
                 end,
                 false,
+                Part::Prefix,
                 &mut |row, value| {
                     if rows.len() >= rows_max || bytes >= READ_BYTES_MAX {
                         unfinished = Some((*space, Some(row.to_vec())));
                         return false;
                     }
-                    bytes += row.len() + value.len();
+                    bytes += row.len() + value.bytes.len();
                     rows.push(Bytes::copy_from_slice(row));
                     true
                 },

@@ -7,6 +7,7 @@ pub(super) mod bulk;
 pub(super) mod changes;
 pub(super) mod empty_ranges;
 pub(super) mod entry_changes;
+mod history;
 pub(super) mod inline_key;
 pub(super) mod usage;
 
@@ -15,11 +16,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use self::bulk::{is_bulk, may_be_bulk};
 use self::changes::{COPIED_BYTES_MAX, ChangeRef, Changes, HashedKey, OwnedChange, PREFETCH_ROWS};
 use self::empty_ranges::EmptyRanges;
 use self::entry_changes::EntryChanges;
+use self::history::History;
 use self::usage::UsageCounters;
 use crate::store::change::Change;
 
@@ -120,6 +123,7 @@ pub(in crate::store) struct Memtables {
     /// The number of open long-lived views at each log index. Entries after the lowest such index
     /// must not be flushed, because these views read the engine and would see the newer changes.
     pub pins: BTreeMap<u64, usize>,
+    pub history: Mutex<History>,
     /// Incremented whenever the store's entire contents are replaced. Views of an older generation
     /// are stale.
     pub generation: u64,
@@ -140,6 +144,7 @@ impl Memtables {
             unflushed,
             empty: EmptyRanges::default(),
             pins: BTreeMap::new(),
+            history: Mutex::default(),
             generation: 0,
             ready: true,
         }
@@ -161,6 +166,12 @@ impl Memtables {
             "entry {index} does not follow applied index {}",
             self.applied
         );
+        if self.history.get_mut().has_readers() {
+            let mut history = self.history.lock();
+            for changed in &changes {
+                history.record(&changed.row, || self.peek(changed.key(), |value| value.cloned()));
+            }
+        }
         let is_large = changes.len() > CACHED_ROWS_MAX;
         let mut changes = changes.into_iter();
         while let Some(changed) = changes.next() {
@@ -184,9 +195,19 @@ impl Memtables {
         self.publish_usage();
     }
 
+    /// Returns the index of the last entry before those of the active memtable.
+    pub fn frozen_end(&self) -> u64 {
+        self.frozen.back().map_or(self.flushed, |memtable| memtable.end)
+    }
+
+    /// Returns the index up to which no reader keeps the memtables from being flushed.
+    pub fn flushable(&self) -> u64 {
+        self.history.lock().flushable().min(self.pins.keys().next().copied().unwrap_or(u64::MAX))
+    }
+
     /// Freezes the active memtable. Does nothing if no entry was applied since the last freeze.
     pub fn freeze(&mut self) {
-        let end = self.frozen.back().map_or(self.flushed, |memtable| memtable.end);
+        let end = self.frozen_end();
         assert!(
             end <= self.applied,
             "memtables end at {end}, after applied index {}",
@@ -294,10 +315,10 @@ impl Memtables {
         left
     }
 
-    /// Returns the memtables, newest first.
-    pub fn newest_first(&self) -> impl Iterator<Item = MemtableRef<'_>> {
-        let frozen =
-            self.frozen.iter().rev().map(|memtable| MemtableRef::Memory(&memtable.changes));
+    /// Returns the active memtable and those that end after `index`, newest first.
+    pub fn newer_than(&self, index: u64) -> impl Iterator<Item = MemtableRef<'_>> {
+        let frozen = self.frozen.iter().rev().take_while(move |memtable| memtable.end > index);
+        let frozen = frozen.map(|memtable| MemtableRef::Memory(&memtable.changes));
         std::iter::once(MemtableRef::Memory(&self.active)).chain(frozen)
     }
 }

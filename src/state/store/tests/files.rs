@@ -1,5 +1,6 @@
 //! Tests of the store on real files, with sled and with fjall.
 
+mod cold_reads;
 mod damage;
 mod power_failure;
 mod reclaim;

@@ -155,11 +155,11 @@ fn loaded_rows_have_a_limit_across_readers_that_leaves_room_for_small_reads() {
 }
 
 #[test]
-fn an_entry_reads_its_expected_rows_once_and_sees_its_own_changes() {
-    let store = slow_store(0, &["a", "b"]);
+fn a_speculation_reads_its_expected_rows_once_and_sees_its_own_changes() {
+    let store = slow_store(100_000, &["a", "b"]);
     let mut rows = RowList::default();
     ["a", "b", "absent"].iter().for_each(|name| rows.add(&[&row(1, name)]));
-    let mut entry = store.entry();
+    let mut entry = Speculation::new(&store, &|| true);
     std::thread::scope(|scope| {
         scope.spawn(|| store.serve_loads());
         entry.expect(&rows);
@@ -170,6 +170,7 @@ fn an_entry_reads_its_expected_rows_once_and_sees_its_own_changes() {
     entry.delete(&row(1, "b"));
     let found = ["a", "b", "absent"].map(|name| entry.get(&row(1, name)).expect("reads"));
     assert_eq!(found, [Some("1".into()), None, None]);
+    assert_eq!(store.entry().get(&row(1, "b")).expect("reads"), Some("1".into()));
     assert_eq!(store.shared.engine_reads.misses().count, 2);
 }
 
@@ -187,4 +188,16 @@ fn a_full_cache_whose_misses_take_long_is_reported() {
         }
         assert_eq!(store.cache_shortage().is_some(), is_reported, "{cache_bytes}");
     }
+}
+
+#[test]
+fn a_scan_of_a_slow_disk_leaves_the_shared_thread() {
+    let store = slow_store(0, &["a"]);
+    let scan = |view: ReadView| view.scan(&row(1, ""), None, false, &mut |_, _| true);
+    let view = store.read();
+    view.defer_slow_reads(&Loads::default());
+    assert!(matches!(scan(view), Err(StoreError::WouldWait)));
+    let view = store.read();
+    view.limit_disk_reads();
+    assert!(scan(view).is_ok());
 }

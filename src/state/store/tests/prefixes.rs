@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::store::{Rows, RowsMut, Store, StoreLocation, StoreOptions, VALUE_PREFIX_BYTES};
+use crate::store::{Part, Rows, RowsMut, Store, StoreLocation, StoreOptions, VALUE_PREFIX_BYTES};
 
 /// The cache holds about half of this many whole rows.
 const KEYS: u32 = 2000;
@@ -35,7 +35,9 @@ fn fill(store: &Store) {
 
 fn whole_rows(store: &Store) -> usize {
     let memtables = store.shared.memtables.read();
-    (0..KEYS).filter(|number| !store.shared.is_missing(&memtables, &key(*number))).count()
+    (0..KEYS)
+        .filter(|number| !store.shared.is_missing(&memtables, &key(*number), Part::Whole))
+        .count()
 }
 
 #[test]
@@ -45,7 +47,7 @@ fn overwrites_of_more_rows_than_the_cache_holds_do_not_read_the_engine() {
         fill(&store);
         let (rows, mut bytes) = (store.entry(), 0);
         for row in (0..KEYS).map(key) {
-            assert!(!store.shared.is_missing_for_write(&store.shared.memtables.read(), &row));
+            assert!(!store.shared.is_missing(&store.shared.memtables.read(), &row, Part::Prefix));
             rows.peek_prefix(&row, &mut |_, value_bytes| bytes += value_bytes).expect("reads");
         }
         assert_eq!((bytes, store.shared.engine_reads.misses().count), (2_000_000, 0));

@@ -49,6 +49,42 @@ fn random_use_matches_a_plain_map() {
     }
 }
 
+/// An entry could not even be committed here if a view held the lock.
+#[test]
+fn views_that_have_read_the_engine_keep_their_state_and_hold_no_lock() {
+    for seed in 0..60 {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let cache_bytes = [0, 500, 100_000][seed as usize % 3];
+        let (store, _) =
+            Persistent::ingesting().open_with(StoreOptions { cache_bytes, ..options() }, "1");
+        let mut states = vec![Model::new()];
+        let mut views: Vec<ReadView> = Vec::new();
+        for step in 0..150 {
+            match random.u8(..12) {
+                0..4 => random_entry(&store, &mut states, &mut random),
+                4 => drop(store.flush_step(&|| u64::MAX).expect("flushes")),
+                5 => flush(&store),
+                6..8 => {
+                    let view = store.read();
+                    assert_eq!(view.get(&row(3, &step.to_string())).expect("reads"), None);
+                    assert!(!store.shared.memtables.is_locked());
+                    views.push(view);
+                }
+                8..11 if !views.is_empty() => drop(views.swap_remove(random.usize(..views.len()))),
+                _ => {}
+            }
+            compare(&store.read(), &states[states.len() - 1], &mut random, seed);
+            for view in &views {
+                assert_eq!(view.is_outdated(), view.applied() < store.applied());
+                compare(view, &states[view.applied() as usize], &mut random, seed);
+            }
+        }
+        views.clear();
+        flush(&store);
+        assert_eq!(store.flushed(), store.applied(), "seed {seed}");
+    }
+}
+
 fn random_entry(store: &Store, states: &mut Vec<Model>, random: &mut fastrand::Rng) {
     let mut state = states[states.len() - 1].clone();
     let mut entry = store.entry();

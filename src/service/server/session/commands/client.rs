@@ -134,6 +134,7 @@ fn pause(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
         _ => return Err(SYNTAX),
     };
     cx.shared.pause.begin(paused, cx.backend.stamp_ms(), timeout(&options[0])?);
+    cx.backend.release_writes();
     *cx.shared.pause.client.lock() = cx.client.description();
     Ok(Reply::OK)
 }

@@ -65,7 +65,7 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
                 .map(settle)
                 .transpose()?
                 .filter(|_| !scripts.must_log_messages() || cx.lacks_disk_space());
-            script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
+            script_reads.iter().for_each(|reads| reads.track(&scripts, rows, budget));
             // A script that has run out of its budget runs again, and may then ask about these keys.
             if reply.is_some() && Observed::of(&view).exceeded.is_none() {
                 key_use::record_of_scripts(cx, cx.client.db(), &scripts);

@@ -81,7 +81,7 @@ pub fn run(
         denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
         let reply = reply?;
         panic_if_planted(args);
-        script_reads.iter().for_each(|reads| reads.track(&scripts, budget));
+        script_reads.iter().for_each(|reads| reads.track(&scripts, rows, budget));
         if is_script {
             key_use::record_of_scripts(cx, db, &scripts);
             scripts::keep_open_cursors(cx, call, scripts.take_open_cursors());

@@ -6,7 +6,8 @@
 //! point-in-time ("frozen") view that does not block writes.
 //!
 //! While the store waits for a disk, a read that misses the cache does not wait with it. The session
-//! sleeps until other threads have loaded the rows, and then repeats the read and the lease check.
+//! sleeps until other threads have loaded the rows, and then repeats the read and the lease check. A scan
+//! is repeated off the shared thread instead. No view holds the lock while it reads from the disk.
 //!
 //! Expiry follows the replicated clock, the time that log entries carry. If a read finds a key that
 //! has expired by the current time but not by the replicated clock, the session advances the
@@ -464,11 +465,15 @@ fn read_on_suitable_view<T>(
         return Err(await_load(cx, loads));
     }
     let mut result = None;
-    let mut read_briefly = |result: &mut Option<_>| {
+    let mut read_briefly = |result: &mut Option<_>, may_wait: bool| {
         let mut missed = Missed::Nothing;
         let viewed = cx.backend.with_rows(&mut |rows| {
             rows.disallow_sorting();
-            rows.defer_slow_reads(loads);
+            if may_wait {
+                rows.limit_disk_reads()
+            } else {
+                rows.defer_slow_reads(loads)
+            }
             *result = Some(read(rows, now_ms, BRIEF));
             missed = rows.load_missed(loads);
         });
@@ -479,23 +484,22 @@ fn read_on_suitable_view<T>(
         }
         viewed.map_err(NoResult::Refused)
     };
-    let mut view_index = read_briefly(&mut result)?;
+    let mut view_index = read_briefly(&mut result, false)?;
+    let mut is_confirmed = false;
+    if matches!(result, Some(Err(StoreError::WouldWait))) {
+        is_confirmed = begin_long_step(cx)?;
+        view_index = read_briefly(&mut result, true)?;
+    }
     if matches!(result, Some(Err(StoreError::WouldWait))) {
         super::sort_rows(cx).map_err(NoResult::Retry)?;
-        view_index = read_briefly(&mut result)?;
+        view_index = read_briefly(&mut result, true)?;
     }
     let is_too_long = |result: &Option<Result<(T, Observed), StoreError>>| match result {
         Some(Ok((_, observed))) => observed.exceeded == Some(Limit::Steps),
         other => matches!(other, Some(Err(StoreError::WouldWait | StoreError::NotInMemory))),
     };
-    let mut is_confirmed = false;
     if is_too_long(&result) && !cx.client.is_killed() {
-        cx.require_long_step().map_err(NoResult::Retry)?;
-        // A long read can outlast the renewals of the read lease, and would then be repeated forever.
-        is_confirmed = match cx.is_read_only() {
-            true => matches!(cx.backend.confirms_read(u64::MAX), Ok(true)),
-            false => cx.confirm_read(u64::MAX).map_err(NoResult::Retry)?.is_ok(),
-        };
+        is_confirmed = begin_long_step(cx)?;
         let read = &mut |rows: &dyn Rows| result = Some(read(rows, now_ms, LONG));
         view_index = match long_read::run(cx, has_scripts, read) {
             Err(_) if cx.client.is_killed() => return Err(NoResult::Killed),
@@ -509,6 +513,16 @@ fn read_on_suitable_view<T>(
     let (value, observed) = result.map_err(NoResult::Failed)?;
     is_confirmed |= observed.needs_log;
     Ok(Viewed { value, observed, view_index, is_confirmed })
+}
+
+/// Leaves the shared thread, and returns whether the read lease confirms what is read from now on. A long
+/// read can outlast the renewals of that lease, and would then be repeated forever.
+fn begin_long_step(cx: Context) -> Result<bool, NoResult> {
+    cx.require_long_step().map_err(NoResult::Retry)?;
+    if cx.is_read_only() {
+        return Ok(matches!(cx.backend.confirms_read(u64::MAX), Ok(true)));
+    }
+    Ok(cx.confirm_read(u64::MAX).map_err(NoResult::Retry)?.is_ok())
 }
 
 /// Makes the connection send the client's pending messages, and then repeat the read.

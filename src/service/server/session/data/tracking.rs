@@ -13,6 +13,7 @@ use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::pubsub::tracking::Tracking;
 use crate::server::session::context::Context;
 use crate::server::session::pipeline::Pipeline;
+use crate::store::Rows;
 
 /// Which keys are tracked for a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -117,14 +118,18 @@ pub struct ScriptReads<'a> {
 }
 
 impl ScriptReads<'_> {
-    /// Registers the keys that a script has read from `view` for CLIENT TRACKING. If the script was
+    /// Registers the keys that a script has read from `rows` for CLIENT TRACKING. If the script was
     /// long-running, the keys may have changed in the meantime, so they are invalidated instead.
     /// Call this before the view is released.
-    pub fn track(&self, scripts: &ScriptState, quota: Quota) {
+    pub fn track(&self, scripts: &ScriptState, rows: &dyn Rows, quota: Quota) {
         match scripts.take_read_keys() {
-            // A script that runs with the small `BRIEF` read quota holds the store's lock
-            // throughout, so no write can have changed the keys that it read.
-            Some(keys) if quota == BRIEF => self.tracking.note(self.client, keys.iter()),
+            Some(keys) if quota == BRIEF => {
+                self.tracking.note(self.client, keys.iter());
+                // In this order, an entry either finds the keys registered, or is noticed here.
+                if rows.is_outdated() {
+                    self.tracking.invalidate_for(self.client, Some(&keys));
+                }
+            }
             keys => self.tracking.invalidate_for(self.client, keys.as_deref()),
         }
     }

@@ -15,6 +15,7 @@ use crate::keyspace::{V4, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response};
+use crate::store::Loads;
 
 /// Allows commands that only delete data even while the disk is nearly full. The consensus driver
 /// still refuses them if there is no space for the log either.
@@ -114,8 +115,10 @@ pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
         return size_estimate::of_arguments(spec, args);
     }
     let mut found = None;
-    // A store error is ignored here, because the write itself will hit the same error.
+    // A store error is ignored here, because the write itself will hit the same error. An estimate is not
+    // worth a wait for the disk.
     let _ = cx.backend.with_rows(&mut |rows| {
+        rows.defer_slow_reads(&Loads::default());
         let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.with_quota(BRIEF));
         found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());
     });

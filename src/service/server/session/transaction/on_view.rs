@@ -223,7 +223,7 @@ impl<'a> Job<'a> {
     }
 
     fn run(&self, views: &mut Views) -> Result<Viewed<'a>, StoreError> {
-        let budget = views.left;
+        let (budget, rows) = (views.left, views.rows);
         match self.watches_hold(views) {
             Ok(true) => (),
             Ok(false) => return Ok(Viewed::Aborted(Reply::NullArray)),
@@ -268,7 +268,7 @@ impl<'a> Job<'a> {
                     };
                     let has_hit_limit = matches!(&outcome, Some(Err(it)) if it.rolls_back());
                     let reply = outcome.map(settle).transpose()?;
-                    self.script_reads.iter().for_each(|reads| reads.track(scripts, budget));
+                    self.script_reads.iter().for_each(|reads| reads.track(scripts, rows, budget));
                     key_use::record_of_scripts(self.cx, db, scripts);
                     let open = scripts.take_open_cursors();
                     let reply = reply.filter(|_| scripts::keep_open_cursors(self.cx, call, open));

@@ -74,7 +74,9 @@ impl<'e> Evaluation<'e> {
         };
         let Some(found) = found else { return Ok(None) };
         let matches = self.documents.holds(&found, self.filter)?
-            && (is_exception || !view.may_hide_keys() || view.look_up(&found.key)?.is_some());
+            && (is_exception
+                || !view.may_hide_keys()
+                || view.look_up_header(&found.key)?.is_some());
         Ok(matches.then_some(found))
     }
 }

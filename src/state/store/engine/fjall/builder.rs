@@ -11,6 +11,7 @@ use std::{mem, thread};
 use lsm_tree::InternalValue;
 use lsm_tree::table::Writer;
 
+use super::large_values::ValueWriter;
 use super::table::Details;
 use super::{guarded, long_keys};
 use crate::store::disk_budget::DiskBudget;
@@ -29,6 +30,7 @@ pub(super) struct Builder {
     replies: Receiver<Reply>,
     /// A second descriptor of the file, because the writer syncs its own only at the end.
     file: File,
+    values: ValueWriter,
     budget: DiskBudget,
     items: Vec<InternalValue>,
     bytes: u64,
@@ -70,6 +72,7 @@ impl Builder {
             batches,
             replies,
             file: File::open(path)?,
+            values: ValueWriter::new(path),
             budget: budget.clone(),
             items: Vec::new(),
             bytes: 0,
@@ -92,13 +95,17 @@ impl TableBuilder for Builder {
     }
 
     fn push(&mut self, row: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
-        self.items.push(guarded(|| Ok(long_keys::encode(row, value, self.long_rows)))?);
+        self.items.push(match self.values.take(row, value.unwrap_or_default())? {
+            Some(pointer) => pointer,
+            None => guarded(|| Ok(long_keys::encode(row, value, self.long_rows)))?,
+        });
         self.long_rows += u32::from(long_keys::is_long(row));
         self.bytes += (row.len() + value.map_or(0, <[u8]>::len)) as u64;
         if self.bytes >= self.sent_bytes + DiskBudget::SLICE_BYTES_MIN {
             self.send(false)?;
             if self.bytes >= self.synced_bytes + self.budget.slice_bytes() {
                 self.synced_bytes = self.bytes;
+                self.values.sync()?;
                 self.file.sync_data()?;
             }
         }
@@ -106,8 +113,9 @@ impl TableBuilder for Builder {
     }
 
     fn finish(mut self: Box<Self>) -> Result<Vec<u8>, StoreError> {
+        self.values.sync()?;
         self.send(true)?;
-        let details = Details::of(&self.file, self.long_rows)?;
+        let details = Details::of(&self.file, self.long_rows, self.values.bytes)?;
         Ok(postcard::to_stdvec(&details).expect("a vector takes any length"))
     }
 }

@@ -16,10 +16,12 @@ use lsm_tree::table::{BlockHandle, IndexBlock};
 use lsm_tree::{BoxedIterator, Checksum, CompressionType, Error, GlobalTableId, SeqNo, Slice};
 use serde::{Deserialize, Serialize};
 
+use super::large_values::{Pointer, path_beside};
 use super::long_keys::{self, decode, is_long};
 use super::{FjallFormat, guarded};
 use crate::store::engine::runs::format::{Probe, TableCursor, TableFile};
 use crate::store::engine::runs::span::Span;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// This much of a file's end includes its list of sections. lsm-tree allocates memory for that list
@@ -32,14 +34,20 @@ pub(super) struct Details {
     file_bytes: u64,
     tail_checksum: u32,
     long_rows: u32,
+    large_values_bytes: u64,
 }
 
 impl Details {
-    pub fn of(file: &File, long_rows: u32) -> io::Result<Details> {
+    pub fn of(file: &File, long_rows: u32, large_values_bytes: u64) -> io::Result<Details> {
         let file_bytes = file.metadata()?.len();
         let mut tail = vec![0; file_bytes.min(TAIL_BYTES) as usize];
         file.read_exact_at(&mut tail, file_bytes.saturating_sub(TAIL_BYTES))?;
-        Ok(Details { file_bytes, tail_checksum: crc32c::crc32c(&tail), long_rows })
+        Ok(Details {
+            file_bytes,
+            tail_checksum: crc32c::crc32c(&tail),
+            long_rows,
+            large_values_bytes,
+        })
     }
 }
 
@@ -61,8 +69,12 @@ impl Table {
     ) -> lsm_tree::Result<Table> {
         let details: Details =
             postcard::from_bytes(details).map_err(|_| Error::InvalidHeader("a table's details"))?;
-        if fs::metadata(path)?.len() != details.file_bytes {
-            return Err(io::Error::other(format!("{} has the wrong length", path.display())).into());
+        let values = (&*path_beside(path), details.large_values_bytes);
+        for (path, bytes) in [(path, details.file_bytes), values] {
+            if bytes > 0 && fs::metadata(path)?.len() != bytes {
+                let text = format!("{} has the wrong length", path.display());
+                return Err(io::Error::other(text).into());
+            }
         }
         let (path, id) = (path.to_owned(), (0, number).into());
         Ok(Table { format, path, id, details, loaded: OnceLock::new() })
@@ -73,7 +85,8 @@ impl Table {
             return Ok(table);
         }
         let path = self.path.clone();
-        if Details::of(&File::open(&path)?, self.details.long_rows)? != self.details {
+        let Details { long_rows, large_values_bytes, .. } = self.details;
+        if Details::of(&File::open(&path)?, long_rows, large_values_bytes)? != self.details {
             return Err(io::Error::other(format!("{} fails its checksum", path.display())).into());
         }
         let FjallFormat { cache, descriptors, .. } = self.format.clone();
@@ -82,6 +95,16 @@ impl Table {
         let table =
             lsm_tree::Table::recover(path, unused, 0, 0, cache, Some(descriptors), false, false)?;
         Ok(self.loaded.get_or_init(|| table))
+    }
+
+    fn read_large(&self, pointer: &Pointer) -> lsm_tree::Result<Bytes> {
+        let descriptors = &self.format.descriptors;
+        if let Some(file) = descriptors.access_for_blob_file(&self.id) {
+            return Ok(pointer.read(&file)?);
+        }
+        let file = Arc::new(File::open(path_beside(&self.path))?);
+        descriptors.insert_for_blob_file(self.id, file.clone());
+        Ok(pointer.read(&file)?)
     }
 
     /// Returns the first change at or above a stored key.
@@ -124,7 +147,7 @@ impl Table {
 
 impl TableFile for Table {
     fn file_bytes(&self) -> u64 {
-        self.details.file_bytes
+        self.details.file_bytes + self.details.large_values_bytes
     }
 
     fn may_hold(&self, probe: Probe) -> Result<bool, StoreError> {
@@ -134,15 +157,27 @@ impl TableFile for Table {
         guarded(|| self.passes_filter(probe))
     }
 
-    fn get(&self, Probe { row, hash }: Probe) -> Result<Option<Option<Bytes>>, StoreError> {
-        let change = guarded(|| {
-            if is_long(row) {
-                return Ok(self.first_from(self.bound(row)?)?.filter(|(found, _)| **found == *row));
-            }
-            self.load()?.get(row, SeqNo::MAX, hash)?.map(decode).transpose()
-        })?;
+    fn get(
+        &self,
+        Probe { row, hash }: Probe,
+        part: Part,
+    ) -> Result<Option<Option<Portion>>, StoreError> {
         // The value is copied, because it would keep its whole block alive.
-        Ok(change.map(|(_, value)| value.as_deref().map(Bytes::copy_from_slice)))
+        let copy = |(_, value): (Slice, Option<Slice>)| {
+            value.as_deref().map(Bytes::copy_from_slice).map(Portion::whole)
+        };
+        guarded(|| {
+            if is_long(row) {
+                let first = self.first_from(self.bound(row)?)?;
+                return Ok(first.filter(|(found, _)| **found == *row).map(copy));
+            }
+            let Some(item) = self.load()?.get(row, SeqNo::MAX, hash)? else { return Ok(None) };
+            Ok(Some(match Pointer::of(&item)? {
+                Some(pointer) if part == Part::Prefix => Some(pointer.prefix()),
+                Some(pointer) => Some(Portion::whole(self.read_large(&pointer)?)),
+                None => copy(decode(item)?),
+            }))
+        })
     }
 
     fn cursor(self: Arc<Self>, span: Span) -> Result<Box<dyn TableCursor>, StoreError> {
@@ -152,26 +187,33 @@ impl TableFile for Table {
             let items = self.load()?.range((first, end.map_or(Bound::Unbounded, Bound::Excluded)));
             Ok(if span.reverse { Box::new(items.rev()) } else { Box::new(items) })
         })?;
-        Ok(Box::new(Cursor { items, row: Slice::default(), value: None }))
+        let (row, value, pointer, large_value) = Default::default();
+        Ok(Box::new(Cursor { table: self, items, row, value, pointer, large_value }))
     }
 
     fn forget(&self) -> Result<(), StoreError> {
         self.format.descriptors.remove_for_table(&self.id);
+        self.format.descriptors.remove_for_blob_file(&self.id);
         Ok(())
     }
 }
 
 struct Cursor {
+    table: Arc<Table>,
     items: BoxedIterator<'static>,
     row: Slice,
     value: Option<Slice>,
+    /// It is set if the value is large, and is read only on demand.
+    pointer: Option<Pointer>,
+    large_value: Bytes,
 }
 
 impl TableCursor for Cursor {
     fn advance(&mut self) -> Result<bool, StoreError> {
         guarded(|| {
-            let Some(item) = self.items.next() else { return Ok(false) };
-            (self.row, self.value) = decode(item?)?;
+            let Some(item) = self.items.next().transpose()? else { return Ok(false) };
+            self.pointer = Pointer::of(&item)?;
+            (self.row, self.value) = decode(item)?;
             Ok(true)
         })
     }
@@ -181,10 +223,17 @@ impl TableCursor for Cursor {
     }
 
     fn change_bytes(&self) -> u64 {
-        (self.row.len() + self.value.as_deref().map_or(0, <[u8]>::len)) as u64
+        let large_bytes = self.pointer.as_ref().map_or(0, |pointer| pointer.length);
+        (self.row.len() + self.value.as_deref().map_or(0, <[u8]>::len) + large_bytes) as u64
+    }
+
+    fn prefix(&self) -> Option<Portion> {
+        self.pointer.as_ref().map(Pointer::prefix)
     }
 
     fn change(&mut self) -> Result<(&[u8], Option<&[u8]>), StoreError> {
-        Ok((&self.row, self.value.as_deref()))
+        let Some(pointer) = &self.pointer else { return Ok((&self.row, self.value.as_deref())) };
+        self.large_value = guarded(|| self.table.read_large(pointer))?;
+        Ok((&self.row, Some(&self.large_value)))
     }
 }

@@ -2,9 +2,12 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
+
 use super::format::TableCursor;
 use super::run::Run;
 use super::span::{Seek, Span};
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// A cursor on one of a run's changes.
@@ -84,6 +87,18 @@ impl Cursor {
     /// Returns the current row and its value. The cursor must not be at its end.
     pub fn change(&mut self) -> Result<(&[u8], Option<&[u8]>), StoreError> {
         self.order.last_mut().expect("the cursor is on a row").changes.change()
+    }
+
+    /// Like [`Cursor::change`], but returns a copy of `part` of the value.
+    pub fn portion(&mut self, part: Part) -> Result<(&[u8], Option<Portion>), StoreError> {
+        let changes = &mut self.order.last_mut().expect("the cursor is on a row").changes;
+        if part == Part::Prefix
+            && let Some(prefix) = changes.prefix()
+        {
+            return Ok((changes.row(), Some(prefix)));
+        }
+        let (row, value) = changes.change()?;
+        Ok((row, value.map(Bytes::copy_from_slice).map(Portion::whole)))
     }
 
     /// Moves to the next row.

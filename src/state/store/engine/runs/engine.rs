@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::Runs;
 use crate::store::change::Change;
 use crate::store::engine::{Engine, EngineRows, EngineSpace, GarbageLimit, Ingest};
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// An engine that keeps all its rows in runs.
@@ -25,6 +26,21 @@ impl<T: HasRuns> EngineRows for T {
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
         self.runs().current.scan(first, end, reverse, visit)
+    }
+
+    fn get_part(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
+        self.runs().current.get_part(row, part)
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+    ) -> Result<(), StoreError> {
+        self.runs().current.scan_part(first, end, reverse, part, visit)
     }
 }
 

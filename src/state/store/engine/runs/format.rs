@@ -2,13 +2,13 @@
 //!
 //! Every read must verify the bytes that it uses, and report a mismatch as [`StoreError::Damaged`].
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::span::Span;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// A row with the hash that the filters of all tables use for it.
@@ -37,6 +37,11 @@ pub trait Format: Send + Sync {
         details: &[u8],
     ) -> Result<Arc<dyn TableFile>, StoreError>;
 
+    /// Returns the path of a second file that the table at `path` may have.
+    fn second_file(&self, _path: &Path) -> Option<PathBuf> {
+        None
+    }
+
     fn cached_bytes(&self) -> u64;
 }
 
@@ -59,7 +64,7 @@ pub trait TableFile: Send + Sync {
     fn may_hold(&self, probe: Probe) -> Result<bool, StoreError>;
 
     /// Looks up a row. Returns `None` if the table lacks it, and `Some(None)` for a tombstone.
-    fn get(&self, probe: Probe) -> Result<Option<Option<Bytes>>, StoreError>;
+    fn get(&self, probe: Probe, part: Part) -> Result<Option<Option<Portion>>, StoreError>;
 
     /// Returns a cursor before the first change of a span, which is not empty.
     fn cursor(self: Arc<Self>, span: Span) -> Result<Box<dyn TableCursor>, StoreError>;
@@ -76,6 +81,9 @@ pub trait TableCursor: Send {
 
     /// Returns about the size of the row and its value, without reading anything.
     fn change_bytes(&self) -> u64;
+
+    /// Returns the value's prefix, if that saves reading the value.
+    fn prefix(&self) -> Option<Portion>;
 
     /// Returns the row and its value, which may have to be read first.
     fn change(&mut self) -> Result<(&[u8], Option<&[u8]>), StoreError>;

@@ -13,7 +13,6 @@ use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
 
-const SUFFIX: &str = ".table";
 /// A table ends only where it is this many times as large as the bound that ends it. Rows with a
 /// long common prefix would otherwise fill the manifest.
 const TABLE_PER_BOUND: u64 = 64;
@@ -42,9 +41,9 @@ impl Table {
     }
 }
 
-/// Returns the number of the table with this file name.
+/// Returns the number of the table to which the file with this name belongs.
 pub(super) fn table_number(name: &str) -> Option<u64> {
-    name.strip_suffix(SUFFIX)?.parse().ok()
+    name.split_once(".table")?.0.parse().ok()
 }
 
 pub(super) struct Files {
@@ -58,7 +57,7 @@ pub(super) struct Files {
 
 impl Files {
     fn path(&self, table: u64) -> PathBuf {
-        self.directory.join(format!("{table}{SUFFIX}"))
+        self.directory.join(format!("{table}.table"))
     }
 
     /// Returns the size of the tables in a run. A start takes longer with their number, and a merge
@@ -77,13 +76,14 @@ impl Files {
         table.file.forget()
     }
 
-    /// Removes the file of a table, if it exists.
+    /// Removes the files of a table, if they exist.
     pub fn remove_file(&self, table: u64) -> Result<(), StoreError> {
         let path = self.path(table);
-        match self.disk.remove(&path) {
+        let mut paths = self.format.second_file(&path).into_iter().chain([path]);
+        paths.try_for_each(|path| match self.disk.remove(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(&path)(error).into()),
             _ => Ok(()),
-        }
+        })
     }
 }
 

@@ -11,6 +11,7 @@ use super::format::Probe;
 use super::run::{Run, tables_of};
 use super::span::Span;
 use crate::store::engine::EngineRows;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// Each further run that a scan must open counts as this many skipped tombstones.
@@ -65,9 +66,13 @@ impl Version {
 
 impl EngineRows for Version {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        Ok(self.get_part(row, Part::Whole)?.map(|value| value.bytes))
+    }
+
+    fn get_part(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
         let probe = Probe::new(row);
         for table in self.runs().iter().rev().filter_map(|run| run.table_for(row)) {
-            if let Some(value) = table.file.get(probe)? {
+            if let Some(value) = table.file.get(probe, part)? {
                 return Ok(value);
             }
         }
@@ -81,6 +86,17 @@ impl EngineRows for Version {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
+        self.scan_part(first, end, reverse, Part::Whole, &mut |row, value| visit(row, value.bytes))
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+    ) -> Result<(), StoreError> {
         let (first, end) = (Bytes::copy_from_slice(first), end.map(Bytes::copy_from_slice));
         let mut span = Span { first, end, reverse };
         let mut replacements = self.replacements.load(Relaxed);
@@ -88,10 +104,10 @@ impl EngineRows for Version {
         let further_runs = self.runs.read().len().saturating_sub(1) as u64;
         self.readers.skips.fetch_add(SKIPS_PER_RUN * further_runs, Relaxed);
         while cursor.row().is_some() {
-            let (row, value) = cursor.change()?;
-            match value {
-                Some(value) if !visit(row, Bytes::copy_from_slice(value)) => break,
-                Some(_) => {}
+            let (row, value) = cursor.portion(part)?;
+            match value.map(|value| visit(row, value)) {
+                Some(false) => break,
+                Some(true) => {}
                 None => _ = self.readers.skips.fetch_add(1, Relaxed),
             }
             if reverse || replacements == self.replacements.load(Relaxed) {

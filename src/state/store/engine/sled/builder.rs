@@ -14,6 +14,7 @@ use super::table::{Layout, Section, Summary};
 use crate::disk::{Disk, DiskFile, Open};
 use crate::planted::{Bug, plants};
 use crate::store::disk_budget::DiskBudget;
+use crate::store::engine::checksum::stored_prefix;
 use crate::store::engine::runs::format::TableBuilder;
 use crate::store::engine::runs::span::separator;
 use crate::store::rows::StoreError;
@@ -100,7 +101,7 @@ impl Builder {
     }
 
     fn begin_block(&mut self, low: &[u8]) -> Result<(), StoreError> {
-        self.end_block(false)?;
+        self.end_block(None)?;
         if self.section.count >= self.sizes.section_blocks
             && self.bytes() - self.section.offset >= SECTION_PER_BOUND * low.len() as u64
         {
@@ -110,13 +111,14 @@ impl Builder {
         Ok(())
     }
 
-    /// Lists the open block in the open section, unless it is empty.
-    fn end_block(&mut self, is_value: bool) -> Result<(), StoreError> {
+    /// Lists the open block in the open section, unless it is empty. A large value has a `prefix`.
+    fn end_block(&mut self, prefix: Option<&[u8]>) -> Result<(), StoreError> {
         if self.buffer.len() == self.part_at {
             return Ok(());
         }
         let mut listed = Vec::new();
-        push_varint(&mut listed, 2 * self.end_part()?.bytes + usize::from(is_value));
+        push_varint(&mut listed, 2 * self.end_part()?.bytes + usize::from(prefix.is_some()));
+        listed.extend_from_slice(prefix.unwrap_or_default());
         let section = &mut self.section;
         push_change(&mut section.blocks, &section.last_bound, &self.block_low, Some(&listed));
         mem::swap(&mut section.last_bound, &mut self.block_low);
@@ -178,7 +180,7 @@ impl TableBuilder for Builder {
         if let Some(value) = value.filter(|value| value.len() >= large_bytes) {
             self.begin_block(row)?;
             self.buffer.extend_from_slice(value);
-            self.end_block(true)?;
+            self.end_block(Some(stored_prefix(row, value).unwrap_or_default()))?;
         } else {
             let is_open = self.buffer.len() > self.part_at;
             if !self.hashes.is_empty()
@@ -199,7 +201,7 @@ impl TableBuilder for Builder {
     }
 
     fn finish(mut self: Box<Self>) -> Result<Vec<u8>, StoreError> {
-        self.end_block(false)?;
+        self.end_block(None)?;
         self.end_section(None);
         let mut sections = Vec::new();
         for (high, encoded) in mem::take(&mut self.sections) {

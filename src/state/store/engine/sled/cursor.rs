@@ -11,6 +11,7 @@ use super::table::{Listed, Section, Table};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::runs::format::TableCursor;
 use crate::store::engine::runs::span::{Seek, Span};
+use crate::store::portion::Portion;
 use crate::store::rows::StoreError;
 
 /// Each level has the positions that are still to be read, and the one that is being read.
@@ -82,13 +83,16 @@ impl Cursor {
     }
 
     /// Reads the current block. The read-ahead grows with the scan, so a short scan wastes little.
+    /// It includes large values only once the scan has asked for one.
     fn read_block(&mut self) -> Result<Bytes, StoreError> {
         let block = self.listed[self.block].extent;
         let (window_at, window) = &self.window;
         if block.offset < *window_at || block.end() > window_at + window.len() as u64 {
             let bytes_max = self.read_bytes.min(DiskBudget::SLICE_BYTES_MIN);
             let (mut range, mut ahead) = (block.offset..block.end(), self.blocks.clone());
-            while let Some(next) = self.span.take(&mut ahead).map(|at| self.listed[at].extent)
+            while let Some(next) = self.span.take(&mut ahead).map(|at| self.listed[at])
+                && (!next.is_value || !self.large_value.is_empty())
+                && let next = next.extent
                 && range.end - range.start + next.bytes as u64 <= bytes_max
             {
                 range = range.start.min(next.offset)..range.end.max(next.end());
@@ -124,6 +128,10 @@ impl TableCursor for Cursor {
                 return Ok(false);
             }
         }
+    }
+
+    fn prefix(&self) -> Option<Portion> {
+        Listed::prefix(self.bounds.value(self.block))
     }
 
     fn change(&mut self) -> Result<(&[u8], Option<&[u8]>), StoreError> {

@@ -3,8 +3,6 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use super::builder::{Builder, Sizes};
 use super::cursor::Cursor;
 use super::files::{PartReader, Shared};
@@ -14,6 +12,7 @@ use crate::disk::Disk;
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::runs::format::{Format, Probe, TableBuilder, TableCursor, TableFile};
 use crate::store::engine::runs::span::Span;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// sled is given the engine's cache divided by this. Its pages take four times what it counts.
@@ -76,8 +75,8 @@ impl TableFile for Table {
         self.passes_filter(probe.hash)
     }
 
-    fn get(&self, probe: Probe) -> Result<Option<Option<Bytes>>, StoreError> {
-        if self.passes_filter(probe.hash)? { self.look_up(probe.row) } else { Ok(None) }
+    fn get(&self, probe: Probe, part: Part) -> Result<Option<Option<Portion>>, StoreError> {
+        if self.passes_filter(probe.hash)? { self.look_up(probe.row, part) } else { Ok(None) }
     }
 
     fn cursor(self: Arc<Self>, span: Span) -> Result<Box<dyn TableCursor>, StoreError> {

@@ -14,6 +14,7 @@ use super::files::{CHECKSUM_BYTES, PartReader};
 use super::filter::{self, RowHash};
 use super::index::{self, Extent};
 use crate::store::engine::runs::span::Seek;
+use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
 /// What the manifest records about a table.
@@ -52,6 +53,7 @@ impl Section<'_> {
 }
 
 /// A block as its section lists it: a varint with twice its size, plus one if it is a large value.
+/// The prefix of that value may follow.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Listed {
     pub extent: Extent,
@@ -64,6 +66,13 @@ impl Listed {
     pub fn decode(offset: u64, value: Option<&[u8]>) -> Listed {
         let number = take_varint(&mut value.unwrap_or_default()).unwrap_or(0);
         Listed { extent: Extent { offset, bytes: number / 2 }, is_value: number % 2 == 1 }
+    }
+
+    /// Returns the prefix of the large value that is listed as `value`, if it has one.
+    pub fn prefix(value: Option<&[u8]>) -> Option<Portion> {
+        let mut rest = value?;
+        let length = (take_varint(&mut rest)? / 2).checked_sub(CHECKSUM_BYTES)?;
+        (!rest.is_empty()).then(|| Portion { bytes: Bytes::copy_from_slice(rest), length })
     }
 }
 
@@ -124,23 +133,29 @@ impl Table {
     }
 
     /// Looks up a row. Returns `None` if the table lacks it, and `Some(None)` for a tombstone.
-    pub fn look_up(&self, row: &[u8]) -> Result<Option<Option<Bytes>>, StoreError> {
+    pub fn look_up(&self, row: &[u8], part: Part) -> Result<Option<Option<Portion>>, StoreError> {
         let section = self.section(Seek::From(row))?;
         let Section { mut offset, blocks, .. } = Section::decode(&section)?;
-        let mut found = None;
+        let (mut found, mut listing) = (None, None);
         let is_bound = visit_through(blocks, row, |value| {
             offset = found.insert(Listed::decode(offset, value)).extent.end();
+            listing = value;
         })?;
         let Some(listed) = found.filter(|listed| is_bound || !listed.is_value) else {
             return Ok(None);
         };
+        if part == Part::Prefix
+            && let Some(prefix) = Listed::prefix(listing)
+        {
+            return Ok(Some(Some(prefix)));
+        }
         let block = self.parts.read(listed.extent)?;
         if listed.is_value {
-            return Ok(Some(Some(block)));
+            return Ok(Some(Some(Portion::whole(block))));
         }
         let mut last = None;
         let is_present = visit_through(&block, row, |value| last = value)?;
         // A slice would keep the whole block in memory.
-        Ok(is_present.then(|| last.map(Bytes::copy_from_slice)))
+        Ok(is_present.then(|| last.map(Bytes::copy_from_slice).map(Portion::whole)))
     }
 }

@@ -20,13 +20,16 @@ const ENTRIES: u64 = 24;
 /// The store is reopened after this entry.
 const REOPENED_AFTER: u64 = 4;
 
-/// Returns the changes of one entry: short and long rows.
+/// Returns the changes of one entry: short and long rows, and keys with large values.
 fn changes(index: u64) -> Vec<Change> {
     let mut random = Rng::with_seed(index);
     let count = if index.is_multiple_of(3) { 12 } else { 900 };
     let change = |_| {
         // Later entries leave most of the earlier rows as they are.
         let name = format!("{:05}", index * 200 + random.u64(..2000));
+        if random.u8(..64) == 0 {
+            return (row(1, &format!("K{name}")), Some(vec![index as u8; 5000].into()));
+        }
         let row = row(1, &name.repeat(if random.u8(..) == 0 { 4000 } else { 1 }));
         let bytes = random.usize(1..700);
         (row, (random.u8(..8) > 0).then(|| vec![index as u8; bytes].into()))
@@ -189,6 +192,6 @@ fn sled_has_all_rows_or_is_rebuilt() {
 
 #[test]
 fn fjall_has_all_rows_or_is_rebuilt() {
-    let kinds = ["engine/manifest", "engine/.table", "store.trust"];
+    let kinds = ["engine/manifest", "engine/.table", "engine/.table-values", "store.trust"];
     damage_every_kind("fjall_has_all_rows_or_is_rebuilt", fjall, &kinds);
 }
