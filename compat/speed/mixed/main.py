@@ -27,10 +27,8 @@ from speed.mixed.application import Traffic, choose_data
 from speed.mixed.run import Run
 
 BATCH_BYTES = 1 << 20
-# The manual's bound for lasting overwrites is four times the data.
-DISK_TO_DATA = 4
-# By the number of nodes. Three images fit into 10 GB.
-DISK_GIB_MIN = {1: 5, 3: 3.1}
+# The manual advises five times the stored rows, which are larger than the data. Less causes further snapshots.
+DISK_TO_DATA, DISK_GIB_MIN = 6, 5
 
 
 def seeds(text: str) -> list[int]:
@@ -48,7 +46,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     add("--server", choices=["sled", "fjall", "kvrocks"], default="sled", help="[%(default)s]")
     add("--nodes", type=int, choices=[1, 3], help="[3, and 1 for Kvrocks]")
     add("--program", type=Path, action="append", help="can be repeated, oldest first [a build of this tree]")
-    add("--disk-gib", type=float, help="each disk's size [3.1, or 5 for one node; at least four times the data]")
+    add("--disk-gib", type=float, help="each disk's size [5, and at least six times the data]")
     add("--directory", type=Path, help="for the disks' images, best in memory [the temporary directory]")
     add("--output", type=Path, help="for logs and timelines [below target/mixed]")
     options = parser.parse_args(words)
@@ -61,7 +59,7 @@ def parse(words: list[str]) -> argparse.Namespace:
             parser.error(f"{path} does not exist")
     options.nodes = options.nodes or (1 if options.server == "kvrocks" else 3)
     data_gib = options.factor * options.memory_mib / 1024
-    options.disk_gib = options.disk_gib or max(DISK_GIB_MIN[options.nodes], DISK_TO_DATA * data_gib)
+    options.disk_gib = options.disk_gib or max(DISK_GIB_MIN, DISK_TO_DATA * data_gib)
     name = f"{time.strftime('%Y%m%d-%H%M%S')}-{os.getpid()}"
     options.output = (options.output or target_directory() / "mixed" / name).resolve()
     return options
