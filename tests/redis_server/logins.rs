@@ -8,6 +8,7 @@ use super::*;
 /// What precedes the server's address, unless that is only `--connect`.
 const ARGUMENTS: &[(&str, &str)] = &[
     ("serve", "--node n --dir n --join"),
+    ("init", "a b c --config new.toml --password-file password --from"),
     ("proxy", "--listen ./socket --connect"),
     ("member add", "n --client 127.0.0.1:1 --peer 127.0.0.1:2 --connect"),
     ("member remove", "n --connect"),
@@ -45,11 +46,14 @@ fn every_subcommand_sends_its_login_and_uses_tls() {
     );
     for name in subcommands {
         let arguments = ARGUMENTS.iter().find(|it| it.0 == name).map_or("--connect", |it| it.1);
-        for (options, expected) in [
-            ("--user ann --pass secret", "ann\r\n$6\r\nsecret\r\n"),
-            ("--pass-file password", "secret\r\n"),
-            ("--insecure --sni named.test", "named.test"),
-        ] {
+        let options = if name == "init" {
+            // It logs in with the password of the new cluster, and always verifies a certificate.
+            ["--user ann", "", "--sni named.test"]
+        } else {
+            ["--user ann --pass secret", "--pass-file password", "--insecure --sni named.test"]
+        };
+        let expected = ["ann\r\n$6\r\nsecret\r\n", "secret\r\n", "named.test"];
+        for (options, expected) in options.into_iter().zip(expected) {
             // A proxy logs in only after a node has answered its probe.
             if name == "proxy" && options.contains("--pass") {
                 continue;
@@ -57,7 +61,7 @@ fn every_subcommand_sends_its_login_and_uses_tls() {
             let mock = TcpListener::bind("127.0.0.1:0").unwrap();
             mock.set_nonblocking(true).unwrap();
             let line = format!("{name} {arguments} {} {options}", mock.local_addr().unwrap());
-            let _tool = site.spawn(isolated_command(program()).args(line.split(' ')));
+            let _tool = site.spawn(isolated_command(program()).args(line.split_whitespace()));
             let (mut links, mut sent) = (Vec::new(), Vec::new());
             eventually(&line, || {
                 links.extend(mock.accept().ok());
