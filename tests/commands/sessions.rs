@@ -143,6 +143,15 @@ fn small_writes_of_small_values_share_an_entry() {
 }
 
 #[test]
+fn writes_to_values_that_are_not_in_memory_share_an_entry() {
+    let mut client = Client::new();
+    client.ask(&[b"SET", b"cold", b"1"]);
+    client.node.0.lock().has_cold_keys = true;
+    let (submissions, replies) = client.send(vec![request("GETSET cold 1"); 600]);
+    assert_eq!((submissions.len(), replies), (1, vec![Reply::bulk("1"); 600]));
+}
+
+#[test]
 fn version_1_refuses_results_that_are_too_large_together() {
     let mut client = Client::new();
     client.node.set_version(V1);

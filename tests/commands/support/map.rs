@@ -185,3 +185,22 @@ impl RowsMut for MapRows {
         }
     }
 }
+
+/// Rows of which those that end with `cold` are not in memory.
+pub struct WithColdKeys<'a>(pub &'a MapRows);
+
+impl Rows for WithColdKeys<'_> {
+    fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        if row.ends_with(b"cold") { Err(StoreError::NotInMemory) } else { self.0.get(row) }
+    }
+
+    fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
+    ) -> Result<(), StoreError> {
+        self.0.scan(first, end, reverse, visit)
+    }
+}

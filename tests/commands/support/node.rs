@@ -23,13 +23,15 @@ use arakoon::status::{NodeInfo, NodeRole, PeerInfo};
 use arakoon::store::{Rows, StoreError};
 use bytes::BytesMut;
 
-use super::map::MapRows;
+use super::map::{MapRows, WithColdKeys};
 
 /// The node's state, the failures that a test injects, and counters that a test inspects.
 #[derive(Default)]
 pub struct Node {
     /// The rows of the store, with all writes so far applied.
     pub rows: MapRows,
+    /// Whether brief reads find no row in memory whose key ends with `cold`.
+    pub has_cold_keys: bool,
     /// Whether the status shows no entry as applied, and no snapshot is written.
     pub is_lagging: bool,
     /// The index of the last applied entry.
@@ -108,7 +110,11 @@ impl Backend for OneNode {
         let mut node = self.0.lock();
         node.views += 1;
         IN_VIEW.set(Some((node.stamp_ms, node.write.clone())));
-        read(&node.rows);
+        if node.has_cold_keys {
+            read(&WithColdKeys(&node.rows))
+        } else {
+            read(&node.rows)
+        }
         IN_VIEW.set(None);
         let jump_ms = node.jump_ms.take();
         node.stamp_ms += jump_ms.unwrap_or(0);

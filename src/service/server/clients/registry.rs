@@ -128,7 +128,8 @@ impl Client {
     }
 
     /// Submits those writes at once. A client that has lost its connection may send newer ones on
-    /// another, which must not overtake them.
+    /// another, and should not find them overwritten. That is no guarantee, because the node cannot see
+    /// a close behind unread input or a proxy.
     fn release_writes(&self) {
         let loading = std::mem::take(&mut *self.loading.lock());
         loading.end();

@@ -11,11 +11,14 @@ use crate::command::outcome::{Check, validate};
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::size_estimate;
 use crate::command::spec::Behaviour;
-use crate::keyspace::{V4, View};
+use crate::keyspace::{ReadError, V2, V4, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Response};
 use crate::store::Loads;
+
+/// The estimate for a value that is not in memory. If that is too low, the entry's budget defers the later writes.
+const UNREAD_VALUE_BYTES: usize = 64 << 10;
 
 /// Allows commands that only delete data even while the disk is nearly full. The consensus driver
 /// still refuses them if there is no space for the log either.
@@ -120,8 +123,17 @@ pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
     let _ = cx.backend.with_rows(&mut |rows| {
         rows.defer_slow_reads(&Loads::default());
         let view = View::open(rows, cx.client.db(), 0, 0).map(|view| view.with_quota(BRIEF));
-        found = view.ok().and_then(|view| size_estimate::of_values(spec, args, &view).ok());
+        found = Some(
+            view.map_err(ReadError::Store)
+                .and_then(|view| size_estimate::of_values(spec, args, &view)),
+        );
     });
-    let estimate = found.unwrap_or_else(|| size_estimate::worst(spec, args));
+    let estimate = match found {
+        Some(Ok(bytes)) => bytes,
+        Some(Err(ReadError::Store(_))) if cx.has_cluster_version(V2) => {
+            size_estimate::of_arguments(spec, args).max(UNREAD_VALUE_BYTES)
+        }
+        _ => size_estimate::worst(spec, args),
+    };
     if size_estimate::duplicates_value(spec, args) { estimate.max(largest) } else { estimate }
 }
