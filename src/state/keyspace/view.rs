@@ -315,6 +315,12 @@ impl<'a> View<'a> {
         Ok(found)
     }
 
+    /// Reads the row of a key whose header has been found, which has charged for all of it.
+    pub(crate) fn read_found(&self, key: &[u8]) -> Result<Stored, StoreError> {
+        let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;
+        Stored::decode(row.unwrap_or_default())
+    }
+
     #[inline]
     fn count_lookup(&self, found: Option<&Header>) -> Result<(), ReadError> {
         let count = if found.is_some() { &self.hits } else { &self.misses };

@@ -374,6 +374,12 @@ impl<'a> Keyspace<'a> {
         Ok(is_visible.then_some(header))
     }
 
+    /// Reads the row of a key that [`Keyspace::find_replaced`] has found and charged for.
+    pub(crate) fn read_found(&self, key: &[u8]) -> Result<Stored, StoreError> {
+        let row = with_key_row(self.selected_space(), key, |row| self.rows.unmetered.get(row))?;
+        Stored::decode(row.unwrap_or_default())
+    }
+
     /// Like [`Keyspace::find`], for a value that the caller drops before it loads the next one. See
     /// [`Metering::briefly`].
     pub fn find_briefly(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {

@@ -37,6 +37,16 @@ impl Rows for Overlay<'_> {
         self.changes.get(row).map_or_else(|| self.below.get(row), |change| Ok(change.clone()))
     }
 
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
+        let Some(change) = self.changes.get(row) else { return self.below.peek_prefix(row, look) };
+        change.iter().for_each(|value| look(value, value.len()));
+        Ok(())
+    }
+
     fn scan(
         &self,
         first: &[u8],

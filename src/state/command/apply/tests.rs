@@ -10,7 +10,7 @@ use crate::command::batch::{
     encode_transaction, seal,
 };
 use crate::keyspace::Version;
-use crate::store::Rows;
+use crate::store::{Overlay, Rows};
 
 fn apply(
     index: u64,
@@ -414,4 +414,54 @@ fn a_script_writes_the_same_rows_however_often_it_is_attempted() {
         rows
     };
     assert!(rows_after(0) == rows_after(20 << 20));
+}
+
+/// Rows whose large values cannot be read, apart from their prefixes.
+struct WithoutLargeValues<'a>(&'a Map);
+
+impl Rows for WithoutLargeValues<'_> {
+    fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        match self.0.get(row)? {
+            Some(value) if value.len() > 4096 => Err(StoreError::NotInMemory),
+            value => Ok(value),
+        }
+    }
+
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
+        self.0.peek_prefix(row, look)
+    }
+
+    fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
+    ) -> Result<(), StoreError> {
+        self.0.scan(first, end, reverse, visit)
+    }
+}
+
+#[test]
+fn commands_that_need_only_the_header_do_not_read_a_large_value() {
+    let mut rows = Map::default();
+    apply(1, &batch(1, &[&format!("set a {}", "x".repeat(10_000))]), &mut rows, Replies::Wanted)
+        .unwrap();
+    let run = |line: &str| {
+        let rows = WithoutLargeValues(&rows);
+        let effects =
+            apply(2, &batch(2, &[line]), &mut Overlay::new(&rows), Replies::Wanted).ok()?;
+        ItemOutcome::replies(&effects.outcomes).pop()
+    };
+    for (line, number) in
+        [("ttl a", -1), ("del a", 1), ("persist a", 0), ("expire a 9 xx", 0), ("expire a 0", 1)]
+    {
+        assert_eq!(run(line), Some(Reply::Integer(number)), "{line}");
+    }
+    assert_eq!(run("object encoding a"), Some(Reply::bulk("raw")));
+    assert_eq!(run("get a"), None);
 }

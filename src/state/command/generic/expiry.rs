@@ -157,7 +157,7 @@ pub static COMMANDS: &[Spec] = &[
 ];
 
 /// The conditions under which an expiry time is changed. Compatible conditions can be combined.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Conditions {
     /// NX: the key has no expiry time.
     absent: bool,
@@ -243,12 +243,29 @@ impl<'a> ExpireCall<'a> {
 
 fn expire(keyspace: &mut Keyspace, call: ExpireCall) -> Outcome {
     let deadline_ms = call.time.deadline_ms(keyspace.clock(), call.name)?;
-    let Some(stored) = keyspace.find(call.key)? else { return Ok(Reply::Integer(0)) };
-    if !call.conditions.allow(stored.header.deadline_ms, deadline_ms) {
-        return Ok(Reply::Integer(0));
+    change_deadline(keyspace, call.key, deadline_ms, call.conditions)
+}
+
+/// Sets or clears an expiry time. It reads the value only if it must store it again.
+fn change_deadline(
+    keyspace: &mut Keyspace,
+    key: &Bytes,
+    deadline_ms: u64,
+    conditions: Conditions,
+) -> Outcome {
+    let deletes = (1..=keyspace.expired_until_ms()).contains(&deadline_ms);
+    if conditions == Conditions::default() && !deletes {
+        let Some(stored) = keyspace.find(key)? else { return Ok(Reply::Integer(0)) };
+        keyspace.set_deadline(key, &stored, deadline_ms)?;
+    } else {
+        let found = keyspace.find_replaced(key)?;
+        match found.filter(|header| conditions.allow(header.deadline_ms, deadline_ms)) {
+            None => return Ok(Reply::Integer(0)),
+            Some(header) if deletes => keyspace.delete(key, &header)?,
+            Some(_) => keyspace.set_deadline(key, &keyspace.read_found(key)?, deadline_ms)?,
+        }
     }
-    keyspace.set_deadline(call.key, &stored, deadline_ms)?;
-    keyspace.notify_deadline(call.key, deadline_ms);
+    keyspace.notify_deadline(key, deadline_ms);
     Ok(Reply::Integer(1))
 }
 
@@ -257,14 +274,7 @@ fn first_key(args: &[Bytes]) -> Result<&Bytes, Reply> {
 }
 
 fn persist(keyspace: &mut Keyspace, key: &Bytes) -> Outcome {
-    match keyspace.find(key)? {
-        Some(stored) if stored.header.deadline_ms != 0 => {
-            keyspace.set_deadline(key, &stored, 0)?;
-            keyspace.notify_deadline(key, 0);
-            Ok(Reply::Integer(1))
-        }
-        _ => Ok(Reply::Integer(0)),
-    }
+    change_deadline(keyspace, key, 0, Conditions { present: true, ..Conditions::default() })
 }
 
 const NO_KEY: Reply = Reply::Integer(-2);

@@ -139,11 +139,11 @@ const LISTPACK_ELEMENT_BYTES_MAX: usize = 64;
 const LIST_BYTES_MAX: u64 = 8 << 10;
 
 fn encoding_of(view: &View, args: &[Bytes]) -> Outcome {
-    let stored = view.find(&args[2])?;
-    Ok(match stored {
-        Some(stored) => Reply::bulk(encoding(view, &stored)?),
-        None => Reply::Null,
-    })
+    let Some(header) = view.find_header(&args[2])? else { return Ok(Reply::Null) };
+    if !header.kind.is_collection() && header.size > EMBEDDED_BYTES_MAX as u64 {
+        return Ok(Reply::bulk("raw"));
+    }
+    Ok(Reply::bulk(encoding(view, &view.read_found(&args[2])?)?))
 }
 
 /// Returns `reply` if the key exists, and null otherwise.
@@ -250,8 +250,10 @@ pub fn memory_usage(view: &View, args: &[Bytes]) -> Outcome {
         [option, samples] if is(option, "SAMPLES") && integer_argument(samples)? >= 0 => (),
         _ => return Err(SYNTAX.into()),
     }
-    let Some(stored) = view.find(key)? else { return Ok(Reply::Null) };
-    let bytes = (key.len() + HEADER_BYTES) as u64 + stored.bytes()?;
+    let Some(header) = view.find_header(key)? else { return Ok(Reply::Null) };
+    let value_bytes =
+        if header.kind.is_collection() { view.read_found(key)?.bytes()? } else { header.size };
+    let bytes = (key.len() + HEADER_BYTES) as u64 + value_bytes;
     Ok(Reply::Integer(bytes as i64))
 }
 
