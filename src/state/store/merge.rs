@@ -94,12 +94,14 @@ impl Merged<'_> {
     /// are visited too, as in [`super::Rows::scan_with_removed`].
     pub fn visit_above(
         mut self,
-        scan_engine: impl FnOnce(&mut dyn FnMut(&[u8], Portion) -> bool) -> Result<(), StoreError>,
+        scan_engine: impl FnOnce(
+            &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
+        ) -> Result<(), StoreError>,
         visit: &mut VisitPortion,
     ) -> Result<(), StoreError> {
         let mut continues = Ok(true);
         scan_engine(&mut |row, stored| {
-            continues = self.visit_through(row, &stored, visit);
+            continues = self.visit_through(row, stored.as_ref(), visit);
             matches!(continues, Ok(true))
         })?;
         if continues? {
@@ -113,7 +115,7 @@ impl Merged<'_> {
     fn visit_through(
         &mut self,
         row: &[u8],
-        stored: &Portion,
+        stored: Option<&Portion>,
         visit: &mut VisitPortion,
     ) -> Result<bool, StoreError> {
         while let Some((next, value)) = self.next_through(row) {
@@ -122,6 +124,6 @@ impl Merged<'_> {
                 return Ok(continues);
             }
         }
-        Ok(visit(row, Some(&verify_portion(row, stored)?)))
+        Ok(visit(row, stored.map(|stored| verify_portion(row, stored)).transpose()?.as_ref()))
     }
 }

@@ -13,6 +13,9 @@ pub enum Part {
     Prefix,
     /// All of it.
     Whole,
+    /// All of it, or its tombstone. Only scans for this part visit the tombstones in the engine, which
+    /// must not count towards the limits of a command.
+    WholeOrTombstone,
 }
 
 /// A value or its prefix.

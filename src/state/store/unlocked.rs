@@ -113,11 +113,12 @@ impl<'a> Unlocked<'a> {
         Range { first, end, reverse }: Range,
         part: Part,
         after_wait: &dyn Fn() -> Result<(), StoreError>,
-        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
     ) -> Result<(), StoreError> {
         let (mut began, mut waited, mut checked) = (Instant::now(), Duration::ZERO, Ok(()));
         self.shared.engine.scan_part(first, Some(end), reverse, part, &mut |row, value| {
-            if let Some(wait) = wait_in_scan(began.elapsed(), value.bytes.len()) {
+            let value_bytes = value.as_ref().map_or(0, |value| value.bytes.len());
+            if let Some(wait) = wait_in_scan(began.elapsed(), value_bytes) {
                 (waited, checked) = (waited + wait, after_wait());
             }
             let continues = checked.is_ok() && visit(row, value);

@@ -4,7 +4,7 @@ use bytes::Buf;
 
 use super::meta::Database;
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_DEADLINE, deadline_row, prefix};
-use crate::store::{Rows, StoreError};
+use crate::store::{Part, Rows, StoreError};
 
 /// The number of adjacent rows of the expiry index that are read as one sample.
 const SAMPLES: usize = 16;
@@ -69,7 +69,7 @@ fn deadlines(
 ) -> Result<(Vec<u64>, Option<u64>), StoreError> {
     let (first, end) = (deadline_row(space, from_ms, b""), prefix(space, TAG_DEADLINE + 1));
     let (mut found, mut tombstones, mut stopped_ms) = (Vec::with_capacity(count), 0, None);
-    rows.scan_with_removed(&first, Some(&end), reverse, &mut |row, value| {
+    rows.scan_part(&first, Some(&end), reverse, Part::WholeOrTombstone, &mut |row, value| {
         let deadline_ms = row.get(PREFIX_BYTES..).and_then(|mut rest| rest.try_get_u64().ok());
         found.extend(value.and(deadline_ms));
         tombstones += usize::from(value.is_none());

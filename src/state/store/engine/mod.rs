@@ -49,7 +49,7 @@ pub trait EngineRows: Send + Sync {
         Ok(self.get(row)?.map(Portion::whole))
     }
 
-    /// Like [`EngineRows::scan`], but reads only `part` of each value.
+    /// Like [`EngineRows::scan`], but reads only `part` of each value. `None` is a tombstone.
     #[doc(hidden)]
     fn scan_part(
         &self,
@@ -57,9 +57,9 @@ pub trait EngineRows: Send + Sync {
         end: Option<&[u8]>,
         reverse: bool,
         _part: Part,
-        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
     ) -> Result<(), StoreError> {
-        self.scan(first, end, reverse, &mut |row, value| visit(row, Portion::whole(value)))
+        self.scan(first, end, reverse, &mut |row, value| visit(row, Some(Portion::whole(value))))
     }
 
     /// Promises that nothing below `row` will be read from this snapshot, so that files which only

@@ -124,7 +124,7 @@ impl EngineRows for WatchedEngine {
         end: Option<&[u8]>,
         reverse: bool,
         part: Part,
-        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
     ) -> Result<(), StoreError> {
         self.engine.scan_part(first, end, reverse, part, visit)
     }

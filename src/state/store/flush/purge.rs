@@ -38,7 +38,7 @@ impl Flusher {
                         unfinished = Some((*space, Some(row.to_vec())));
                         return false;
                     }
-                    bytes += row.len() + value.bytes.len();
+                    bytes += row.len() + value.map_or(0, |value| value.bytes.len());
                     rows.push(Bytes::copy_from_slice(row));
                     true
                 },

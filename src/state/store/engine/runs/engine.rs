@@ -38,7 +38,7 @@ impl<T: HasRuns> EngineRows for T {
         end: Option<&[u8]>,
         reverse: bool,
         part: Part,
-        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
     ) -> Result<(), StoreError> {
         self.runs().current.scan_part(first, end, reverse, part, visit)
     }

@@ -86,7 +86,9 @@ impl EngineRows for Version {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        self.scan_part(first, end, reverse, Part::Whole, &mut |row, value| visit(row, value.bytes))
+        self.scan_part(first, end, reverse, Part::Whole, &mut |row, value| {
+            value.is_none_or(|value| visit(row, value.bytes))
+        })
     }
 
     fn scan_part(
@@ -95,7 +97,7 @@ impl EngineRows for Version {
         end: Option<&[u8]>,
         reverse: bool,
         part: Part,
-        visit: &mut dyn FnMut(&[u8], Portion) -> bool,
+        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
     ) -> Result<(), StoreError> {
         let (first, end) = (Bytes::copy_from_slice(first), end.map(Bytes::copy_from_slice));
         let mut span = Span { first, end, reverse };
@@ -105,10 +107,11 @@ impl EngineRows for Version {
         self.readers.skips.fetch_add(SKIPS_PER_RUN * further_runs, Relaxed);
         while cursor.row().is_some() {
             let (row, value) = cursor.portion(part)?;
-            match value.map(|value| visit(row, value)) {
-                Some(false) => break,
-                Some(true) => {}
-                None => _ = self.readers.skips.fetch_add(1, Relaxed),
+            if value.is_none() {
+                self.readers.skips.fetch_add(1, Relaxed);
+            }
+            if (value.is_some() || part == Part::WholeOrTombstone) && !visit(row, value) {
+                break;
             }
             if reverse || replacements == self.replacements.load(Relaxed) {
                 cursor.advance()?;

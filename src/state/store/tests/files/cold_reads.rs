@@ -82,3 +82,30 @@ fn entries_are_applied_and_flushed_in_the_middle_of_a_scan() {
         assert_eq!((seen, store.flushed()), (before, 2));
     }
 }
+
+#[test]
+fn only_a_scan_that_asks_for_them_visits_flushed_tombstones() {
+    let names: Vec<String> = (0..600).map(|number| format!("K{number:03}")).collect();
+    for engine in BOTH {
+        let directory = tempfile::tempdir().expect("a directory");
+        let location = place(engine, directory.path(), "boot 1");
+        let (store, _) = Store::open(StoreOptions::default(), location).expect("opens");
+        apply(&store, &names.iter().map(String::as_str).collect::<Vec<_>>());
+        flush(&store);
+        let mut entry = store.entry();
+        entry.delete(&row(1, "K000"));
+        entry.commit(store.applied() + 1);
+        flush(&store);
+        for (part, name, has_value) in
+            [(Part::WholeOrTombstone, "K000", false), (Part::Whole, "K001", true)]
+        {
+            let mut first = None;
+            let visit = &mut |row: &[u8], value: Option<&Portion>| {
+                first = Some((Bytes::copy_from_slice(row), value.is_some()));
+                false
+            };
+            store.read().scan_part(&row(1, "K"), None, false, part, visit).expect("scans");
+            assert_eq!(first, Some((row(1, name), has_value)));
+        }
+    }
+}
