@@ -155,6 +155,11 @@ impl Engine {
         }
     }
 
+    /// Returns the size of the heap, with its garbage.
+    pub(crate) fn heap_bytes(&self) -> usize {
+        self.lua.used_memory()
+    }
+
     /// Checks that a script compiles. If it does not, returns the error reply for the client.
     pub fn check(&mut self, script: &[u8]) -> Result<(), Reply> {
         self.compile(Source::Script, script, COMPILING)

@@ -6,9 +6,10 @@ use std::sync::mpsc::channel;
 use bytes::{Bytes, BytesMut};
 
 use super::*;
+use crate::command::apply::speculation::{Task, speculate};
 use crate::command::apply::{ApplyError, Effects, Mode, Options, Replies, apply_batch};
 use crate::command::batch::{encode_clock, encode_cluster, encode_command, seal};
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity, Quota};
 use crate::store::{Overlay, Rows, RowsMut, StoreError, StoreLocation, StoreOptions};
 
 fn entry(stamp_ms: u64, lines: &[String]) -> Bytes {
@@ -132,4 +133,20 @@ fn a_proposal_is_released_if_no_thread_gets_to_it() {
     let before_close = start(&loader, &entry);
     loader.close();
     assert!(before_close.try_recv().is_ok() && start(&loader, &entry).try_recv().is_ok());
+}
+
+#[test]
+fn equal_writes_are_loaded_in_order_by_one_task() {
+    let (rows, store) = (rows_of(&filled()), open());
+    store.reset_to_rows(3, rows.into_iter().map(Ok)).expect("resets");
+    run(4, &entry(1000, &["SET new 1".into()]), &mut Overlay::new(&store.read())).expect("runs");
+    let entry = entry(1000, &vec!["LPOP list".to_owned(); 200]);
+    let batch = Batch::open(&entry).expect("opens");
+    let quota = Quota { steps: 20_000, bytes: 2 << 20 };
+    for mut task in Task::all_of(batch.clone()) {
+        speculate(&batch, &mut Speculation::new(&store, &|| true), quota, &mut task, &mut || None);
+    }
+    let view = store.read();
+    view.disallow_engine_reads();
+    run(4, &entry, &mut Overlay::new(&view)).expect("all rows are in memory");
 }

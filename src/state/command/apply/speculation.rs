@@ -24,6 +24,8 @@ use crate::store::{RowList, RowsMut, StoreError};
 
 /// The memory that Lua gets beside an item's quota.
 const LUA_BYTES: u64 = 4 << 20;
+/// The largest Lua state that each of the many threads keeps between speculations.
+const KEPT_LUA_BYTES_MAX: usize = 1 << 20;
 /// So many of the keys that a transaction or a script names are loaded together.
 const EXPECTED_KEYS_MAX: usize = 4096;
 
@@ -31,6 +33,9 @@ const EXPECTED_KEYS_MAX: usize = 4096;
 pub struct Task {
     next: NextItem<'static>,
     references: Vec<ScriptReference>,
+    /// The number of equal items that follow. Each may go on where the last has ended, as pops do, so
+    /// they run in order.
+    repeats: u64,
 }
 
 impl Task {
@@ -47,14 +52,21 @@ impl Task {
             round,
             item,
         };
-        Task { next, references }
+        Task { next, references, repeats: 0 }
     }
 
     /// Decodes the items that read the data, and a deletion for each victim. It ends at any damage.
     pub fn all_of(mut batch: Batch) -> VecDeque<Task> {
-        let mut tasks = VecDeque::new();
+        let mut tasks = VecDeque::<Task>::new();
         while let Ok(Some(item)) = batch.next_item() {
-            if runs_jobs(&item) || matches!(item, Item::Command(_) | Item::Transaction { .. }) {
+            if let Some(last) = tasks.back_mut()
+                && last.next.item == item
+                && last.references == batch.references()
+            {
+                last.repeats += 1;
+            } else if runs_jobs(&item)
+                || matches!(item, Item::Command(_) | Item::Transaction { .. })
+            {
                 let task =
                     Task::new(item, batch.level(), batch.script_seed(), batch.is_tentative());
                 tasks.push_back(Task { references: batch.references().to_vec(), ..task });
@@ -130,7 +142,9 @@ pub fn speculate(
         }
         Ok(Tried::Done)
     };
-    match run() {
+    let tried = run();
+    scripting::drop_engines_above(KEPT_LUA_BYTES_MAX);
+    match tried {
         Ok(tried) => tried,
         Err(ApplyError::Store(StoreError::WouldWait)) => Tried::Interrupted,
         // The real execution meets the error again, unless it was due to the older state.
@@ -147,7 +161,24 @@ impl Applying<'_> {
             task.references.pop();
         }
         self.expect_keys(task.next.item.calls_mut());
-        let (next, used_bytes) = (&task.next, self.keyspace.used_bytes());
+        let mut tried = self.try_item(&task.next, quota)?;
+        for _ in 0..task.repeats {
+            if tried.is_some() || self.held_bytes >= quota.bytes {
+                return Ok(tried.or(Some(Tried::TooLarge)));
+            }
+            self.keyspace.next_item();
+            tried =
+                self.try_item(&task.next, Quota { steps: quota.steps / task.repeats, ..quota })?;
+        }
+        Ok(tried)
+    }
+
+    fn try_item(
+        &mut self,
+        next: &NextItem<'static>,
+        quota: Quota,
+    ) -> Result<Option<Tried>, ApplyError> {
+        let used_bytes = self.keyspace.used_bytes();
         self.begin(next)?;
         if runs_jobs(&next.item) {
             return self.run_internal(&next.item).map(|()| None);

@@ -23,7 +23,7 @@ use self::eval::{
     Call, eval, eval_ro, evalsha, evalsha_ro, header_of, named_writes_nothing, version_of_flags,
     writes_nothing,
 };
-pub(super) use self::run::use_dialect_of;
+pub(super) use self::run::{drop_engines_above, use_dialect_of};
 pub use self::scan::NODE_CURSORS;
 pub use self::used_keys::HashedKeys;
 use super::admission::Resolved;

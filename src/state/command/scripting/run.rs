@@ -65,6 +65,15 @@ pub(super) fn with_engine<R>(run: impl FnOnce(&mut Engine) -> R) -> R {
     result
 }
 
+/// Drops those Lua states of this thread whose heap exceeds `bytes_max`.
+pub(in crate::command) fn drop_engines_above(bytes_max: usize) {
+    ENGINES.with_borrow_mut(|engines| {
+        for kept in engines {
+            kept.take_if(|engine| engine.heap_bytes() > bytes_max);
+        }
+    });
+}
+
 /// A script or function to run, with its keys and arguments.
 pub(super) struct Job<'a> {
     pub program: Program<'a>,
