@@ -391,7 +391,9 @@ fn violations(module: &str, text: &str) -> Vec<String> {
                 violations.push(format!("{module} imports {}", first_word(&path)));
             }
         }
-    } else if !["", "lib", "main", "exports", "forwarding", "planted", "paxos"].contains(&module) {
+    } else if !["", "lib", "main", "exports", "frozen", "forwarding", "planted", "paxos"]
+        .contains(&module)
+    {
         violations.push(format!("{module} is not in IMPORTS"));
     }
     // Tests are built with every feature, so `tests/library` would miss a path that users lack.
@@ -409,6 +411,9 @@ fn violations(module: &str, text: &str) -> Vec<String> {
     }
     if module != "planted" && lines.windows(2).any(hides_export) {
         violations.push("exports an item only with a feature".into());
+    }
+    if !["exports", "frozen"].contains(&module) && names(&code, "frozen::") {
+        violations.push("uses a released form instead of the internal type".into());
     }
     if module != "cli" && names(&code, "clap") {
         violations.push("names clap outside of cli".into());
@@ -510,6 +515,11 @@ fn the_checks_detect_violations() {
         ("import", "use clap::Args;", "names clap outside of cli"),
         ("disk", "#[cfg(feature = \"x\")]\npub use a::B;", "exports an item only with a feature"),
         ("exports", "pub use arakoon_state::json::*;", "exports items without naming them"),
+        (
+            "server",
+            "use arakoon_replication::frozen::Input;",
+            "uses a released form instead of the internal type",
+        ),
         ("unlisted", "", "unlisted is not in IMPORTS"),
         ("store", "fn f() { todo!() }", "names todo!"),
         ("", "unsafe { f() }", "names unsafe "),

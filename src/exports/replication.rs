@@ -97,15 +97,18 @@ pub mod net {
 /// How a node stops.
 pub mod node {
     #[doc(hidden)]
+    pub use arakoon_replication::frozen::{
+        Environment, Input, NodeDependencies, NodeMessage, Outbox,
+    };
+    #[doc(hidden)]
     pub use arakoon_replication::node::{
         AppliedUsers, Applier, Callback, CatchUp, ChangeError, Condition, Demand, DiskSpace,
-        Driver, DriverSetup, Environment, EventListener, Eviction, FrozenState, HandOverRequest,
-        HandOverState, Handle, Inbox, Input, MemberRequest, MemberVersions, Node, NodeDependencies,
-        NodeEvent, NodeMessage, Outbox, Outcome, PeerOutbox, Publication, ReadBarrier, ReadIndex,
-        ReadIndexUser, ReadWaiter, Refusal, Remainder, ReplySlot, Respond, Role, ServingSettings,
-        SnapshotChunk, SnapshotId, SnapshotSize, StampClock, StampFloor, Status, Submission,
-        SubmissionReplies, TrackingClient, TrackingClients, UsedKeys, UsersNeeded, VersionSettings,
-        write_timeout_us,
+        Driver, DriverSetup, EventListener, Eviction, FrozenState, HandOverRequest, HandOverState,
+        Handle, Inbox, MemberRequest, MemberVersions, Node, NodeEvent, Outcome, PeerOutbox,
+        Publication, ReadBarrier, ReadIndex, ReadIndexUser, ReadWaiter, Refusal, Remainder,
+        ReplySlot, Respond, Role, ServingSettings, SnapshotChunk, SnapshotId, SnapshotSize,
+        StampClock, StampFloor, Status, Submission, SubmissionReplies, TrackingClient,
+        TrackingClients, UsedKeys, UsersNeeded, VersionSettings, write_timeout_us,
     };
     #[doc(inline)]
     pub use arakoon_replication::node::{EarlyStop, Ended};
@@ -153,8 +156,9 @@ pub mod node {
     }
     #[doc(hidden)]
     pub mod environment {
+        pub use arakoon_replication::frozen::{Environment, Input};
         pub use arakoon_replication::node::environment::{
-            Applied, ApplyJob, Environment, HandOverRequest, Input, ReadPurpose, SnapshotJob,
+            Applied, ApplyJob, HandOverRequest, ReadPurpose, SnapshotJob,
         };
 
         pub use crate::forwarding::node::environment::*;
@@ -171,8 +175,9 @@ pub mod node {
     }
     #[doc(hidden)]
     pub mod runtime {
+        pub use arakoon_replication::frozen::{NodeDependencies, Outbox};
         pub use arakoon_replication::node::runtime::{
-            Ended, Fatal, MembersListener, Node, NodeDependencies, Outbox, PeerOutbox, SyncListener,
+            Ended, Fatal, MembersListener, Node, PeerOutbox, SyncListener,
         };
 
         pub use crate::forwarding::node::runtime::*;

@@ -8,6 +8,7 @@ use arakoon_state::{command, keyspace, planted, store};
 
 pub mod config;
 pub mod directory;
+pub mod frozen;
 pub mod net;
 pub mod node;
 pub mod peers;

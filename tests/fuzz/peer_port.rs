@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use arakoon::keyspace::CLUSTER_VERSION;
-use arakoon::node::{NodeMessage, SnapshotChunk, SnapshotId};
+use arakoon::node::{SnapshotChunk, SnapshotId};
 use arakoon::paxos::{Ballot, Incarnation, Index, Message, NodeId};
 use arakoon::peers::{Channel, ClusterDescription};
+use arakoon_replication::node::PeerMessage;
 use fastrand::Rng;
 use test_support::{Access, Cluster, NodeConfig, TLS_REQUIRED, eventually};
 
@@ -64,15 +65,15 @@ impl Identity {
     }
 
     /// Returns a valid message. Some would cause an election if a node believed them.
-    fn message(&self, rng: &mut Rng) -> NodeMessage {
+    fn message(&self, rng: &mut Rng) -> PeerMessage {
         let node = NodeId(self.member as u8);
         let ballot =
             Ballot { round: rng.u64(1 << 20..1 << 40), node, incarnation: self.incarnation };
         let name = SnapshotId { index: Index(rng.u64(..100)), hash: [7; 32] };
         let (number, bytes) = (rng.u64(..) >> rng.u32(..64), noise(rng).into());
         match rng.usize(..8) {
-            0 => NodeMessage::Paxos(Message::Prepare { ballot }),
-            1 => NodeMessage::Paxos(Message::Heartbeat {
+            0 => PeerMessage::Paxos(Message::Prepare { ballot }),
+            1 => PeerMessage::Paxos(Message::Heartbeat {
                 ballot,
                 sent_at_us: number,
                 lease_us: 1_000_000,
@@ -81,25 +82,25 @@ impl Identity {
                 witness_needs_after: None,
                 read_lease_us: rng.bool().then_some(number),
             }),
-            2 => NodeMessage::Paxos(Message::PreVote { attempt: number }),
-            3 => NodeMessage::AskForMastership { ballot },
-            4 => NodeMessage::SnapshotRequest {
+            2 => PeerMessage::Paxos(Message::PreVote { attempt: number }),
+            3 => PeerMessage::AskForMastership { ballot },
+            4 => PeerMessage::SnapshotRequest {
                 partial: rng.bool().then_some(name),
                 offset_bytes: number,
             },
-            5 => NodeMessage::SnapshotChunk(SnapshotChunk {
+            5 => PeerMessage::SnapshotChunk(SnapshotChunk {
                 name,
                 size_bytes: number,
                 offset_bytes: 0,
                 bytes,
             }),
-            6 if rng.bool() => NodeMessage::ReceivedBatch { number, receivers: vec![number; 3] },
-            7 if rng.bool() => NodeMessage::PublishBatch {
+            6 if rng.bool() => PeerMessage::ReceivedBatch { number, receivers: vec![number; 3] },
+            7 if rng.bool() => PeerMessage::PublishBatch {
                 number: Some(number),
                 messages: vec![(false, "c".into(), bytes); rng.usize(..3)],
             },
-            6 => NodeMessage::Received { number, receivers: number },
-            _ => NodeMessage::Publish {
+            6 => PeerMessage::Received { number, receivers: number },
+            _ => PeerMessage::Publish {
                 number: Some(number),
                 sharded: rng.bool(),
                 channel: "c".into(),
@@ -228,7 +229,7 @@ fn fuzz_without_tls(seed: &mut Seed) {
 /// Returns a damaged message. Paxos trusts its members, so a message that still decodes is used
 /// only if it claims nothing about ballots, the log or the time.
 fn harmless_payload(rng: &mut Rng, identity: &Identity) -> Vec<u8> {
-    use NodeMessage::{Paxos, Publish, Received, SnapshotChunk, SnapshotRequest};
+    use PeerMessage::{Paxos, Publish, Received, SnapshotChunk, SnapshotRequest};
     loop {
         let valid = identity.message(rng).encode();
         let payload = if rng.usize(..5) == 0 { noise(rng) } else { mutated(rng, &valid) };
@@ -237,11 +238,11 @@ fn harmless_payload(rng: &mut Rng, identity: &Identity) -> Vec<u8> {
             Paxos(Message::PreVote { .. })
             | Publish { .. }
             | Received { .. }
-            | NodeMessage::PublishBatch { .. }
-            | NodeMessage::ReceivedBatch { .. }
+            | PeerMessage::PublishBatch { .. }
+            | PeerMessage::ReceivedBatch { .. }
             | SnapshotRequest { .. }
             | SnapshotChunk(_),
-        ) = NodeMessage::decode(&payload)
+        ) = PeerMessage::decode(&payload)
         {
             return payload;
         }

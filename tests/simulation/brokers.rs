@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arakoon::node::NodeMessage;
 use arakoon::paxos::{Incarnation, NodeId};
 use arakoon_replication::node::PeerMessage;
-use arakoon_service::server::events::{attach_broker, receive_scopes};
+use arakoon_service::server::events::attach_broker;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -74,21 +73,15 @@ impl Brokers {
                 let Some(process) = awake.and_then(|it| it.process.as_ref()) else { continue };
                 if world.blocked_until_us[*from][to][0] <= now_us {
                     let (shared, sender) = (process.sessions.shared(), NodeId(*from as u8));
-                    let message = match PeerMessage::decode(&frame) {
-                        Some(PeerMessage::Node(message)) => message,
-                        Some(PeerMessage::Subscriptions(report)) => {
-                            shared.pubsub.receive_report(sender, &report);
-                            continue;
-                        }
-                        Some(PeerMessage::Scopes { reported, needed }) => {
-                            receive_scopes(&shared, sender, reported, &needed);
-                            continue;
-                        }
-                        other => panic!("a broker has sent {other:?}"),
-                    };
+                    let message = PeerMessage::decode(&frame).expect("a valid frame");
+                    assert!(message.is_for_subscribers(), "a broker has sent {message:?}");
                     let (from, incarnation) = (*from, *incarnation);
-                    shared.pubsub.receive(sender, message.clone());
-                    if matches!(message, NodeMessage::PublishLogged { .. }) {
+                    shared.pubsub.handle_message(sender, message.clone());
+                    if matches!(message, PeerMessage::Subscriptions(_) | PeerMessage::Scopes { .. })
+                    {
+                        continue;
+                    }
+                    if matches!(message, PeerMessage::PublishLogged { .. }) {
                         world.tally("entry announced");
                         world.after(0, Event::Deliver { to, from, incarnation, message });
                     }

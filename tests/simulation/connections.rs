@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use arakoon::config::Config;
 use arakoon::directory::ServerOptions;
-use arakoon::node::{Handle, Inbox, Input, Outcome, ReadWaiter};
+use arakoon::node::{Handle, Inbox, Outcome, ReadWaiter};
 use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::node_backend::{NodeBackend, NodeServices};
@@ -23,6 +23,7 @@ use arakoon::server::{
 };
 use arakoon::status::NodeInfo;
 use arakoon::store::{FrozenView, Rows, Store, StoreError};
+use arakoon_replication::node::Input;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
@@ -179,7 +180,7 @@ impl Sessions {
     /// Takes what has been sent to the consensus loop through the handle.
     pub fn take_inputs(&self) -> Vec<Input> {
         let mut inputs = Vec::new();
-        self.inbox.take(&mut inputs);
+        self.inbox.dequeue_all(&mut inputs);
         inputs
     }
 

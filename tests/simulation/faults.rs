@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use arakoon::disk::Disk;
 use arakoon::node::startup::StartError;
-use arakoon::node::{DiskSpace, HandOverRequest, Input, NodeMessage};
+use arakoon::node::{DiskSpace, HandOverRequest};
 use arakoon::paxos::{Incarnation, Message, NodeId};
 use arakoon::store::MemoryEngine;
 use arakoon::transaction_log::LogError;
+use arakoon_replication::node::{Input, PeerMessage};
 
 use crate::machine::directory;
 use crate::plan::Fault;
@@ -196,9 +197,9 @@ impl World {
         let machine = self.machines.get(from).and_then(|machine| machine.process.as_ref());
         let incarnation = machine.map_or(Incarnation(1), |process| process.incarnation);
         let message = match self.rng.u8(..3) {
-            0 => NodeMessage::Paxos(Message::Release { ballot }),
-            1 => NodeMessage::Paxos(Message::Nominate { ballot }),
-            _ => NodeMessage::AskForMastership { ballot },
+            0 => PeerMessage::Paxos(Message::Release { ballot }),
+            1 => PeerMessage::Paxos(Message::Nominate { ballot }),
+            _ => PeerMessage::AskForMastership { ballot },
         };
         self.after(1, Event::Deliver { to, from, incarnation, message });
     }

@@ -15,8 +15,8 @@ use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
 use arakoon::node::snapshot::SnapshotDirectory;
 use arakoon::node::startup::{self, NodeSettings, OpenedNode, StartError};
 use arakoon::node::{
-    Applier, Driver, EarlyStop, Environment, FrozenState, Input, NodeEvent, NodeMessage,
-    ServingSettings, SnapshotId, Status, VersionSettings,
+    Applier, Driver, EarlyStop, FrozenState, NodeEvent, ServingSettings, SnapshotId, Status,
+    VersionSettings,
 };
 use arakoon::paxos::{
     Ballot, DurableState, Incarnation, Index, Member, MemberList, MemberRole, Membership, NodeId,
@@ -27,6 +27,7 @@ use arakoon::server::events;
 use arakoon::server::users::Users;
 use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
 use arakoon::transaction_log::{Options, TransactionLog};
+use arakoon_replication::node::{Environment, Input, PeerMessage};
 use parking_lot::Mutex;
 
 use crate::connections::Sessions;
@@ -437,7 +438,7 @@ pub fn node_of_address(address: &str) -> Option<usize> {
 /// An action that the node's event loop (the driver) requested.
 pub enum Effect {
     Save(Vec<Save>),
-    Send(NodeId, NodeMessage),
+    Send(NodeId, PeerMessage),
     Read(ReadPurpose),
     Apply(ApplyJob),
     Snapshot(SnapshotJob),
@@ -482,7 +483,7 @@ impl Environment for EffectRecorder {
     fn save(&mut self, saves: Vec<Save>) {
         self.effects.push(Effect::Save(saves));
     }
-    fn send(&mut self, to: NodeId, message: NodeMessage) {
+    fn send(&mut self, to: NodeId, message: PeerMessage) {
         self.effects.push(Effect::Send(to, message));
     }
     fn read(&mut self, purpose: ReadPurpose) {

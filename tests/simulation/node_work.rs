@@ -3,12 +3,13 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
+use arakoon::node::SnapshotId;
 use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
 use arakoon::node::snapshot::SnapshotFileError;
-use arakoon::node::{Input, NodeMessage, SnapshotId};
 use arakoon::paxos::{Entry, Index, Message, Save};
 use arakoon::store::StoreError;
 use arakoon_replication::node::check::read_entries;
+use arakoon_replication::node::{Input, PeerMessage};
 
 use crate::machine::{ApplyWork, PendingSave, SnapshotWork};
 use crate::world::{Event, World};
@@ -119,7 +120,7 @@ impl World {
         self.begin_sync(node);
     }
 
-    pub fn send(&mut self, from: usize, to: usize, message: NodeMessage) {
+    pub fn send(&mut self, from: usize, to: usize, message: PeerMessage) {
         let network = self.plan.network;
         let Some(incarnation) = self.process(from).map(|process| process.incarnation) else {
             return;
@@ -130,9 +131,9 @@ impl World {
         let numbers = (to as u64 + 1, 0);
         let (mut channel, mut is_prepare) = (0, false);
         match &message {
-            NodeMessage::Stamp { .. } => channel = 1,
-            NodeMessage::Paxos(message) if message.is_urgent() => channel = 1,
-            NodeMessage::Paxos(Message::Prepare { .. }) => is_prepare = true,
+            PeerMessage::Stamp { .. } => channel = 1,
+            PeerMessage::Paxos(message) if message.is_urgent() => channel = 1,
+            PeerMessage::Paxos(Message::Prepare { .. }) => is_prepare = true,
             _ => {}
         }
         if self.blocked_until_us[from][to][channel] > self.now_us
@@ -142,7 +143,7 @@ impl World {
             return self.note(from, "lost", numbers);
         }
         let message = match self.rng.u8(..16) {
-            0 => match NodeMessage::decode(&message.encode()) {
+            0 => match PeerMessage::decode(&message.encode()) {
                 Some(read) if read == message => read,
                 read => {
                     return self.violate("codec", format!("{message:?} was decoded as {read:?}"));
@@ -150,7 +151,7 @@ impl World {
             },
             _ => message,
         };
-        if let NodeMessage::Paxos(message) = &message {
+        if let PeerMessage::Paxos(message) = &message {
             self.note(from, message.name(), numbers);
         }
         let copies = if self.chance(network.repeat) { 2 } else { 1 };
@@ -402,7 +403,7 @@ impl World {
             SnapshotWork::Job(SnapshotJob::Serve { to, partial, offset_bytes }) => {
                 match process.snapshots.serve_at_most(to, partial, offset_bytes, chunk_bytes) {
                     Ok(Some(chunk)) => {
-                        self.send(node, usize::from(to.0), NodeMessage::SnapshotChunk(chunk));
+                        self.send(node, usize::from(to.0), PeerMessage::SnapshotChunk(chunk));
                     }
                     Ok(None) => {}
                     Err(damaged) => self.input(node, Input::SnapshotDamaged(damaged.0)),

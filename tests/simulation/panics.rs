@@ -1,7 +1,7 @@
 //! Commands that panic while they are applied, on all nodes or on one.
 
-use arakoon::node::Input;
 use arakoon::paxos::Index;
+use arakoon_replication::node::Input;
 
 use crate::world::World;
 

@@ -9,9 +9,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use arakoon::command::batch;
-use arakoon::node::{Input, NodeMessage, Submission, TrackingClients};
+use arakoon::node::{Submission, TrackingClients};
 use arakoon::paxos::NodeId;
 use arakoon::status::probes;
+use arakoon_replication::node::{Input, PeerMessage};
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 
@@ -82,7 +83,7 @@ pub fn plan(seed: u64) -> Plan {
 
 impl World {
     /// Returns whether a link loses `message` because of its size.
-    pub fn is_too_large(&self, from: usize, to: usize, message: &NodeMessage) -> bool {
+    pub fn is_too_large(&self, from: usize, to: usize, message: &PeerMessage) -> bool {
         let mut limits = self.size_limits.iter().filter(|it| (it.0, it.1) == (from, to));
         limits.any(|(.., bytes_max)| message.encode().len() > *bytes_max)
     }

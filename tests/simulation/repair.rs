@@ -6,9 +6,9 @@
 use std::sync::Arc;
 
 use arakoon::disk::Disk;
-use arakoon::node::Input;
 use arakoon::store::StoreError;
 use arakoon::transaction_log::{Options, PartialLog, TransactionLog};
+use arakoon_replication::node::Input;
 use arakoon_replication::node::check::{Check, CheckStatus, Repair};
 
 use crate::faults::records_of;

@@ -1,7 +1,8 @@
 //! A scenario with `replica_reads = "consistent"`. Besides the usual workload, some clients only read,
 //! on any node, and the checker judges their reads like those on the master.
 
-use arakoon::node::{NodeMessage, Role};
+use arakoon::node::Role;
+use arakoon_replication::node::PeerMessage;
 
 use crate::features::Feature;
 use crate::machine::Effect;
@@ -29,8 +30,8 @@ impl World {
         let shown = &process.status;
         let shown_ms = shown.stamp_floor.stamp_ms(clock_us);
         let (earlier_ms, later_ms) = match effect {
-            Effect::Send(_, NodeMessage::Stamp { stamp_ms, .. }) => (*stamp_ms, shown_ms),
-            Effect::Send(_, NodeMessage::ReadIndexReply { granted: Some((_, index)), .. }) => {
+            Effect::Send(_, PeerMessage::Stamp { stamp_ms, .. }) => (*stamp_ms, shown_ms),
+            Effect::Send(_, PeerMessage::ReadIndexReply { granted: Some((_, index)), .. }) => {
                 let sent_us = index.stamp_ms.checked_sub(IN_MICROSECONDS);
                 (sent_us.map_or(index.stamp_ms, |us| us / 1000), shown_ms)
             }

@@ -11,10 +11,11 @@ use arakoon::command::batch::{self, Batch, Item};
 use arakoon::keyspace::{CLUSTER_VERSION, V1, View};
 use arakoon::node::snapshot::SnapshotFileError;
 use arakoon::node::startup::StartError;
-use arakoon::node::{Input, Submission, TrackingClients};
+use arakoon::node::{Submission, TrackingClients};
 use arakoon::paxos::{Entry, Incarnation, NodeId, Save, Value};
 use arakoon::peers::{CountedVersion, PeerVersions};
 use arakoon::store::MemoryEngine;
+use arakoon_replication::node::Input;
 use bytes::{Bytes, BytesMut};
 
 use crate::machine::Machine;

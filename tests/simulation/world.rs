@@ -10,10 +10,11 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;
 
+use arakoon::node::NodeEvent;
 use arakoon::node::environment::ReadPurpose;
-use arakoon::node::{Input, NodeEvent, NodeMessage};
 use arakoon::paxos::{Ballot, Incarnation, NodeSet};
 use arakoon::server::events;
+use arakoon_replication::node::{Input, PeerMessage};
 use bytes::Bytes;
 use fastrand::Rng;
 
@@ -42,7 +43,7 @@ pub enum Event {
         to: usize,
         from: usize,
         incarnation: Incarnation,
-        message: NodeMessage,
+        message: PeerMessage,
     },
     Wake {
         node: usize,
@@ -468,7 +469,7 @@ impl World {
         match event {
             Event::Deliver { to, from, .. }
                 if self.disaster_at > 0 && self.is_cut_off(from, to) => {}
-            Event::Deliver { to, message: NodeMessage::HasUsers, .. } => {
+            Event::Deliver { to, message: PeerMessage::HasUsers, .. } => {
                 let shared = self.process(to).map(|process| process.sessions.shared());
                 shared.iter().for_each(arakoon::server::events::expect_users);
             }
@@ -587,7 +588,7 @@ impl World {
         let are_idle = (1..=process.driver.idle_votes()).contains(&inputs.len())
             && inputs.iter().all(Input::is_vote);
         let doubted_time = process.driver.doubts_time();
-        process.driver.step(clock_us, inputs, &mut recorder);
+        process.driver.advance(clock_us, inputs, &mut recorder);
         assert!(!(are_idle && recorder.proposed.get()), "writes have waited for an idle vote");
         if write_stall_us_max > 0 && recorder.proposed.get() {
             process.write_stall_until_us = now_us + self.rng.u64(..=write_stall_us_max);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::condition::DiskSpace;
 use super::member_request::MemberRequest;
-use super::message::{NodeMessage, SnapshotChunk, SnapshotId};
+use super::message::{PeerMessage, SnapshotChunk, SnapshotId};
 use super::read_index::ReadIndexUser;
 use super::snapshot::{DataSize, SnapshotInfo, SnapshotSize};
 use super::status::Status;
@@ -108,7 +108,7 @@ pub enum Input {
         /// The sender's incarnation, which identifies one lifetime of its disk.
         incarnation: Incarnation,
         /// The message.
-        message: NodeMessage,
+        message: PeerMessage,
     },
     /// Writes from a client.
     Submission(Submission),
@@ -208,7 +208,7 @@ impl Input {
         matches!(
             self,
             Input::Saved(_)
-                | Input::Message { message: NodeMessage::Paxos(Message::Accepted { .. }), .. }
+                | Input::Message { message: PeerMessage::Paxos(Message::Accepted { .. }), .. }
         )
     }
 }
@@ -272,7 +272,7 @@ pub trait Environment {
     /// Appends to the transaction log and syncs it. The result is [`Input::Saved`].
     fn save(&mut self, saves: Vec<Save>);
     /// Sends a message, which may be lost.
-    fn send(&mut self, to: NodeId, message: NodeMessage);
+    fn send(&mut self, to: NodeId, message: PeerMessage);
     /// Reads entries from the log. The result is [`Input::Read`].
     fn read(&mut self, purpose: ReadPurpose);
     /// Applies entries to the store. The result is [`Input::Applied`].
@@ -310,27 +310,22 @@ pub trait Environment {
     }
     /// Returns whether the rows for a clock entry with `item` are in memory. If not, it loads them, and then
     /// wakes the driver.
-    #[doc(hidden)]
     fn has_loaded_jobs(&mut self, _item: &[u8], _stamp_ms: u64) -> bool {
         true
     }
     /// Returns the size of the live data, if it is known.
-    #[doc(hidden)]
     fn data_size(&self) -> Option<DataSize> {
         None
     }
     /// Returns whether this node should write a snapshot before its disk becomes nearly full.
-    #[doc(hidden)]
     fn wants_snapshot(&self) -> bool {
         false
     }
     /// Returns whether files from before the start remain that the newest snapshot replaces.
-    #[doc(hidden)]
     fn has_leftover_files(&self) -> bool {
         false
     }
     /// Returns whether a write of this size fits on the disk.
-    #[doc(hidden)]
     fn has_room_for(&self, _bytes: u64) -> bool {
         true
     }

@@ -217,7 +217,7 @@ impl Handle {
         if now_us >= self.published.wants_again_at_us.load(Ordering::Relaxed) {
             let again_at_us = now_us + WANT_READ_LEASE_EVERY_US;
             self.published.wants_again_at_us.store(again_at_us, Ordering::Relaxed);
-            self.inbox.push(Input::WantReadLease);
+            self.inbox.enqueue(Input::WantReadLease);
         }
         Ok(is_held || plants(Bug::ReadsWithoutReadLease))
     }
@@ -288,13 +288,13 @@ impl Handle {
 
     /// Queues a client's writes for the log and wakes the consensus loop.
     pub fn submit(&self, submission: Submission) {
-        self.inbox.push(Input::Submission(submission));
+        self.inbox.enqueue(Input::Submission(submission));
     }
 
     /// Queues a client's writes without waking the consensus loop. The loop takes them in its next
     /// iteration, or after [`Handle::wake_driver`].
     pub fn submit_quietly(&self, submission: Submission) {
-        self.inbox.push_quietly(Input::Submission(submission));
+        self.inbox.enqueue_quietly(Input::Submission(submission));
     }
 
     /// Wakes the consensus loop if any input is queued for it.
@@ -304,58 +304,58 @@ impl Handle {
 
     /// See [`Input::WantVotes`].
     pub fn want_votes(&self) {
-        self.inbox.push(Input::WantVotes);
+        self.inbox.enqueue(Input::WantVotes);
     }
 
     /// Requests a snapshot; see [`Input::WriteSnapshot`].
     pub fn write_snapshot(&self) {
-        self.inbox.push(Input::WriteSnapshot);
+        self.inbox.enqueue(Input::WriteSnapshot);
     }
 
     /// Requests a snapshot on this node only; see [`Input::WriteOwnSnapshot`].
     pub fn write_own_snapshot(&self, oldest: Index) {
-        self.inbox.push(Input::WriteOwnSnapshot(oldest));
+        self.inbox.enqueue(Input::WriteOwnSnapshot(oldest));
     }
 
     /// Asks the master to raise the cluster version to `version` now.
     pub fn raise_version(&self, version: u16) {
-        self.inbox.push(Input::RaiseVersion(version));
+        self.inbox.enqueue(Input::RaiseVersion(version));
     }
 
     /// Asks this master to change the members.
     pub fn change_members(&self, request: MemberRequest) {
-        self.inbox.push(Input::ChangeMembers(Box::new(request)));
+        self.inbox.enqueue(Input::ChangeMembers(Box::new(request)));
     }
 
     /// Asks for a read index from the master, on behalf of a read that has already arrived.
     pub fn await_read_index(&self, waiter: ReadWaiter) {
-        self.inbox.push(Input::AwaitReadIndex(ReadIndexUser::Read(waiter)));
+        self.inbox.enqueue(Input::AwaitReadIndex(ReadIndexUser::Read(waiter)));
     }
 
     /// Creates a barrier. It works on every node that applies entries, whatever `replica_reads` is.
     pub fn read_barrier(&self) -> ReadBarrier {
         let barrier = ReadBarrier::new(&self.barriers);
-        self.inbox.push(Input::AwaitReadIndex(ReadIndexUser::Barrier(barrier.clone())));
+        self.inbox.enqueue(Input::AwaitReadIndex(ReadIndexUser::Barrier(barrier.clone())));
         barrier
     }
 
     /// Allows the cluster to skip commands that panic; see [`Input::SkipFailedCommands`].
     pub fn skip_failed_commands(&self) {
-        self.inbox.push(Input::SkipFailedCommands);
+        self.inbox.enqueue(Input::SkipFailedCommands);
     }
 
     /// Requests a planned handover of leadership.
     pub fn hand_over(&self, order: HandOverRequest) {
-        self.inbox.push(Input::HandOver(order));
+        self.inbox.enqueue(Input::HandOver(order));
     }
 
     /// Cancels a leadership transfer that is not complete yet.
     pub fn abort_hand_over(&self) {
-        self.inbox.push(Input::AbortHandOver);
+        self.inbox.enqueue(Input::AbortHandOver);
     }
 
     /// Requests that this node becomes the master; see [`Input::AskForMastership`].
     pub fn ask_for_mastership(&self, force: bool) {
-        self.inbox.push(Input::AskForMastership { force });
+        self.inbox.enqueue(Input::AskForMastership { force });
     }
 }

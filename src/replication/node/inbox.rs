@@ -28,7 +28,8 @@ struct State {
 impl Inbox {
     /// Queues an input and wakes the driver, unless it is an idle vote. After [`Inbox::close`] the input
     /// is dropped.
-    pub fn push(&self, input: Input) {
+    #[doc(hidden)]
+    pub fn enqueue(&self, input: Input) {
         let mut state = self.state.lock();
         if state.closed {
             return;
@@ -45,7 +46,7 @@ impl Inbox {
     }
 
     /// Queues an input without waking the driver, which takes it in the next iteration of its loop.
-    pub fn push_quietly(&self, input: Input) {
+    pub(crate) fn enqueue_quietly(&self, input: Input) {
         let mut state = self.state.lock();
         if !state.closed {
             state.queue.push(input);
@@ -67,7 +68,7 @@ impl Inbox {
         self.arrived.notify_one();
     }
 
-    /// Waits until the driver has been woken since the last [`Inbox::take`], or more than `idle_votes`
+    /// Waits until the driver has been woken since the last [`Inbox::dequeue_all`], or more than `idle_votes`
     /// votes are queued. Cancel safe.
     pub async fn wait(&self, idle_votes: usize) {
         {
@@ -81,7 +82,8 @@ impl Inbox {
     }
 
     /// Moves all queued inputs to `into`, which must be empty.
-    pub fn take(&self, into: &mut Vec<Input>) {
+    #[doc(hidden)]
+    pub fn dequeue_all(&self, into: &mut Vec<Input>) {
         assert!(into.is_empty(), "{} inputs were not processed", into.len());
         let mut state = self.state.lock();
         // Only the next wait knows which of the votes that arrive during the step are idle.
@@ -106,9 +108,9 @@ mod tests {
     #[test]
     fn idle_votes_do_not_wake_the_driver_whenever_they_arrive() {
         let (inbox, mut context) = (Inbox::default(), Context::from_waker(Waker::noop()));
-        let vote = || inbox.push(Input::Saved(SaveId(1)));
+        let vote = || inbox.enqueue(Input::Saved(SaveId(1)));
         for during_step in 0..=3 {
-            inbox.take(&mut Vec::new());
+            inbox.dequeue_all(&mut Vec::new());
             (0..during_step).for_each(|_| vote());
             let mut wait = pin!(inbox.wait(2));
             for _ in during_step..3 {
@@ -125,22 +127,22 @@ mod tests {
         let pushed = inbox.clone();
         let pusher = tokio::spawn(async move {
             for _ in 0..100 {
-                pushed.push_quietly(Input::Stop);
-                pushed.push(Input::Stop);
+                pushed.enqueue_quietly(Input::Stop);
+                pushed.enqueue(Input::Stop);
                 tokio::task::yield_now().await;
             }
         });
         let (mut inputs, mut count) = (Vec::new(), 0);
         while count < 200 {
             inbox.wait(0).await;
-            inbox.take(&mut inputs);
+            inbox.dequeue_all(&mut inputs);
             assert!(!inputs.is_empty());
             count += inputs.drain(..).count();
         }
         pusher.await.expect("the producer does not panic");
         inbox.close();
-        inbox.push(Input::Stop);
-        inbox.take(&mut inputs);
+        inbox.enqueue(Input::Stop);
+        inbox.dequeue_all(&mut inputs);
         assert!(inputs.is_empty(), "an input was queued after close");
     }
 }

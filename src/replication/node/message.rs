@@ -6,13 +6,22 @@ use serde::{Deserialize, Serialize};
 
 use super::condition::Condition;
 use super::read_index::ReadIndex;
+use crate::keyspace::subscribers::Scope;
 use crate::paxos;
 use crate::peers::decode;
 
+/// The first byte of [`PeerMessage::Parameters`].
+const PARAMETERS: u8 = 127;
+/// The first byte of [`PeerMessage::Subscriptions`].
+const SUBSCRIPTIONS: u8 = 120;
+/// The first byte of [`PeerMessage::Scopes`].
+const SCOPES: u8 = 121;
+
 /// A message between two nodes, encoded with postcard. The order of the variants and fields is the
-/// wire format. The connection's handshake carries the version.
+/// wire format. The connection's handshake carries the version. A node drops a variant that it does
+/// not know, so only nodes that are known to support a variant may get it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum NodeMessage {
+pub enum PeerMessage {
     /// A Paxos message.
     Paxos(paxos::Message),
     /// The master's replicated clock (the time by which keys expire). The receiver sets its own
@@ -59,7 +68,7 @@ pub enum NodeMessage {
     },
     /// From the master: a pub/sub message for the receiver's subscribers.
     Publish {
-        /// The id that the receiver must echo in [`NodeMessage::Received`], or `None` if no reply
+        /// The id that the receiver must echo in [`PeerMessage::Received`], or `None` if no reply
         /// is needed.
         number: Option<u64>,
         /// Whether the channel is a shard channel.
@@ -69,7 +78,7 @@ pub enum NodeMessage {
         /// The message's content.
         payload: Bytes,
     },
-    /// The reply to [`NodeMessage::Publish`].
+    /// The reply to [`PeerMessage::Publish`].
     Received {
         /// The id of the published message.
         number: u64,
@@ -105,7 +114,7 @@ pub enum NodeMessage {
         /// The number that the reply must echo.
         id: u64,
     },
-    /// The reply to [`NodeMessage::ReadIndexRequest`].
+    /// The reply to [`PeerMessage::ReadIndexRequest`].
     ReadIndexReply {
         /// The number from the request.
         id: u64,
@@ -113,7 +122,7 @@ pub enum NodeMessage {
         /// replicas.
         granted: Option<(paxos::Ballot, ReadIndex)>,
     },
-    /// Asks for a [`NodeMessage::Report`]. Only nodes that support cluster version 2 get this message.
+    /// Asks for a [`PeerMessage::Report`]. Only nodes that support cluster version 2 get this message.
     ReportRequest,
     /// The sender's description of itself, for the receiver's status page.
     Report {
@@ -123,7 +132,7 @@ pub enum NodeMessage {
     /// The sender's condition (`driver/conditions.rs`). Only nodes that support cluster version 4 get
     /// this message.
     Condition(Condition),
-    /// Like [`NodeMessage::SnapshotDigest`], from a node whose data is an unconfirmed copy
+    /// Like [`PeerMessage::SnapshotDigest`], from a node whose data is an unconfirmed copy
     /// (`driver/divergence.rs`). Only nodes that support cluster version 4 get this message.
     CopyDigest(SnapshotId),
     /// The wall clock of a node that does not know the replicated clock (`clock/agreement.rs`). Only
@@ -140,16 +149,16 @@ pub enum NodeMessage {
         /// The kind of each subscription, its name, and its number of subscribers.
         counts: Vec<(u8, Bytes, u64)>,
     },
-    /// From the master: it has missed a [`NodeMessage::Subscribers`], and needs all counts again.
+    /// From the master: it has missed a [`PeerMessage::Subscribers`], and needs all counts again.
     SubscribersMissed,
-    /// Like [`NodeMessage::Publish`], for several messages. It needs cluster version 5.
+    /// Like [`PeerMessage::Publish`], for several messages. It needs cluster version 5.
     PublishBatch {
-        /// The id that the receiver must echo in [`NodeMessage::ReceivedBatch`], if any.
+        /// The id that the receiver must echo in [`PeerMessage::ReceivedBatch`], if any.
         number: Option<u64>,
         /// For each message: whether its channel is a shard channel, that channel, and the content.
         messages: Vec<(bool, Bytes, Bytes)>,
     },
-    /// The reply to [`NodeMessage::PublishBatch`].
+    /// The reply to [`PeerMessage::PublishBatch`].
     ReceivedBatch {
         /// The id of the batch.
         number: u64,
@@ -164,7 +173,7 @@ pub enum NodeMessage {
         /// Whether the sender has subscribers, or is about to get one.
         is_wanted: bool,
     },
-    /// From the master: it sends all further messages, as a [`NodeMessage::WantsMessages`] has asked.
+    /// From the master: it sends all further messages, as a [`PeerMessage::WantsMessages`] has asked.
     SendsMessages {
         /// The number of that report.
         number: u64,
@@ -185,18 +194,34 @@ pub enum NodeMessage {
         /// The index of the entry.
         index: paxos::Index,
     },
-    /// Asks for the messages of a [`NodeMessage::PublishLogged`], because the sender lags.
+    /// Asks for the messages of a [`PeerMessage::PublishLogged`], because the sender lags.
     LoggedRequest {
         /// The index of the entry.
         index: paxos::Index,
     },
-    /// The reply to [`NodeMessage::LoggedRequest`], if its receiver still has the messages.
+    /// The reply to [`PeerMessage::LoggedRequest`], if its receiver still has the messages.
     LoggedReply {
         /// The index of the entry.
         index: paxos::Index,
-        /// The messages, as in [`NodeMessage::PublishBatch`].
+        /// The messages, as in [`PeerMessage::PublishBatch`].
         messages: Vec<(bool, Bytes, Bytes)>,
     },
+    // A new variant belongs here. Those below have fixed first bytes, and must stay last.
+    /// An encoded report for the subscription table, which the master logs. It needs cluster version 6.
+    #[serde(skip)]
+    Subscriptions(Bytes),
+    /// Tells the master about the scopes of the subscription table. It needs cluster version 7.
+    #[serde(skip)]
+    Scopes {
+        /// The table has the sender's subscriptions for the scopes up to this revision.
+        reported: u64,
+        /// The scopes whose counts the sender's clients have needed since its last message.
+        needed: Vec<Scope>,
+    },
+    /// The settings that clients of proxies have changed: the version, name and value of each. Only a node
+    /// whose profile has the key `settings` gets this message.
+    #[serde(skip)]
+    Parameters(Vec<(u64, String, String)>),
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
@@ -230,33 +255,52 @@ pub struct SnapshotChunk {
     pub bytes: Bytes,
 }
 
-impl NodeMessage {
+impl PeerMessage {
     /// Encodes the message as the payload of a frame.
     pub fn encode(&self) -> Bytes {
-        postcard::to_stdvec(self).expect("writing to memory cannot fail").into()
+        let frame = match self {
+            PeerMessage::Subscriptions(report) => Ok([&[SUBSCRIPTIONS][..], report].concat()),
+            PeerMessage::Scopes { reported, needed } => {
+                postcard::to_stdvec(&(SCOPES, reported, needed))
+            }
+            PeerMessage::Parameters(changes) => postcard::to_stdvec(&(PARAMETERS, changes)),
+            _ => postcard::to_stdvec(self),
+        };
+        frame.expect("writing to memory cannot fail").into()
     }
 
     /// Returns whether this is a pub/sub message. Those go to the client-facing server.
     pub fn is_for_subscribers(&self) -> bool {
         matches!(
             self,
-            NodeMessage::Publish { .. }
-                | NodeMessage::Received { .. }
-                | NodeMessage::Subscribers { .. }
-                | NodeMessage::SubscribersMissed
-                | NodeMessage::PublishBatch { .. }
-                | NodeMessage::ReceivedBatch { .. }
-                | NodeMessage::WantsMessages { .. }
-                | NodeMessage::SendsMessages { .. }
-                | NodeMessage::PublishLogged { .. }
-                | NodeMessage::LoggedRequest { .. }
-                | NodeMessage::LoggedReply { .. }
+            PeerMessage::Publish { .. }
+                | PeerMessage::Received { .. }
+                | PeerMessage::Subscribers { .. }
+                | PeerMessage::SubscribersMissed
+                | PeerMessage::PublishBatch { .. }
+                | PeerMessage::ReceivedBatch { .. }
+                | PeerMessage::WantsMessages { .. }
+                | PeerMessage::SendsMessages { .. }
+                | PeerMessage::PublishLogged { .. }
+                | PeerMessage::LoggedRequest { .. }
+                | PeerMessage::LoggedReply { .. }
+                | PeerMessage::Subscriptions(_)
+                | PeerMessage::Scopes { .. }
         )
     }
 
     /// Decodes a frame. Returns `None` if the message is unknown or malformed.
-    pub fn decode(frame: &[u8]) -> Option<NodeMessage> {
-        decode(frame)
+    pub fn decode(frame: &[u8]) -> Option<PeerMessage> {
+        let (tag, content) = frame.split_first()?;
+        Some(match *tag {
+            SUBSCRIPTIONS => PeerMessage::Subscriptions(Bytes::copy_from_slice(content)),
+            SCOPES => {
+                let (reported, needed) = postcard::from_bytes(content).ok()?;
+                PeerMessage::Scopes { reported, needed }
+            }
+            PARAMETERS => PeerMessage::Parameters(postcard::from_bytes(content).ok()?),
+            _ => decode(frame)?,
+        })
     }
 }
 
@@ -264,8 +308,8 @@ impl NodeMessage {
 mod tests {
     use super::*;
 
-    fn stamp(missing_voters: Option<Vec<paxos::NodeId>>) -> NodeMessage {
-        NodeMessage::Stamp {
+    fn stamp(missing_voters: Option<Vec<paxos::NodeId>>) -> PeerMessage {
+        PeerMessage::Stamp {
             ballot: paxos::Ballot::ZERO,
             stamp_ms: 7,
             missing_voters,
@@ -281,13 +325,13 @@ mod tests {
         for (missing_voters, missing_bytes) in [(None, 4), (lack.clone(), 3), (lack, 2)] {
             let stamp = stamp(missing_voters);
             let frame = stamp.encode();
-            assert_eq!(NodeMessage::decode(&frame[..frame.len() - missing_bytes]), Some(stamp));
+            assert_eq!(PeerMessage::decode(&frame[..frame.len() - missing_bytes]), Some(stamp));
         }
     }
 
     #[test]
     fn a_promise_of_cluster_version_0_decodes_without_the_chosen_ballot() {
-        let promise = NodeMessage::Paxos(paxos::Message::Promise {
+        let promise = PeerMessage::Paxos(paxos::Message::Promise {
             ballot: paxos::Ballot::ZERO,
             accepted: paxos::Ballot::ZERO,
             last: paxos::Position::default(),
@@ -299,6 +343,6 @@ mod tests {
         });
         let frame = promise.encode();
         let (older, added) = frame.split_at(frame.len() - 2);
-        assert_eq!((added, NodeMessage::decode(older)), (&[0, 0][..], Some(promise)));
+        assert_eq!((added, PeerMessage::decode(older)), (&[0, 0][..], Some(promise)));
     }
 }

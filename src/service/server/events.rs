@@ -9,7 +9,6 @@ use super::logins;
 pub use super::pubsub::registrar::BrokerTimes;
 use crate::command::scripting::trace;
 use crate::keyspace::Published;
-use crate::keyspace::subscribers::Scope;
 use crate::node::{Handle, NodeEvent};
 use crate::paxos::NodeId;
 
@@ -19,13 +18,6 @@ pub fn attach_broker(shared: &Arc<Shared>, node: &Handle, own_id: NodeId, times:
     let shared = Arc::downgrade(shared);
     node.counts()
         .count_receivers_with(move |message| shared.upgrade()?.pubsub.count_delivered(message));
-}
-
-/// Passes a [`crate::node::PeerMessage::Scopes`] to the broker.
-pub fn receive_scopes(shared: &Shared, from: NodeId, reported: u64, needed: &[Scope]) {
-    shared
-        .pubsub
-        .with_registrar(|registrar, local| registrar.receive_scopes(local, from, reported, needed));
 }
 
 /// Passes an event of the node to the part of the server that handles it. The node must call this

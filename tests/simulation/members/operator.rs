@@ -1,7 +1,8 @@
 //! The simulated operator, who requests random changes of the members, one at a time.
 
-use arakoon::node::{ChangeError, Input, MemberRequest, ReplySlot};
+use arakoon::node::{ChangeError, MemberRequest, ReplySlot};
 use arakoon::paxos::{Member, MemberChange, MemberRole, MemberState};
+use arakoon_replication::node::Input;
 
 use super::{MEMBERS_MAX, Request};
 use crate::machine::member;

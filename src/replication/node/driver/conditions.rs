@@ -10,7 +10,7 @@ use super::Driver;
 use crate::keyspace::V4;
 use crate::node::condition::{Condition, DiskSpace};
 use crate::node::environment::{Environment, HandOverRequest};
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::node::refusal::Refusal;
 use crate::paxos::{NodeId, NodeSet};
 use crate::planted::{Bug, plants};
@@ -70,7 +70,7 @@ impl Driver {
             self.conditions.sent = (own, self.now_us);
             for node in self.others() {
                 if environment.peer_version(node) >= Some(V4) {
-                    environment.send(node, NodeMessage::Condition(own));
+                    environment.send(node, PeerMessage::Condition(own));
                 }
             }
         }

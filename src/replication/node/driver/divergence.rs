@@ -16,7 +16,7 @@ use std::fmt::Write;
 use super::Driver;
 use crate::keyspace::V4;
 use crate::node::environment::{Environment, SnapshotJob};
-use crate::node::message::{NodeMessage, SnapshotId};
+use crate::node::message::{PeerMessage, SnapshotId};
 use crate::node::snapshot::SnapshotComparison;
 use crate::paxos::{Incarnation, Index, Member, Message, NodeId, NodeSet};
 use crate::planted::{Bug, plants};
@@ -70,13 +70,13 @@ impl Divergence {
     }
 
     /// Notes whether a message shows that its sender has given up its data.
-    pub fn note_message(&mut self, from: NodeId, incarnation: Incarnation, message: &NodeMessage) {
+    pub fn note_message(&mut self, from: NodeId, incarnation: Incarnation, message: &PeerMessage) {
         self.comparison.note_incarnation(from, incarnation);
         match message {
             // A node that has diverged asks for a replacement with this digest.
-            NodeMessage::Skipped { digest: 0, index } => self.comparison.concede(from, *index),
+            PeerMessage::Skipped { digest: 0, index } => self.comparison.concede(from, *index),
             // Only an empty node sends this.
-            NodeMessage::Paxos(Message::Discover) => (),
+            PeerMessage::Paxos(Message::Discover) => (),
             _ => return,
         }
         self.earlier_disputant.take_if(|node| *node == from);
@@ -119,7 +119,7 @@ impl Driver {
         if let Some(leader) = self.replica.leader().filter(|_| is_due) {
             self.divergence.ask_at_us = self.now_us + self.settings.heartbeat_us();
             let index = self.last_own_state();
-            environment.send(leader, NodeMessage::Skipped { digest: 0, index });
+            environment.send(leader, PeerMessage::Skipped { digest: 0, index });
         }
     }
 
@@ -184,8 +184,8 @@ impl Driver {
             self.divergence.comparison.note(node, name, is_copy);
             for other in self.others() {
                 let message = match is_copy && environment.peer_version(other) >= Some(V4) {
-                    true => NodeMessage::CopyDigest(name),
-                    false => NodeMessage::SnapshotDigest(name),
+                    true => PeerMessage::CopyDigest(name),
+                    false => PeerMessage::SnapshotDigest(name),
                 };
                 environment.send(other, message);
             }

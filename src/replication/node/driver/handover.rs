@@ -13,7 +13,7 @@
 
 use super::{Driver, write_timeout_us};
 use crate::node::environment::{Environment, HandOverRequest};
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::node::status::HandOverState;
 use crate::paxos::{Ballot, FollowerStatus, Index, NodeId};
 
@@ -122,7 +122,7 @@ impl Driver {
         match self.replica.leader() {
             Some(leader) if leader != self.node() => {
                 let ballot = self.replica.state().promised;
-                environment.send(leader, NodeMessage::AskForMastership { ballot });
+                environment.send(leader, PeerMessage::AskForMastership { ballot });
             }
             None if force => self.replica.campaign(),
             _ => {}

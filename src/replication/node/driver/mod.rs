@@ -10,7 +10,7 @@
 //!   such messages.
 //! - It dispatches entries once they are chosen, in log order. The applier replies to the clients.
 //!
-//! This file has the state and the main loop, [`Driver::step`]. Each submodule adds one concern.
+//! This file has the state and the main loop, [`Driver::advance`]. Each submodule adds one concern.
 
 mod catch_up;
 mod clock_entries;
@@ -56,7 +56,7 @@ use crate::node::clock::{StampClock, WallClockReports, WallTimes};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
 use crate::node::eviction::Eviction;
-use crate::node::message::{NodeMessage, SnapshotId};
+use crate::node::message::{PeerMessage, SnapshotId};
 use crate::node::refusal::Refusal;
 use crate::node::snapshot::{SnapshotSchedule, SnapshotSize};
 use crate::node::status::{HandOverState, Role, Status};
@@ -212,7 +212,7 @@ pub struct Driver {
 }
 
 impl Driver {
-    /// Creates a driver. It does nothing until the first [`Driver::step`].
+    /// Creates a driver. It does nothing until the first [`Driver::advance`].
     pub fn new(start: DriverSetup) -> Driver {
         let DriverSetup { settings, recovered, applied, now_us, .. } = start;
         let mut random = fastrand::Rng::with_seed(start.seed);
@@ -326,7 +326,8 @@ impl Driver {
 
     /// Handles the inputs, advances time and starts the resulting work. Call it whenever there are
     /// inputs, and at least every [`Driver::tick_every_us`].
-    pub fn step(
+    #[doc(hidden)]
+    pub fn advance(
         &mut self,
         now_us: u64,
         inputs: impl IntoIterator<Item = Input>,
@@ -574,18 +575,18 @@ impl Driver {
         &mut self,
         from: NodeId,
         incarnation: Incarnation,
-        message: NodeMessage,
+        message: PeerMessage,
         environment: &mut dyn Environment,
     ) {
         self.divergence.note_message(from, incarnation, &message);
         match message {
             // While a snapshot is being installed, the log still looks empty. Ignore these
             // messages, so that this node does not help to bootstrap an empty cluster.
-            NodeMessage::Paxos(
+            PeerMessage::Paxos(
                 Message::Discover | Message::DiscoverReply { .. } | Message::Bootstrap { .. },
             ) if self.catch_up.installing() && self.replica.state().members.is_empty() => {}
-            NodeMessage::Paxos(message) if self.lacks_wall_time(from, &message, environment) => {}
-            NodeMessage::Paxos(message) => {
+            PeerMessage::Paxos(message) if self.lacks_wall_time(from, &message, environment) => {}
+            PeerMessage::Paxos(message) => {
                 self.answer_about_users(from, incarnation, &message, environment);
                 if let Message::Accept { ballot, chosen, .. } = message {
                     self.note_accept(from, ballot, chosen);
@@ -597,7 +598,7 @@ impl Driver {
                 }
                 self.replica.receive(self.now_us, from, incarnation, message);
             }
-            NodeMessage::Stamp {
+            PeerMessage::Stamp {
                 ballot,
                 stamp_ms,
                 missing_voters,
@@ -625,42 +626,43 @@ impl Driver {
                     self.report_wall_clock(from, environment);
                 }
             }
-            NodeMessage::SnapshotDigest(name) => self.divergence.comparison.note(from, name, false),
-            NodeMessage::CopyDigest(name) => self.divergence.comparison.note(from, name, true),
-            NodeMessage::Condition(condition) => self.conditions.note(from, condition, self.now_us),
-            NodeMessage::SnapshotRequest { partial, offset_bytes } => {
+            PeerMessage::SnapshotDigest(name) => self.divergence.comparison.note(from, name, false),
+            PeerMessage::CopyDigest(name) => self.divergence.comparison.note(from, name, true),
+            PeerMessage::Condition(condition) => self.conditions.note(from, condition, self.now_us),
+            PeerMessage::SnapshotRequest { partial, offset_bytes } => {
                 self.on_snapshot_request(from, partial, offset_bytes, environment);
             }
-            NodeMessage::SnapshotChunk(chunk) => self.on_chunk(from, chunk, environment),
-            NodeMessage::AskForMastership { ballot } => self.on_mastership_request(from, ballot),
-            NodeMessage::WallClock { ahead_ms } => {
+            PeerMessage::SnapshotChunk(chunk) => self.on_chunk(from, chunk, environment),
+            PeerMessage::AskForMastership { ballot } => self.on_mastership_request(from, ballot),
+            PeerMessage::WallClock { ahead_ms } => {
                 if self.replica.members().voters().contains(from) {
                     self.wall_clocks.observe(from, ahead_ms, self.now_us);
                 }
             }
-            NodeMessage::WallTime { wall_ms } => self.on_wall_time(from, wall_ms, environment),
-            NodeMessage::Skipped { digest, index } => {
+            PeerMessage::WallTime { wall_ms } => self.on_wall_time(from, wall_ms, environment),
+            PeerMessage::Skipped { digest, index } => {
                 self.on_skipped(from, digest, index, environment);
             }
-            NodeMessage::SkipsRejected { snapshot } if self.divergence.has_diverged => {
+            PeerMessage::SkipsRejected { snapshot } if self.divergence.has_diverged => {
                 self.on_replacement(from, snapshot, environment);
             }
-            NodeMessage::SkipsRejected { snapshot } => {
+            PeerMessage::SkipsRejected { snapshot } => {
                 self.on_skips_rejected(from, snapshot, environment);
             }
-            NodeMessage::HasNoUsers { incarnation } => {
+            PeerMessage::HasNoUsers { incarnation } => {
                 if incarnation == self.settings.incarnation {
                     self.note_no_users(environment);
                 }
             }
-            NodeMessage::ReadIndexRequest { id } => self.on_read_index_request(from, id),
-            NodeMessage::ReadIndexReply { id, granted } => self.on_read_index(id, granted),
-            NodeMessage::PublishLogged { ballot, index } => self.replica.note_chosen(ballot, index),
+            PeerMessage::ReadIndexRequest { id } => self.on_read_index_request(from, id),
+            PeerMessage::ReadIndexReply { id, granted } => self.on_read_index(id, granted),
+            PeerMessage::PublishLogged { ballot, index } => self.replica.note_chosen(ballot, index),
             // The server layer handles the remaining messages, so the driver ignores them.
-            NodeMessage::KeysUsed { .. }
-            | NodeMessage::HasUsers
-            | NodeMessage::ReportRequest
-            | NodeMessage::Report { .. } => {}
+            PeerMessage::KeysUsed { .. }
+            | PeerMessage::HasUsers
+            | PeerMessage::Parameters(_)
+            | PeerMessage::ReportRequest
+            | PeerMessage::Report { .. } => {}
             other => debug_assert!(other.is_for_subscribers(), "{other:?} has no handler"),
         }
     }
@@ -703,7 +705,7 @@ impl Driver {
                 if matches!(message, Message::PreVoteReply { .. } | Message::Promise { .. }) {
                     self.report_wall_time(to, environment);
                 }
-                environment.send(to, NodeMessage::Paxos(message));
+                environment.send(to, PeerMessage::Paxos(message));
             }
             for request in ready.reads {
                 environment.read(ReadPurpose::Replica(request));

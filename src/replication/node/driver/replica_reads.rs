@@ -23,7 +23,7 @@ use super::{Driver, write_timeout_us};
 use crate::keyspace::{V2, V6};
 use crate::node::clock::StampFloor;
 use crate::node::environment::Environment;
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::node::read_index::{ReadIndex, ReadIndexUser, ReadWaiter};
 use crate::node::refusal::Refusal;
 use crate::paxos::{Ballot, NodeId};
@@ -51,7 +51,7 @@ pub(super) struct ReplicaReads {
     /// The latest time that the master has sent, with its ballot.
     masters_time: Option<(Ballot, StampFloor)>,
     /// On the master: the messages with a time that the published status does not have yet.
-    unpublished: Vec<(NodeId, NodeMessage)>,
+    unpublished: Vec<(NodeId, PeerMessage)>,
 }
 
 /// The reads that share one read index.
@@ -141,7 +141,7 @@ impl Driver {
     pub(super) fn send_time(
         &mut self,
         to: NodeId,
-        message: NodeMessage,
+        message: PeerMessage,
         environment: &mut dyn Environment,
     ) {
         match self.serves_replica_reads && !plants(Bug::TimeSentBeforePublished) {
@@ -175,7 +175,7 @@ impl Driver {
         match self.replica.leader().filter(can_reply) {
             Some(leader) if self.now_us >= round.resend_at_us => {
                 round.resend_at_us = self.now_us + self.settings.resend_us();
-                environment.send(leader, NodeMessage::ReadIndexRequest { id: round.id });
+                environment.send(leader, PeerMessage::ReadIndexRequest { id: round.id });
             }
             Some(_) => {}
             None => {
@@ -229,12 +229,12 @@ impl Driver {
                 expires_keys: self.status.write_refusal.is_none(),
             };
             if !self.serves_replica_reads {
-                environment.send(from, NodeMessage::ReadIndexReply { id, granted: None });
+                environment.send(from, PeerMessage::ReadIndexReply { id, granted: None });
                 // The index is not enough for a linearizable read, because replicas may be ahead of
                 // this node. It goes under the complement of the id, which only a barrier accepts.
                 if may_reply {
                     let granted = Some((self.replica.state().promised, read_index));
-                    environment.send(from, NodeMessage::ReadIndexReply { id: !id, granted });
+                    environment.send(from, PeerMessage::ReadIndexReply { id: !id, granted });
                 }
             } else if may_reply && self.replica_reads.unsent.len() < UNSENT_MAX {
                 self.replica_reads.unsent.push_back((from, id, read_index));
@@ -249,7 +249,7 @@ impl Driver {
         };
         while let Some((to, id, read_index)) = self.replica_reads.unsent.pop_front_if(is_due) {
             let granted = Some((ballot, read_index));
-            self.send_time(to, NodeMessage::ReadIndexReply { id, granted }, environment);
+            self.send_time(to, PeerMessage::ReadIndexReply { id, granted }, environment);
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::node::clock::{
     SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports, possibly_reached, reached_by_majority,
 };
 use crate::node::environment::Environment;
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::paxos::{Message, NodeId};
 use crate::planted::{Bug, plants};
 
@@ -164,7 +164,7 @@ impl Driver {
             Some(V5..) => 0,
             _ => return,
         };
-        environment.send(to, NodeMessage::WallTime { wall_ms: environment.wall_ms() | mark });
+        environment.send(to, PeerMessage::WallTime { wall_ms: environment.wall_ms() | mark });
     }
 
     /// Returns whether `message` is a promise that has overtaken its sender's wall clock, or that of the
@@ -200,7 +200,7 @@ impl Driver {
         let off_ms = ahead_ms.abs_diff(self.applied.ahead_ms);
         // A witness does not know the offset, so it cannot tell whether its clock agrees.
         if self.is_witness || self.applied.cluster.is_some() && off_ms > UNREPORTED_MS_MAX {
-            environment.send(master, NodeMessage::WallClock { ahead_ms });
+            environment.send(master, PeerMessage::WallClock { ahead_ms });
         }
         self.wall_times.end_doubt_unless_shared(master, self.now_us);
         // A time daemon may have set this node's clock since its last report.
@@ -224,7 +224,7 @@ impl Driver {
                     && it.silent_us < self.lease_us()
                     && environment.peer_version(it.node).is_some()
             });
-            let stamp = NodeMessage::Stamp {
+            let stamp = PeerMessage::Stamp {
                 ballot,
                 stamp_ms,
                 missing_voters: Some(self.missing_voters.clone()),

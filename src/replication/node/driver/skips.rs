@@ -22,7 +22,7 @@ use super::Driver;
 use crate::command::batch;
 use crate::keyspace::{Skipped, V2};
 use crate::node::environment::Environment;
-use crate::node::message::{NodeMessage, SnapshotId};
+use crate::node::message::{PeerMessage, SnapshotId};
 use crate::paxos::{Index, NodeId, Value};
 
 /// How long a leader waits without progress before it resigns, in lease periods. This applies only
@@ -91,7 +91,7 @@ impl Driver {
         let is_due = self.now_us >= self.skips.reported_at_us + self.settings.heartbeat_us();
         if let Some(leader) = self.replica.leader().filter(|_| is_due) {
             self.skips.reported_at_us = self.now_us;
-            let report = NodeMessage::Skipped {
+            let report = PeerMessage::Skipped {
                 digest: skipped.digest,
                 index: self.apply_queue.dispatched(),
             };
@@ -164,7 +164,7 @@ impl Driver {
             if snapshot.is_none() {
                 self.snapshots.want(true);
             }
-            environment.send(from, NodeMessage::SkipsRejected { snapshot });
+            environment.send(from, PeerMessage::SkipsRejected { snapshot });
         }
     }
 

@@ -10,7 +10,7 @@ use crate::command::batch;
 use crate::command::users::Seed;
 use crate::keyspace::{Seeded, V2, V3};
 use crate::node::environment::Environment;
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::paxos::{Incarnation, Message, NodeId, Value};
 
 /// The users of this node's config, and what has been reported about them.
@@ -108,7 +108,7 @@ impl Driver {
         {
             self.replica.want_read_lease(self.now_us);
             if self.has_read_lease() {
-                environment.send(node, NodeMessage::HasNoUsers { incarnation });
+                environment.send(node, PeerMessage::HasNoUsers { incarnation });
             }
         }
     }
@@ -123,7 +123,7 @@ impl Driver {
     /// Tells `node`, which has lost its data or never had any, if the cluster has users.
     fn announce_users(&self, node: NodeId, environment: &mut dyn Environment) {
         if self.applied.has_users {
-            environment.send(node, NodeMessage::HasUsers);
+            environment.send(node, PeerMessage::HasUsers);
         }
     }
 

@@ -32,7 +32,7 @@ use self::reports::{Expected, Unreported};
 use self::usage::{FREQUENCY_OF_NEW, Usage};
 use crate::command::Effects;
 use crate::keyspace::{KeyMove, Maxmemory, Meta, Rules, Victims, sample_keys};
-use crate::node::NodeMessage;
+use crate::node::PeerMessage;
 use crate::paxos::NodeId;
 use crate::store::{Rows, StoreError};
 
@@ -112,6 +112,11 @@ impl std::fmt::Debug for Eviction {
     }
 }
 
+/// Returns the message that tells `master` about the latest uses on this replica, if one is due.
+pub fn take_use_report(eviction: &Eviction, master: NodeId) -> Option<PeerMessage> {
+    eviction.unreported.lock().take_report(master)
+}
+
 impl Eviction {
     /// Returns whether this node leads, and `maxmemory` or its policy is set.
     #[inline]
@@ -155,12 +160,7 @@ impl Eviction {
         }
     }
 
-    /// Returns the message that tells `master` about the latest uses on this replica, if one is due.
-    pub fn take_report(&self, master: NodeId) -> Option<NodeMessage> {
-        self.unreported.lock().take_report(master)
-    }
-
-    /// Records the content of a [`NodeMessage::KeysUsed`].
+    /// Records the content of a [`PeerMessage::KeysUsed`].
     pub fn add_report(&self, from: NodeId, number: u64, keys: &[((u8, u64), u8)], now_ms: u64) {
         let has_gap = self.state.lock().reports.finds_gap(from, number);
         self.record_hashes(&[], has_gap, now_ms);

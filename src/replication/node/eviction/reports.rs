@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::node::NodeMessage;
+use crate::node::PeerMessage;
 use crate::paxos::NodeId;
 
 /// The most keys in one report, which then takes about a megabyte.
@@ -36,7 +36,7 @@ impl Unreported {
         }
     }
 
-    pub fn take_report(&mut self, master: NodeId) -> Option<NodeMessage> {
+    pub fn take_report(&mut self, master: NodeId) -> Option<PeerMessage> {
         if self.master.replace(master) != Some(master) {
             self.next = 0;
         }
@@ -47,7 +47,7 @@ impl Unreported {
         // The master takes a skipped number for a lost report.
         let number = self.next + u64::from(std::mem::take(&mut self.has_gap));
         self.next = number + 1;
-        Some(NodeMessage::KeysUsed { number, keys: self.uses.drain().collect() })
+        Some(PeerMessage::KeysUsed { number, keys: self.uses.drain().collect() })
     }
 }
 

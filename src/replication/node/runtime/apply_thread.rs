@@ -27,7 +27,7 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
                 StoreJob::Freeze(position) => {
                     match applier.freeze(position) {
                         Some(frozen) => context.snapshot_work.replace(SnapshotWork::Write(frozen)),
-                        None => context.inbox.push(Input::SnapshotFailed(position.index)),
+                        None => context.inbox.enqueue(Input::SnapshotFailed(position.index)),
                     }
                     Ok(())
                 }
@@ -87,16 +87,16 @@ fn apply(
             context.snapshot_work.replace(SnapshotWork::Write(frozen));
         }
         for submission in applier.take_deferred() {
-            context.inbox.push(Input::Deferred(submission));
+            context.inbox.enqueue(Input::Deferred(submission));
         }
         wait_for_memory(context);
     }
     let applied = Input::Applied(applier.applied());
     match context.applied_is_awaited.load(Ordering::SeqCst) || applier.applied().skipped.is_some() {
-        true => context.inbox.push(applied),
+        true => context.inbox.enqueue(applied),
         // The consensus thread picks this input up in the next iteration of its loop. Waking it for
         // each entry would cost a system call.
-        false => context.inbox.push_quietly(applied),
+        false => context.inbox.enqueue_quietly(applied),
     }
     Ok(())
 }
@@ -112,7 +112,7 @@ fn wait_for_memory(context: &ThreadContext) {
 
 fn install(applier: &mut Applier, name: SnapshotId, context: &ThreadContext) -> Result<(), String> {
     let installed = applier.install(&context.snapshots, name).map_err(|error| error.to_string())?;
-    context.inbox.push(Input::SnapshotInstalled(installed));
-    context.inbox.push(Input::Applied(applier.applied()));
+    context.inbox.enqueue(Input::SnapshotInstalled(installed));
+    context.inbox.enqueue(Input::Applied(applier.applied()));
     Ok(())
 }

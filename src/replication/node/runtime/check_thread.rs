@@ -29,7 +29,7 @@ pub(super) fn run(mut check: Check, node: &Handle, context: &ThreadContext) {
     while !context.stopping.load(Ordering::SeqCst) {
         for repair in node.status().map(|status| check.repairs(&status)).unwrap_or_default() {
             match repair {
-                Repair::Tell(input) => context.inbox.push(*input),
+                Repair::Tell(input) => context.inbox.enqueue(*input),
                 Repair::DropLog(below) => context.log_writer.drop_damaged(below),
             }
         }

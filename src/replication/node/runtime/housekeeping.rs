@@ -177,7 +177,7 @@ impl Housekeeper {
             "{text}"
         );
         let store_bytes = account.store_bytes + account.data.unflushed_bytes;
-        self.context.inbox.push(Input::DiskSpace { space, store_bytes });
+        self.context.inbox.enqueue(Input::DiskSpace { space, store_bytes });
     }
 
     fn limit_log(&mut self, account: &Account) {
@@ -188,7 +188,7 @@ impl Housekeeper {
         log_writer.release_unflushed(self.releasable_index(account, snapshot).unwrap_or(0));
         let is_log_full = account.lacks_segment && self.preparer.is_active_nearly_full();
         if std::mem::replace(&mut self.is_log_full, is_log_full) != is_log_full {
-            inbox.push(Input::LogFull(is_log_full));
+            inbox.enqueue(Input::LogFull(is_log_full));
         }
     }
 

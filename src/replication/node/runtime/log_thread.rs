@@ -185,7 +185,7 @@ impl LogWriter {
         if let Some(below) = damaged {
             log.leave_damaged_segment()?;
             log.compact(below)?;
-            self.inbox.push(Input::Compacted(log.base().index));
+            self.inbox.enqueue(Input::Compacted(log.base().index));
         }
         compact.map_or(Ok(()), |below| self.drop_below(&mut log, below, store))
     }
@@ -201,14 +201,14 @@ impl LogWriter {
         saves.retain(|save| !save.is_probe());
         if saves.is_empty() {
             timed("slow log sync", || log.probe())?;
-            self.inbox.push(Input::Saved(last));
+            self.inbox.enqueue(Input::Saved(last));
             return Ok(());
         }
         let (written, writing) = measured("slow log write", || log.append_all(&saves));
         written?;
         let (synced, took) = measured("slow log sync", || log.sync());
         synced?;
-        self.inbox.push(Input::Saved(last));
+        self.inbox.enqueue(Input::Saved(last));
         (self.on_sync)(took);
         budget.iter().for_each(|budget| budget.note_log_sync(writing + took));
         self.timings.sync.add((writing + took).as_micros() as u64);
@@ -230,7 +230,7 @@ impl LogWriter {
         if first > before {
             log.compact(first)?;
             if log.base().index > before {
-                self.inbox.push(Input::Compacted(log.base().index));
+                self.inbox.enqueue(Input::Compacted(log.base().index));
             }
         }
         Ok(())

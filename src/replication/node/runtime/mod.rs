@@ -2,7 +2,7 @@
 //!
 //! | Thread | Work | Triggered by | Inputs to the driver |
 //! |---|---|---|---|
-//! | driver | [`Driver::step`] and the peer connections; never work for clients | the inbox and a timer | |
+//! | driver | [`Driver::advance`] and the peer connections; never work for clients | the inbox and a timer | |
 //! | log | appends, syncs and compacts the log | its job queue | `Saved`, `Compacted` |
 //! | apply | writes to the store and replies to clients | `StoreJob` | `Applied`, `SnapshotInstalled` |
 //! | read | reads old log entries; serves and stores snapshot chunks | `ReadJob` | `Read`, `SnapshotChunkStored` |
@@ -149,7 +149,8 @@ impl Node {
     ///
     /// # Errors
     /// A thread cannot be spawned, or the store cannot be read.
-    pub fn start(
+    #[doc(hidden)]
+    pub fn spawn(
         opened: OpenedNode,
         dependencies: NodeDependencies,
         runtime: &Runtime,
@@ -282,7 +283,7 @@ impl Node {
 
     /// Requests a graceful stop: the node hands over leadership, then the driver ends.
     pub fn stop(&self) {
-        self.context.inbox.push(Input::Stop);
+        self.context.inbox.enqueue(Input::Stop);
     }
 
     /// Waits for the driver to end. It may be cancelled and called again, but not after it has
@@ -325,7 +326,7 @@ async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ende
     // proposed. The closed inbox drops any that arrive later.
     environment.context.inbox.close();
     inputs.clear();
-    environment.context.inbox.take(&mut inputs);
+    environment.context.inbox.dequeue_all(&mut inputs);
     for input in inputs {
         if let Input::Submission(submission) | Input::Deferred(submission) = input {
             (submission.respond)(Err(Refusal::TryAgain("the master is shutting down")));
@@ -346,7 +347,7 @@ async fn drive(
     let inbox = environment.context.inbox.clone();
     loop {
         let now_us = clock::boot_us();
-        driver.step(now_us, inputs.drain(..), environment);
+        driver.advance(now_us, inputs.drain(..), environment);
         environment.context.load_ahead.release_overdue(now_us, driver.takes_writes());
         environment.context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
         if let Some(above) = driver.outlived() {
@@ -368,7 +369,7 @@ async fn drive(
             }
         })
         .await;
-        inbox.take(inputs);
+        inbox.dequeue_all(inputs);
     }
 }
 

@@ -6,14 +6,14 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use crate::keyspace::Identity;
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::paxos::{Membership, NodeId};
 use crate::peers::{Channel, Peers, Profile};
 
 /// Sends messages to other nodes.
 pub trait Outbox: Send {
     /// Sends a message, which may be lost. Never blocks.
-    fn send(&self, to: NodeId, message: &NodeMessage);
+    fn send(&self, to: NodeId, message: &PeerMessage);
     /// Returns the highest cluster version that `node` supports, if known. See
     /// [`crate::node::Environment::peer_version`].
     fn peer_version(&self, node: NodeId) -> Option<u16>;
@@ -34,17 +34,17 @@ pub struct PeerOutbox {
 }
 
 impl Outbox for Arc<PeerOutbox> {
-    fn send(&self, to: NodeId, message: &NodeMessage) {
+    fn send(&self, to: NodeId, message: &PeerMessage) {
         if let Some(peers) = self.peers.get() {
             let channel = match message {
-                NodeMessage::SnapshotChunk(_)
-                | NodeMessage::KeysUsed { .. }
-                | NodeMessage::ReportRequest
-                | NodeMessage::Report { .. } => Channel::Bulk,
-                NodeMessage::Paxos(message) if message.is_urgent() => Channel::Heartbeat,
-                NodeMessage::HasUsers
-                | NodeMessage::HasNoUsers { .. }
-                | NodeMessage::Stamp { .. } => Channel::Heartbeat,
+                PeerMessage::SnapshotChunk(_)
+                | PeerMessage::KeysUsed { .. }
+                | PeerMessage::ReportRequest
+                | PeerMessage::Report { .. } => Channel::Bulk,
+                PeerMessage::Paxos(message) if message.is_urgent() => Channel::Heartbeat,
+                PeerMessage::HasUsers
+                | PeerMessage::HasNoUsers { .. }
+                | PeerMessage::Stamp { .. } => Channel::Heartbeat,
                 _ => Channel::Protocol,
             };
             // A lost message is harmless: every protocol retransmits what it needs.

@@ -6,7 +6,7 @@ use super::outbox::Outbox;
 use super::shared::{ReadJob, ThreadContext};
 use crate::node::check::read_entries;
 use crate::node::environment::{Input, ReadPurpose};
-use crate::node::message::{NodeMessage, SnapshotChunk};
+use crate::node::message::{PeerMessage, SnapshotChunk};
 use crate::node::snapshot::SnapshotFileError;
 use crate::store::DiskBudget;
 use crate::transaction_log::Reader;
@@ -56,13 +56,13 @@ fn read(
         ReadJob::Log(purpose) => {
             let entries = read_entries(reader, &context.store, purpose, READ_BYTES)
                 .map_err(|error| format!("the transaction log cannot be read: {error}"))?;
-            context.inbox.push(Input::Read(purpose, entries));
+            context.inbox.enqueue(Input::Read(purpose, entries));
         }
         ReadJob::Serve { to, partial, offset_bytes } => {
             match context.snapshots.serve(to, partial, offset_bytes) {
-                Ok(Some(chunk)) => outbox.lock().send(to, &NodeMessage::SnapshotChunk(chunk)),
+                Ok(Some(chunk)) => outbox.lock().send(to, &PeerMessage::SnapshotChunk(chunk)),
                 Ok(None) => {}
-                Err(damaged) => context.inbox.push(Input::SnapshotDamaged(damaged.0)),
+                Err(damaged) => context.inbox.enqueue(Input::SnapshotDamaged(damaged.0)),
             }
         }
         ReadJob::Release(node) => context.snapshots.release(node),
@@ -80,7 +80,7 @@ fn read(
             context.snapshots.mark_diverged(name, &report).map_err(|error| error.to_string())?;
         }
         ReadJob::SnapshotWritten(name, size) => {
-            context.inbox.push(Input::SnapshotWritten { name, size });
+            context.inbox.enqueue(Input::SnapshotWritten { name, size });
         }
     }
     Ok(())
@@ -97,7 +97,7 @@ fn keep(chunk: &SnapshotChunk, context: &ThreadContext) -> Result<(), SnapshotFi
     };
     match room.and_then(|()| context.snapshots.keep(chunk)) {
         Ok(kept_bytes) => {
-            context.inbox.push(Input::SnapshotChunkStored { name, kept_bytes, size_bytes })
+            context.inbox.enqueue(Input::SnapshotChunkStored { name, kept_bytes, size_bytes })
         }
         Err(error) if error.is_full_disk() => {
             tracing::warn!(
@@ -105,7 +105,7 @@ fn keep(chunk: &SnapshotChunk, context: &ThreadContext) -> Result<(), SnapshotFi
                 "the disk has no room for the master's snapshot; this node cannot catch up until that much is free"
             );
             context.snapshots.discard(name)?;
-            context.inbox.push(Input::NoRoomForSnapshot);
+            context.inbox.enqueue(Input::NoRoomForSnapshot);
         }
         Err(error) => return Err(error),
     }

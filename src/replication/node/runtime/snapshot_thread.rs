@@ -43,13 +43,13 @@ pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
             }
             // A snapshot from another node has replaced the state that was being written.
             Err(SnapshotFileError::Store(StoreError::Replaced)) => {
-                context.inbox.push(Input::SnapshotFailed(index));
+                context.inbox.enqueue(Input::SnapshotFailed(index));
             }
             Err(SnapshotFileError::Stopped) => {}
             // Nothing depends on this snapshot yet. The leader requests another one later.
             Err(error) if error.is_full_disk() => {
                 tracing::warn!(%error, "not enough disk space for a snapshot; free disk space or delete more data, so that the log can be compacted");
-                context.inbox.push(Input::SnapshotFailed(index));
+                context.inbox.enqueue(Input::SnapshotFailed(index));
             }
             Err(error) => return (context.fatal)(&format!("cannot write a snapshot: {error}")),
         }
@@ -114,7 +114,7 @@ fn keep_newest(context: &ThreadContext) -> Result<(), SnapshotFileError> {
         context.snapshots.note_failure(newest.name, &error);
     } else {
         context.snapshots.keep_only(newest.name)?;
-        context.inbox.push(Input::NewestSnapshotKept);
+        context.inbox.enqueue(Input::NewestSnapshotKept);
     }
     Ok(())
 }

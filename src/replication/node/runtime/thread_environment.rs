@@ -18,7 +18,7 @@ use crate::node::environment::{ApplyJob, Environment, ReadPurpose, SnapshotJob};
 use crate::node::event::{EventListener, NodeEvent};
 use crate::node::handle::Handle;
 use crate::node::load_ahead::Origin;
-use crate::node::message::{NodeMessage, SnapshotId};
+use crate::node::message::{PeerMessage, SnapshotId};
 use crate::node::snapshot::DataSize;
 use crate::node::status::Status;
 use crate::paxos::{Index, Membership, NodeId, Save};
@@ -91,7 +91,7 @@ impl Environment for ThreadEnvironment {
         self.context.log_writer.save(saves);
     }
 
-    fn send(&mut self, to: NodeId, message: NodeMessage) {
+    fn send(&mut self, to: NodeId, message: PeerMessage) {
         self.outbox.lock().send(to, &message);
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::node::message::{NodeMessage, SnapshotChunk, SnapshotId};
+use crate::node::message::{PeerMessage, SnapshotChunk, SnapshotId};
 use crate::node::status::CatchUp;
 use crate::paxos::NodeId;
 
@@ -108,7 +108,7 @@ impl Fetch {
     }
 
     /// Returns the next request that is due, and its recipient.
-    pub fn next_request(&mut self, now_us: u64) -> Option<(NodeId, NodeMessage)> {
+    pub fn next_request(&mut self, now_us: u64) -> Option<(NodeId, PeerMessage)> {
         let chunk_bytes = self.file.as_ref().map_or(0, |file| file.chunk_bytes);
         let timeout_us = TIMEOUT_US + 2 * chunk_bytes * ((1 << self.slowdowns) - 1);
         if self.writing == 0 && now_us >= self.progress_at_us + timeout_us {
@@ -116,7 +116,7 @@ impl Fetch {
             self.request_again(now_us);
         }
         let Some(file) = &mut self.file else {
-            let request = NodeMessage::SnapshotRequest { partial: None, offset_bytes: 0 };
+            let request = PeerMessage::SnapshotRequest { partial: None, offset_bytes: 0 };
             return (!std::mem::replace(&mut self.started, true)).then_some((self.from, request));
         };
         let offset_bytes = file.requested_bytes;
@@ -125,7 +125,7 @@ impl Fetch {
             return None;
         }
         file.requested_bytes = file.size_bytes.min(offset_bytes.saturating_add(file.chunk_bytes));
-        Some((self.from, NodeMessage::SnapshotRequest { partial: Some(file.name), offset_bytes }))
+        Some((self.from, PeerMessage::SnapshotRequest { partial: Some(file.name), offset_bytes }))
     }
 
     /// Handles a received chunk. Returns the chunks that can be written now, in order.
@@ -228,7 +228,7 @@ mod tests {
         let (mut fetch, mut link) = (Fetch::new(NodeId(0), 0), VecDeque::new());
         let (mut free_at_us, mut sent, mut written_bytes) = (0, 0, 0);
         for now_us in (0..1_000_000_000).step_by(1_000) {
-            while let Some((_, NodeMessage::SnapshotRequest { offset_bytes, .. })) =
+            while let Some((_, PeerMessage::SnapshotRequest { offset_bytes, .. })) =
                 fetch.next_request(now_us)
             {
                 free_at_us =

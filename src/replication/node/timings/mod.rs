@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use parking_lot::Mutex;
 
 use self::histogram::{Histogram, top_of};
-use super::{NodeMessage, clock};
+use super::{PeerMessage, clock};
 use crate::paxos::{Index, Message, NodeId};
 
 /// The time between two sampled entries is at least this long.
@@ -164,17 +164,18 @@ impl Timings {
     }
 
     /// Records a message that has just arrived from a peer.
-    pub fn note_message(&self, from: NodeId, message: &NodeMessage) {
+    #[doc(hidden)]
+    pub fn note_received(&self, from: NodeId, message: &PeerMessage) {
         let add = |timing: &Timing, since_us: u64| {
             if let Some(us @ ..REPLY_US_MAX) = clock::boot_us().checked_sub(since_us) {
                 timing.add(us);
             }
         };
         match message {
-            NodeMessage::Paxos(Message::HeartbeatReply { sent_at_us, .. }) => {
+            PeerMessage::Paxos(Message::HeartbeatReply { sent_at_us, .. }) => {
                 add(&self.peers.lock().entry(from).or_default().timings.heartbeat, *sent_at_us);
             }
-            NodeMessage::Paxos(Message::Accepted { index, .. }) => {
+            PeerMessage::Paxos(Message::Accepted { index, .. }) => {
                 if let Some(peer) = self.peers.lock().get_mut(&from)
                     && let Some((_, proposed_us)) = peer.awaited.take_if(|it| it.0 <= *index)
                 {

@@ -17,7 +17,7 @@ use super::usage::{Usage, UsageMeter};
 use crate::keyspace::V2;
 use crate::node::backup::{BackupReport, Source};
 use crate::node::clock::wall_ms;
-use crate::node::{NodeMessage, Outbox, PeerOutbox};
+use crate::node::{Outbox, PeerMessage, PeerOutbox};
 use crate::paxos::{Membership, NodeId};
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::histogram::COARSE_BUCKETS;
@@ -166,7 +166,7 @@ impl Reporter {
             let requests = std::mem::take(&mut *self.inbox.requests.lock());
             if let Some(report) = self.own_report() {
                 let json = serde_json::to_vec(&report).expect("a report is valid JSON").into();
-                let message = NodeMessage::Report { json };
+                let message = PeerMessage::Report { json };
                 requests.into_iter().for_each(|to| self.peers.send(to, &message));
             }
             sleep(ANSWER_EVERY).await;
@@ -200,7 +200,7 @@ impl Reporter {
         let mut asked_at = self.asked_at.lock();
         asked_at.filter(|at| at.elapsed() < ASK_EVERY).unwrap_or_else(|| {
             let now = *asked_at.insert(Instant::now());
-            nodes.iter().for_each(|node| self.peers.send(*node, &NodeMessage::ReportRequest));
+            nodes.iter().for_each(|node| self.peers.send(*node, &PeerMessage::ReportRequest));
             now
         })
     }

@@ -29,7 +29,7 @@ use super::subscriptions::Subscriptions;
 use crate::command::scopes;
 use crate::keyspace::subscribers::{Group, Scope, Summary, Update};
 use crate::keyspace::{ChannelMessage, V5};
-use crate::node::{Handle, NodeMessage, Publication, Role, Status};
+use crate::node::{Handle, PeerMessage, Publication, Role, Status};
 use crate::paxos::{Ballot, NodeId};
 use crate::proxy::resumption::Position;
 use crate::server::clients::registry::Client;
@@ -325,16 +325,21 @@ impl Broker {
     }
 
     /// Handles a message or an acknowledgement from another node.
-    pub fn receive(&self, from: NodeId, message: NodeMessage) {
+    #[doc(hidden)]
+    pub fn handle_message(&self, from: NodeId, message: PeerMessage) {
         match message {
-            NodeMessage::LoggedRequest { index } => self.resend_logged(from, index),
-            NodeMessage::WantsMessages { is_wanted, .. } => {
+            PeerMessage::Subscriptions(report) => self.receive_report(from, &report),
+            PeerMessage::Scopes { reported, needed } => self.with_registrar(|registrar, local| {
+                registrar.receive_scopes(local, from, reported, &needed);
+            }),
+            PeerMessage::LoggedRequest { index } => self.resend_logged(from, index),
+            PeerMessage::WantsMessages { is_wanted, .. } => {
                 self.incoming.lock().registrar.note_alive(from, is_wanted);
                 self.outgoing.lock().receive(&self.links, from, message);
             }
-            NodeMessage::Received { .. }
-            | NodeMessage::ReceivedBatch { .. }
-            | NodeMessage::Subscribers { .. } => {
+            PeerMessage::Received { .. }
+            | PeerMessage::ReceivedBatch { .. }
+            | PeerMessage::Subscribers { .. } => {
                 self.outgoing.lock().receive(&self.links, from, message);
             }
             _ => self.with_incoming(|incoming, local| incoming.receive(local, from, message)),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::subscriptions::Subscriptions;
 use crate::command::glob::matches_channel;
 use crate::keyspace::ChannelMessage;
-use crate::node::NodeMessage;
+use crate::node::PeerMessage;
 use crate::paxos::NodeId;
 use crate::server::clients::mailbox::Kind;
 
@@ -60,7 +60,7 @@ impl Reporter {
             return;
         }
         loop {
-            send(master, NodeMessage::Subscribers { number: self.next, counts }.encode());
+            send(master, PeerMessage::Subscribers { number: self.next, counts }.encode());
             self.next += 1;
             counts = own.take_changes(REPORT_BYTES);
             if counts.is_empty() {
@@ -167,8 +167,8 @@ mod tests {
                 let is_due = reporter.tick(&own, Some(master), now_us);
                 reporter.report(&own, is_due, |_, frame| frames.borrow_mut().push(frame));
                 for frame in frames.take().into_iter().filter(|_| turn > 0 || random.bool()) {
-                    let Some(NodeMessage::Subscribers { number, counts }) =
-                        NodeMessage::decode(&frame)
+                    let Some(PeerMessage::Subscribers { number, counts }) =
+                        PeerMessage::decode(&frame)
                     else {
                         panic!("not a report");
                     };

@@ -14,7 +14,7 @@ use super::registrar::{BrokerTimes, Local, Registrar};
 use super::subscriptions::Audience;
 use crate::keyspace::subscribers::Summary;
 use crate::keyspace::{ChannelMessage, ClusterRecord, Published, V6};
-use crate::node::{NodeMessage, Publication};
+use crate::node::{PeerMessage, Publication};
 use crate::paxos::{Ballot, NodeId};
 
 #[derive(Default)]
@@ -163,24 +163,24 @@ impl Incoming {
     }
 
     /// Handles a message from the master.
-    pub fn receive(&mut self, local: Local, from: NodeId, message: NodeMessage) {
+    pub fn receive(&mut self, local: Local, from: NodeId, message: PeerMessage) {
         match message {
-            NodeMessage::Publish { number, sharded, channel, payload } => {
+            PeerMessage::Publish { number, sharded, channel, payload } => {
                 let messages = vec![ChannelMessage { sharded, channel, payload }];
                 self.forwarded.add_batch(Batch { from, number, messages });
             }
-            NodeMessage::PublishBatch { number, messages } => {
+            PeerMessage::PublishBatch { number, messages } => {
                 self.forwarded.add_batch(Batch { from, number, messages: from_parts(messages) });
             }
-            NodeMessage::PublishLogged { index, .. } => {
+            PeerMessage::PublishLogged { index, .. } => {
                 self.forwarded.announce(index.0);
                 // The log itself orders the messages and the subscriptions of the table.
                 if !self.registrar.has_subscribers() && !local.subscriptions().awaits_clients() {
                     self.forwarded.skip_announced();
                 }
             }
-            NodeMessage::SendsMessages { number } => self.interest.confirm(from, number),
-            NodeMessage::SubscribersMissed => self.reporter.restart(local.subscriptions(), from),
+            PeerMessage::SendsMessages { number } => self.interest.confirm(from, number),
+            PeerMessage::SubscribersMissed => self.reporter.restart(local.subscriptions(), from),
             _ => (),
         }
     }
@@ -194,8 +194,8 @@ fn deliver_batch(local: Local, Batch { from, number, messages }: Batch) {
     let Some(number) = number else { return };
     // One message gets the form that all releases know.
     let acknowledgement = match receivers[..] {
-        [receivers] => NodeMessage::Received { number, receivers },
-        _ => NodeMessage::ReceivedBatch { number, receivers },
+        [receivers] => PeerMessage::Received { number, receivers },
+        _ => PeerMessage::ReceivedBatch { number, receivers },
     };
     // If it is lost, the publisher waits until its timeout.
     local.links.send(from, acknowledgement);

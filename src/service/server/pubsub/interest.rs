@@ -8,7 +8,7 @@
 
 use std::sync::Arc;
 
-use crate::node::NodeMessage;
+use crate::node::PeerMessage;
 use crate::paxos::NodeId;
 use crate::server::clients::registry::Client;
 
@@ -20,7 +20,7 @@ const LINGER_US: u64 = 10_000_000;
 const CONFIRM_TIMEOUT_US: u64 = 1_000_000;
 
 /// Sends a message to another node, and returns false if that node is unreachable.
-type Send<'a> = &'a dyn Fn(NodeId, NodeMessage) -> bool;
+type Send<'a> = &'a dyn Fn(NodeId, PeerMessage) -> bool;
 
 #[derive(Clone, Copy, Default)]
 enum State {
@@ -112,7 +112,7 @@ impl Interest {
 
     fn report(&mut self, is_wanted: bool, send: Send) -> bool {
         self.number += 1;
-        let report = NodeMessage::WantsMessages { number: self.number, is_wanted };
+        let report = PeerMessage::WantsMessages { number: self.number, is_wanted };
         self.master.is_some_and(|master| send(master, report))
     }
 }

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::command::batch;
 use crate::keyspace::subscribers::Table;
-use crate::node::{Handle, NodeMessage};
+use crate::node::{Handle, PeerMessage};
 use crate::paxos::NodeId;
 use crate::server::backend::ClientSubmission;
 use crate::store::StoreError;
@@ -27,7 +27,7 @@ impl Links {
         self.peers.get().is_some_and(|send| send(to, frame))
     }
 
-    pub fn send(&self, to: NodeId, message: NodeMessage) -> bool {
+    pub fn send(&self, to: NodeId, message: PeerMessage) -> bool {
         self.send_frame(to, message.encode())
     }
 

@@ -27,7 +27,7 @@ use super::subscriptions::Subscriptions;
 use crate::command::scopes::of_channel;
 use crate::keyspace::subscribers::Summary;
 use crate::keyspace::{ChannelMessage, Published, V5, V6};
-use crate::node::NodeMessage;
+use crate::node::PeerMessage;
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::server::clients::registry::Client;
 
@@ -102,9 +102,9 @@ pub(super) fn parts(message: &ChannelMessage) -> (bool, Bytes, Bytes) {
 fn encode(number: Option<u64>, batch: &[ChannelMessage]) -> Bytes {
     if let [message] = batch {
         let (sharded, channel, payload) = parts(message);
-        return NodeMessage::Publish { number, sharded, channel, payload }.encode();
+        return PeerMessage::Publish { number, sharded, channel, payload }.encode();
     }
-    NodeMessage::PublishBatch { number, messages: batch.iter().map(parts).collect() }.encode()
+    PeerMessage::PublishBatch { number, messages: batch.iter().map(parts).collect() }.encode()
 }
 
 struct Receipt {
@@ -187,7 +187,7 @@ impl Outgoing {
 
     /// Tells the nodes with subscribers, or all, that an entry is chosen and that its messages are next.
     pub fn announce(&mut self, links: &Links, ballot: Ballot, index: u64, to_all: bool) {
-        let frame = NodeMessage::PublishLogged { ballot, index: Index(index) }.encode();
+        let frame = PeerMessage::PublishLogged { ballot, index: Index(index) }.encode();
         for node in self.members.0.iter().filter(|it| to_all || !self.uninterested.contains(*it)) {
             links.send_frame(*node, frame.clone());
         }
@@ -281,28 +281,28 @@ impl Outgoing {
     }
 
     /// Handles a message from a replica.
-    pub fn receive(&mut self, links: &Links, from: NodeId, message: NodeMessage) {
+    pub fn receive(&mut self, links: &Links, from: NodeId, message: PeerMessage) {
         match message {
-            NodeMessage::Received { number, receivers } => self.count(from, number, &[receivers]),
-            NodeMessage::ReceivedBatch { number, receivers } => {
+            PeerMessage::Received { number, receivers } => self.count(from, number, &[receivers]),
+            PeerMessage::ReceivedBatch { number, receivers } => {
                 self.count(from, number, &receivers)
             }
-            NodeMessage::WantsMessages { is_wanted: false, .. } => {
+            PeerMessage::WantsMessages { is_wanted: false, .. } => {
                 self.uninterested.insert(from);
             }
-            NodeMessage::WantsMessages { number, is_wanted: true } => {
+            PeerMessage::WantsMessages { number, is_wanted: true } => {
                 // The node must learn which entries precede its first subscriber.
                 if self.uninterested.remove(&from)
                     && let Some(announced) = &self.announced
                 {
                     links.send_frame(from, announced.frame.clone());
                 }
-                links.send(from, NodeMessage::SendsMessages { number });
+                links.send(from, PeerMessage::SendsMessages { number });
             }
-            NodeMessage::Subscribers { number, counts } => {
+            PeerMessage::Subscribers { number, counts } => {
                 let is_complete = self.census.add(from, number, counts);
                 if !is_complete {
-                    links.send(from, NodeMessage::SubscribersMissed);
+                    links.send(from, PeerMessage::SubscribersMissed);
                 }
             }
             _ => (),

@@ -37,7 +37,9 @@ use crate::net::tasks;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
-use crate::node::{EarlyStop, Ended, Handle, Node, Outbox, PeerOutbox, Status, clock};
+use crate::node::{
+    EarlyStop, Ended, Handle, Node, Outbox, PeerOutbox, Status, clock, take_use_report,
+};
 use crate::paxos::Incarnation;
 use crate::proxy::Proxy;
 use crate::server::Backend;
@@ -155,7 +157,7 @@ impl Server {
             user_seed,
             loaded.users_marker,
         );
-        let node = Node::start(opened, callbacks, threads.driver())
+        let node = Node::spawn(opened, callbacks, threads.driver())
             .context("cannot start the node's threads")?;
 
         let ClusterListeners { master_events, file, members, .. } = listeners;
@@ -383,7 +385,7 @@ fn start_services(
 fn report_key_use(node: &Handle, status: &Status, peers: &Arc<PeerOutbox>) {
     if status.cluster.is_some_and(|(_, version)| version >= V5)
         && let Some(master) = status.master.filter(|it| *it != status.membership.own_id())
-        && let Some(report) = node.counts().eviction().take_report(master)
+        && let Some(report) = take_use_report(node.counts().eviction(), master)
     {
         peers.send(master, &report);
     }

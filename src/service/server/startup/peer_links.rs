@@ -13,7 +13,7 @@ use super::addresses;
 use crate::directory::ClusterIdentity;
 use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
-use crate::node::{Handle, Inbox, Input, NodeMessage, PeerMessage, PeerOutbox, Role};
+use crate::node::{Handle, Inbox, Input, PeerMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership, NodeSet};
 use crate::peers::{
     ClusterDescription, OnFrame, OnOtherMembers, Peers, PeersConfig, Profile, ProxyLinks, Standing,
@@ -222,7 +222,7 @@ impl PeerLinks {
                     let is_empty = handle.status().is_some_and(|it| it.role == Role::Joining);
                     match at_start.own_id_in(&list, is_empty) {
                         Some(id) if id == at_start.own_id() => {
-                            return inbox.push(Input::MembersHeard(Box::new(list)));
+                            return inbox.enqueue(Input::MembersHeard(Box::new(list)));
                         }
                         id => id.map(|id| ClusterIdentity::of_list(list, id)),
                     }
@@ -248,31 +248,25 @@ impl PeerLinks {
         let timings = self.handle.timings().clone();
         Arc::new(move |from, incarnation, _channel, frame: Bytes| {
             match PeerMessage::decode(&frame) {
-                Some(PeerMessage::Node(message)) if message.is_for_subscribers() => {
-                    if matches!(message, NodeMessage::PublishLogged { .. }) {
-                        inbox.push(Input::Message { from, incarnation, message: message.clone() });
+                Some(message) if message.is_for_subscribers() => {
+                    if matches!(message, PeerMessage::PublishLogged { .. }) {
+                        inbox.enqueue(Input::Message {
+                            from,
+                            incarnation,
+                            message: message.clone(),
+                        });
                     }
                     let receiver = shared.clone();
-                    let deliver = move || receiver.pubsub.receive(from, message);
+                    let deliver = move || receiver.pubsub.handle_message(from, message);
                     shared.relay.run_for_message(frame.len(), deliver);
                 }
-                Some(PeerMessage::Subscriptions(report)) => {
-                    let receiver = shared.clone();
-                    let propose = move || receiver.pubsub.receive_report(from, &report);
-                    shared.relay.run_for_message(frame.len(), propose);
-                }
-                Some(PeerMessage::Scopes { reported, needed }) => {
-                    let receiver = shared.clone();
-                    let record = move || events::receive_scopes(&receiver, from, reported, &needed);
-                    shared.relay.run_for_message(frame.len(), record);
-                }
-                Some(PeerMessage::Node(NodeMessage::HasUsers)) => {
+                Some(PeerMessage::HasUsers) => {
                     let receiver = shared.clone();
                     shared
                         .relay
                         .run_for_message(frame.len(), move || events::expect_users(&receiver));
                 }
-                Some(PeerMessage::Node(NodeMessage::KeysUsed { number, keys })) => {
+                Some(PeerMessage::KeysUsed { number, keys }) => {
                     let (eviction, now_ms) =
                         (handle.counts().eviction().clone(), handle.stamp_ms());
                     let record = move || eviction.add_report(from, number, &keys, now_ms);
@@ -288,13 +282,11 @@ impl PeerLinks {
                         );
                     });
                 }
-                Some(PeerMessage::Node(NodeMessage::ReportRequest)) => reports.add_request(from),
-                Some(PeerMessage::Node(NodeMessage::Report { json })) => {
-                    reports.add_report(from, json)
-                }
-                Some(PeerMessage::Node(message)) => {
-                    timings.note_message(from, &message);
-                    inbox.push(Input::Message { from, incarnation, message });
+                Some(PeerMessage::ReportRequest) => reports.add_request(from),
+                Some(PeerMessage::Report { json }) => reports.add_report(from, json),
+                Some(message) => {
+                    timings.note_received(from, &message);
+                    inbox.enqueue(Input::Message { from, incarnation, message });
                 }
                 None => {
                     tracing::warn!(%from, bytes = frame.len(), "dropped a peer message that cannot be decoded; check which release that peer runs")

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use crate::keyspace::V2;
 use crate::node::driver::Driver;
 use crate::node::environment::Environment;
-use crate::node::message::NodeMessage;
+use crate::node::message::PeerMessage;
 use crate::node::read_index::ReadBarrier;
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::planted::{Bug, plants};
@@ -143,6 +143,6 @@ impl Driver {
         (barriers.requested, barriers.resend_at_us) =
             (number, self.now_us + self.settings.resend_us());
         let id = barriers.id_offset.wrapping_add(number);
-        environment.send(leader, NodeMessage::ReadIndexRequest { id });
+        environment.send(leader, PeerMessage::ReadIndexRequest { id });
     }
 }

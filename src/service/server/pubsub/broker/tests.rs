@@ -9,11 +9,11 @@ use crate::server::pubsub::outgoing::WINDOW_BYTES;
 
 /// Returns a broker in a three-node cluster that can reach only the nodes in `reached`, and a
 /// record of the messages that it sends.
-fn broker(reached: &'static [u8]) -> (Broker, Arc<Mutex<Vec<NodeMessage>>>) {
+fn broker(reached: &'static [u8]) -> (Broker, Arc<Mutex<Vec<PeerMessage>>>) {
     let (broker, frames) = (Broker::new(7), Arc::<Mutex<Vec<_>>>::default());
     let log = frames.clone();
     let send = move |node: NodeId, frame: Bytes| {
-        log.lock().push(NodeMessage::decode(&frame).expect("a message"));
+        log.lock().push(PeerMessage::decode(&frame).expect("a message"));
         reached.contains(&node.0)
     };
     broker.connect(vec![NodeId(1), NodeId(2)], Box::new(send));
@@ -42,7 +42,7 @@ fn publishers_wait_until_the_window_is_answered_or_overdue() {
 }
 
 fn answer(broker: &Broker, node: u8, number: u64, receivers: u64) {
-    broker.receive(NodeId(node), NodeMessage::Received { number, receivers });
+    broker.handle_message(NodeId(node), PeerMessage::Received { number, receivers });
 }
 
 #[test]
@@ -90,16 +90,16 @@ fn a_message_of_another_node_is_answered_if_it_asks() {
     let (broker, frames) = broker(&[1, 2]);
     for number in [Some(5), None] {
         let (channel, payload) = (Bytes::from("news"), Bytes::from("hello"));
-        let message = NodeMessage::Publish { number, sharded: false, channel, payload };
-        broker.receive(NodeId(2), message);
+        let message = PeerMessage::Publish { number, sharded: false, channel, payload };
+        broker.handle_message(NodeId(2), message);
     }
-    assert_eq!(*frames.lock(), [NodeMessage::Received { number: 5, receivers: 0 }]);
+    assert_eq!(*frames.lock(), [PeerMessage::Received { number: 5, receivers: 0 }]);
 }
 
 const SECOND_US: u64 = 1_000_000;
 
 /// A master and a replica, with the frames that each has sent to the other.
-struct Pair([(Broker, Arc<Mutex<Vec<NodeMessage>>>); 2]);
+struct Pair([(Broker, Arc<Mutex<Vec<PeerMessage>>>); 2]);
 
 impl Pair {
     fn new() -> Pair {
@@ -127,7 +127,9 @@ impl Pair {
     /// Delivers the frames of one node, and returns their number.
     fn carry(&self, from: usize) -> usize {
         let frames = std::mem::take(&mut *self.0[from].1.lock());
-        frames.iter().for_each(|it| self.0[1 - from].0.receive(NodeId(from as u8), it.clone()));
+        frames
+            .iter()
+            .for_each(|it| self.0[1 - from].0.handle_message(NodeId(from as u8), it.clone()));
         frames.len()
     }
 

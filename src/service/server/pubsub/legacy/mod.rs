@@ -6,7 +6,7 @@ use super::broker::Broker;
 use super::history::History;
 use super::outgoing::parts;
 use crate::keyspace::{Published, V5, V6};
-use crate::node::NodeMessage;
+use crate::node::PeerMessage;
 use crate::paxos::{Index, NodeId};
 use crate::server::clients::mailbox::Kind;
 
@@ -23,7 +23,7 @@ impl Broker {
         let _outgoing = self.outgoing.lock();
         if let Some(messages) = self.sequence().messages_of(index.0) {
             let messages = messages.iter().map(parts).collect();
-            self.links.send(to, NodeMessage::LoggedReply { index, messages });
+            self.links.send(to, PeerMessage::LoggedReply { index, messages });
         }
     }
 

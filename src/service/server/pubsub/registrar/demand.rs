@@ -134,7 +134,7 @@ impl Registrar {
             self.demand.send_at_us = self.now_us + MESSAGE_GAP_US;
             let reported = if is_ready { self.revision() } else { 0 };
             let needed = self.demand.needed.take();
-            local.links.send_frame(master, PeerMessage::Scopes { reported, needed }.encode());
+            local.links.send(master, PeerMessage::Scopes { reported, needed });
         }
     }
 

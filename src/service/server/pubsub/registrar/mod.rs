@@ -378,9 +378,7 @@ impl Registrar {
             let is_replica = self.leadership.is_none();
             match roster.due_report(self.seed, is_replica && is_awaited, now_us) {
                 Some(report) if is_replica => {
-                    local
-                        .links
-                        .send_frame(master, PeerMessage::Subscriptions(report.clone()).encode());
+                    local.links.send(master, PeerMessage::Subscriptions(report.clone()));
                 }
                 Some(report) => local.links.propose(report),
                 None => (),
