@@ -36,6 +36,8 @@ fn a_refusal_leaves_no_file() {
     refuses("127.0.0.2", "listed twice");
     refuses("--backup 127.0.0.2", "a machine of its own");
     refuses("--data-dir data", "absolute");
+    refuses("--data-dir /home/data", "cannot see /home");
+    refuses("--http-port 80", "choose another --http-port");
     assert!(init(&site, ""), "{}", site.read("output"));
     assert!(!site.read("cluster.toml").contains("[cluster.settings]"), "defaults are not copied");
 }

@@ -20,6 +20,10 @@ pub const PASSWORD: &str = "password.txt";
 pub const AUTHORITY: &str = "tls/ca.crt";
 /// The Unix socket of a proxy that replaces a node with one. The service can write nowhere else.
 pub const PROXY_SOCKET: &str = "/run/arakoon-proxy/redis.sock";
+/// What `ProtectHome` and `PrivateTmp` hide from the services.
+const HIDDEN_DIRS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
+/// The lowest port that needs no privilege.
+const PORT_MIN: u16 = 1024;
 
 /// What runs on one machine.
 #[derive(Default, Serialize, Deserialize)]
@@ -112,7 +116,7 @@ pub(super) fn assign(
     deployment: &Deployment,
     nodes: &[PlannedNode],
 ) -> anyhow::Result<Vec<Bundle>> {
-    ensure!(plan.data_dir.is_absolute(), "a service needs an absolute --data-dir");
+    check_sandbox(plan)?;
     let mut bundles = Vec::new();
     for node in nodes {
         let bundle = of_host(&mut bundles, &node.host);
@@ -131,6 +135,23 @@ pub(super) fn assign(
         of_host(&mut bundles, &parse_host(host)?).has_proxy = true;
     }
     Ok(bundles)
+}
+
+/// Fails if the sandbox of the package's service would keep a node from starting.
+fn check_sandbox(plan: &Plan) -> anyhow::Result<()> {
+    ensure!(plan.data_dir.is_absolute(), "a service needs an absolute --data-dir");
+    if let Some(hidden) = HIDDEN_DIRS.iter().find(|dir| plan.data_dir.starts_with(dir)) {
+        bail!("the package's service cannot see {hidden}; choose another --data-dir");
+    }
+    for (option, port) in
+        [("--port", plan.port), ("--peer-port", plan.peer_port), ("--http-port", plan.http_port)]
+    {
+        ensure!(
+            port >= PORT_MIN,
+            "the package's service cannot listen below port {PORT_MIN}; choose another {option}"
+        );
+    }
+    Ok(())
 }
 
 fn of_host<'a>(bundles: &'a mut Vec<Bundle>, host: &str) -> &'a mut Bundle {
