@@ -80,6 +80,7 @@ def from_redis(site: Site) -> None:
 
     second, bundle = site.managers[1], f"<bundles/{machine.address}"
     refuses(desk, first, bundle, "still runs")
+    refuses(desk, first, f"--stop redis-server {bundle}", "is not active")
     refuses(desk, second, f"--behind-nat {bundle}", "does not have the data")
     for manager in [second, site.managers[3]]:
         refuses(desk, manager, f"<bundles/{manager.machine.address}", "in the order")
@@ -103,6 +104,27 @@ def from_redis(site: Site) -> None:
     output = at(site.managers[3].machine, from_manual("install.md", "--dir trial"))
     expect("hello" in output.splitlines(), f"the trial restore lacks the key: {output}")
     site.fail_over(REDIS_CLI)
+
+
+def after_return_to_redis(site: Site) -> None:
+    """Redis takes writes between `init` and `install`, so the node's directory is outdated."""
+    desk, first, machine = site.desk, site.first, site.machine
+    site.configure_redis("requirepass secret\n")
+    first.execute("start", "arakoon-redis")
+    replies(machine, f"{REDIS_CLI} set greeting old", "OK")
+    at(desk, site.init)
+    first.execute("stop", "arakoon-redis")
+    first.execute("start", "redis-server")
+    replies(machine, f"{REDIS_CLI} set greeting hello", "OK")
+    refuses(desk, first, f"--stop redis-server <bundles/{machine.address}", "the proxy cannot listen")
+    first.execute("stop", "redis-server")
+    refuses(desk, first, f"<bundles/{machine.address}", "may have later writes")
+    first.execute("start", "arakoon-redis")
+    replies(machine, f"{REDIS_CLI} get greeting", "hello")
+    at(desk, f"rm -r bundles tls cluster.toml\n{site.init.splitlines()[1]}\n{site.install.splitlines()[0]}")
+    replies(machine, f"{REDIS_CLI} get greeting", "hello")
+    for unit in first.running.values():
+        unit.stop()
 
 
 def from_hardened_redis(site: Site) -> None:
@@ -150,7 +172,12 @@ def from_package(site: Site) -> None:
         replies(machine, f"{cli} {command}", "OK")
     at(site.desk, f"arakoon init --bundles --config new/cluster.toml {machine.address}")
     refuses(site.desk, site.first, f"<new/bundles/{machine.address}", "init --from")
-    at(site.desk, site.init.replace(":6379", ":4000").replace("--bundles", f"--bundles --proxy {machine.address}"))
+    site.first.execute("enable", "--now", "arakoon-proxy")
+    at(site.desk, site.init.replace(":6379", ":4000"))
+    refuses(site.desk, site.first, f"--stop arakoon <bundles/{machine.address}", "would lose their address")
+    at(site.desk, f"rm -r bundles tls cluster.toml\n{site.init.splitlines()[1]} --proxy {machine.address}")
+    output = at(site.desk, f"! {site.install.splitlines()[0]}".replace("arakoon-redis", "arakoon-proxy"))
+    expect("arakoon-proxy" in site.first.enabled & set(site.first.running), f"a wrong unit stays down: {output}")
     at(site.desk, site.install.replace("arakoon-redis", "arakoon"))
     lines = machine.shell("cat /etc/arakoon/cluster.toml").splitlines()
     expect('lease = "2s"' in lines and lines.count('memory = "1024MiB"') == 1, f"settings are lost: {lines}")
@@ -160,5 +187,5 @@ def from_package(site: Site) -> None:
 
 
 def test(boot: Callable[[str], Manager]) -> None:
-    for number, scenario in enumerate([from_redis, from_hardened_redis, from_package], start=5):
+    for number, scenario in enumerate([from_redis, from_hardened_redis, from_package, after_return_to_redis], start=5):
         scenario(Site(boot, f"10.0.{number}"))

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from subprocess import Popen
 from typing import Protocol
 
-from machines import Failure, Machine
+from machines import Failure, Machine, expect
 
 SYSTEMCTL = """#!{python} -IS
 import socket, sys
@@ -79,6 +79,8 @@ class Manager:
                 self.starts.append(name)
             case ["stop", name] if name in self.running:
                 self.running.pop(name).stop()
+            case ["is-active", name]:
+                expect(name in self.running, "inactive")
             case ["start" | "stop" | "cat", _] | ["daemon-reload"]:
                 pass
             case _:

@@ -113,8 +113,7 @@ impl<'a> Data<'a> {
             Source::Moving => {}
             Source::Single { dir, needs_copy } => {
                 if let Some(unit) = unit {
-                    print_line(&format!("Stopping the service {unit}."));
-                    systemctl(&["disable", "--now", unit])?;
+                    stop_for_good(unit, dir)?;
                 }
                 let _lock = data_directory::lock(dir)?;
                 if is_same(dir, target) {
@@ -140,6 +139,17 @@ impl<'a> Data<'a> {
     }
 }
 
+/// Stops and disables `unit`. If that does not end the node in `dir`, the unit is started again.
+fn stop_for_good(unit: &str, dir: &Path) -> anyhow::Result<()> {
+    print_line(&format!("Stopping the service {unit}."));
+    systemctl(&["stop", unit])?;
+    if is_in_use(dir) {
+        systemctl(&["start", unit])?;
+        bail!("{unit} does not run the single node, and was started again; correct --stop");
+    }
+    systemctl(&["disable", unit])
+}
+
 fn moving(target: &Path) -> PathBuf {
     target.with_added_extension("moving")
 }
@@ -159,6 +169,15 @@ fn plan_move(dir: &Path, target: &Path) -> anyhow::Result<bool> {
         ClusterIdentity::read(dir)?.is_some_and(|stored| stored.members.len() == 1),
         "the node in {from} has got further members since `init`; use `arakoon member add` instead"
     );
+    if !is_in_use(dir)
+        && let Some(file) = dumps::foreign_file(dir)?
+    {
+        bail!(
+            "another program has written {}, which may have later writes than {from}; start the single \
+             node so that it loads them, and repeat `arakoon init` in an empty directory",
+            file.display()
+        );
+    }
     if is_same(dir, target) {
         return Ok(false);
     }

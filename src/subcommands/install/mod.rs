@@ -17,7 +17,7 @@ use rustix::process::geteuid;
 use self::data::Data;
 use self::files::Files;
 use self::members::Members;
-use self::services::{Account, CONFIG_DIR, NODE_UNIT, systemctl};
+use self::services::{Account, CONFIG_DIR, NODE_UNIT, PROXY_UNIT, is_active, systemctl};
 use crate::admin::init::bundle::{Bundle, CONFIG};
 use crate::check::{self, Finding};
 use crate::config::ConfigFile;
@@ -72,19 +72,41 @@ fn prepare<'a>(
     if !options.replaces {
         files.refuse_conflicts(bundle)?;
     }
-    if let Some(data) = &data {
+    if data.is_some() {
         check_machine(bundle, &files.staged())?;
-        ensure!(
-            options.stop.is_some() || !data.has_running_predecessor(),
-            "the checks have passed, but the single node still runs; name its service with --stop, or \
-             stop it for good and repeat this command"
-        );
     }
+    check_services(bundle, options, data.as_ref().is_some_and(Data::has_running_predecessor))?;
     if bundle.has_backup || data.as_ref().is_some_and(Data::must_join) {
         let members = Members::new(bundle, &files.staged())?;
         members.contact().context("install the bundles in the order that `init` has printed")?;
     }
     Ok((account, files, data))
+}
+
+/// Fails if a program that runs now is in the way of the bundle's services.
+fn check_services(
+    bundle: &Bundle,
+    options: &Options,
+    is_single_running: bool,
+) -> anyhow::Result<()> {
+    if is_active(PROXY_UNIT) {
+        ensure!(
+            !is_single_running || bundle.has_proxy || options.replaces,
+            "the clients of {PROXY_UNIT} would lose their address; repeat `arakoon init` in an empty \
+             directory with --proxy {}, or pass --replace",
+            bundle.host
+        );
+    } else {
+        services::check_proxy_addresses(bundle, is_single_running)?;
+    }
+    if is_single_running {
+        let unit = options.stop.context(
+            "the checks have passed, but the single node still runs; name its service with --stop, or \
+             stop it for good and repeat this command"
+        )?;
+        ensure!(is_active(unit), "the single node runs, but {unit} is not active; correct --stop");
+    }
+    Ok(())
 }
 
 /// Runs `arakoon check` with the files in `dir`.

@@ -12,6 +12,7 @@ use crate::status::description::Ports;
 use crate::terminal::progress::print_line;
 
 pub const NODE_UNIT: &str = "arakoon";
+pub const PROXY_UNIT: &str = "arakoon-proxy";
 pub const CONFIG_DIR: &str = "/etc/arakoon";
 /// The only directory to which the node's unit may write by default.
 pub const STATE_DIR: &str = "/var/lib/arakoon";
@@ -53,21 +54,13 @@ pub fn of(bundle: &Bundle) -> Vec<Service> {
             vec![("ARAKOON_NODE", name.clone()), ("ARAKOON_ARGS", format!("{config}{rejoin}"))];
         services.push(Service { unit: NODE_UNIT, variables });
     }
-    let former = bundle.predecessor().map(|single| single.description.ports.clone());
-    let mut ports = former.unwrap_or_default();
-    let is_served = |old: &SocketAddr| {
-        *old == PROXY_ADDRESS || (old.ip().is_unspecified() && old.port() == PROXY_ADDRESS.port())
-    };
-    if bundle.has_proxy && !ports.clients.iter().any(is_served) {
-        ports.clients.push(PROXY_ADDRESS);
-    }
     if bundle.has_proxy || bundle.predecessor().is_some() {
+        let mut ports = former_ports(bundle);
+        ports.clients.extend(added_address(bundle));
         let (listen, servers) = (listen_as(&ports), bundle.servers.join(","));
         let arguments = format!("{listen} --connect {servers} --cacert {CONFIG_DIR}/{AUTHORITY}");
-        services.push(Service {
-            unit: "arakoon-proxy",
-            variables: vec![("ARAKOON_PROXY_ARGS", arguments)],
-        });
+        services
+            .push(Service { unit: PROXY_UNIT, variables: vec![("ARAKOON_PROXY_ARGS", arguments)] });
     }
     if bundle.has_backup {
         // For `default`, the unit's own arguments fit, and so do those that the operator has set.
@@ -78,6 +71,31 @@ pub fn of(bundle: &Bundle) -> Vec<Service> {
         services.push(Service { unit: "arakoon-backup", variables: variables.collect() });
     }
     services
+}
+
+fn former_ports(bundle: &Bundle) -> Ports {
+    bundle.predecessor().map(|single| single.description.ports.clone()).unwrap_or_default()
+}
+
+/// Returns the address on which the proxy listens besides those of the single node.
+fn added_address(bundle: &Bundle) -> Option<SocketAddr> {
+    let is_served = |old: &SocketAddr| {
+        *old == PROXY_ADDRESS || (old.ip().is_unspecified() && old.port() == PROXY_ADDRESS.port())
+    };
+    (bundle.has_proxy && !former_ports(bundle).clients.iter().any(is_served))
+        .then_some(PROXY_ADDRESS)
+}
+
+/// Fails if another program has an address of the proxy. The unit would keep trying, and take over that
+/// program's clients at its next restart.
+pub fn check_proxy_addresses(bundle: &Bundle, is_single_running: bool) -> anyhow::Result<()> {
+    let freed = if is_single_running { Vec::new() } else { former_ports(bundle).clients };
+    for address in freed.into_iter().chain(added_address(bundle)) {
+        TcpListener::bind(address).with_context(|| {
+            format!("the proxy cannot listen on {address}; `ss -ltnp` shows which program does")
+        })?;
+    }
+    Ok(())
 }
 
 /// Returns the arguments with which a proxy serves the clients of `ports`.
@@ -135,6 +153,10 @@ pub fn allow_writes(dir: &Path) -> anyhow::Result<()> {
         .and_then(|()| fs::write(parent.join("bundle.conf"), text))
         .with_context(|| format!("cannot write to {}", parent.display()))?;
     systemctl(&["daemon-reload"])
+}
+
+pub fn is_active(unit: &str) -> bool {
+    systemctl(&["is-active", unit]).is_ok()
 }
 
 pub fn systemctl(arguments: &[&str]) -> anyhow::Result<()> {

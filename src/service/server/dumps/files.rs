@@ -5,6 +5,7 @@
 //! original is linked into `redis-original-*` before it loses its name, so a crash at any point is
 //! safe.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt;
@@ -388,6 +389,26 @@ impl RedisFiles {
         record.write(&node_dir)?;
         Ok(Generations::advance(&node_dir, false)?)
     }
+}
+
+/// Returns a file of Redis that another program has written beside the stopped node in `node_dir`. Without
+/// Redis' config, only the recorded and the default names are known.
+pub fn foreign_file(node_dir: &Path) -> anyhow::Result<Option<PathBuf>> {
+    if !node_dir.join(RECORD).exists() || node_dir.join(KEEP_MARKER).exists() {
+        return Ok(None);
+    }
+    let (dir, record) = (node_dir.with_file_name(""), Record::read(node_dir)?);
+    let mut names: BTreeSet<PathBuf> = record.all().map(|file| file.name.clone()).collect();
+    names.extend(node_dir.ends_with("arakoon-node").then(|| "dump.rdb".into()));
+    names.extend(
+        record.append_file.iter().map(|name| format!("appendonlydir/{name}.manifest").into()),
+    );
+    for name in names {
+        if Fingerprint::of(&dir, &name)?.is_some_and(|file| !record.knows(&file)) {
+            return Ok(Some(dir.join(name)));
+        }
+    }
+    Ok(None)
 }
 
 /// Renames the files of a node that has left the mode for Redis' arguments. Nothing renews them any more,

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
 
-pub use self::files::{RedisFiles, retire};
+pub use self::files::{RedisFiles, foreign_file, retire};
 pub use self::record::Fingerprint;
 pub use self::verdict::Verdict;
 use crate::node::{Handle, clock};
