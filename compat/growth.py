@@ -148,7 +148,12 @@ def from_hardened_redis(site: Site) -> None:
         output = at(site.desk, f"! {site.install.splitlines()[0]}")
         expect(error in output, f"`{error}` is not reported: {output}")
     machine.shell("rm /usr/local/bin/cp /var/volume/data/n1")
+    # A kill just after the original's rename leaves this state.
+    machine.shell("cd /var/lib/redis; rm arakoon-node; cp -a /var/volume/data/n1.moving arakoon-node.copied")
+    at(site.desk, f"arakoon init --bundles --config new/cluster.toml --data-dir /var/volume/data {machine.address}")
+    refuses(site.desk, site.first, f"<new/bundles/{machine.address}", "an interrupted installation")
     at(site.desk, site.install.replace("status", "status --user admin --pass-file password.txt"))
+    machine.shell("cd /var/lib/redis; test -f arakoon-node; test ! -e arakoon-node.copied")
     machine.shell("grep 'ReadWritePaths=\"/var/volume/data/n1\"' /etc/systemd/system/arakoon.service.d/*")
     replies(site.desk, f"{cli} -h {machine.address} get greeting", "hello")
     replies(machine, f"{cli} -s /run/arakoon-proxy/redis.sock get greeting", "hello")

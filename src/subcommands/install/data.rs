@@ -29,8 +29,8 @@ enum Source<'a> {
     Cluster,
     /// It is in this directory of the single node, which may still run.
     Single { dir: &'a Path, needs_copy: bool },
-    /// An interrupted installation has left it in `DIR.moving`.
-    Moving,
+    /// An interrupted installation has moved it from this directory to `DIR.moving`.
+    Moving(&'a Path),
 }
 
 pub struct Data<'a> {
@@ -68,12 +68,19 @@ impl<'a> Data<'a> {
             "{} has other data; move it away, or keep it with `arakoon init --from`",
             target.display()
         );
+        let temporary = moving(target);
+        ensure!(
+            holds_node(&temporary) || !matches!(ClusterIdentity::read(&temporary), Ok(Some(_))),
+            "{} has the data of an interrupted installation; complete that with its own bundle, or move \
+             the directory away",
+            temporary.display()
+        );
         let source = match bundle.predecessor().map(|single| single.description.dir.as_path()) {
             Some(dir) if holds_node(dir) && !(is_installed && is_same(dir, target)) => {
                 Source::Single { dir, needs_copy: plan_move(dir, target)? }
             }
             _ if identity.is_none() || holds_node(target) => Source::Own,
-            Some(_) if holds_node(&moving(target)) => Source::Moving,
+            Some(dir) if holds_node(&temporary) => Source::Moving(dir),
             Some(dir) => bail!(
                 "{} does not have the data that `init --from` has seen. The first host of `init` must be \
                  the single node's machine. If that node runs in a container, stop it, and move its \
@@ -110,7 +117,7 @@ impl<'a> Data<'a> {
         let target = &self.node.dir;
         match self.source {
             Source::Own | Source::Cluster => return Ok(()),
-            Source::Moving => {}
+            Source::Moving(dir) => close_old_path(dir, target)?,
             Source::Single { dir, needs_copy } => {
                 if let Some(unit) = unit {
                     stop_for_good(unit, dir)?;
@@ -152,6 +159,10 @@ fn stop_for_good(unit: &str, dir: &Path) -> anyhow::Result<()> {
 
 fn moving(target: &Path) -> PathBuf {
     target.with_added_extension("moving")
+}
+
+fn copied(dir: &Path) -> PathBuf {
+    dir.with_added_extension("copied")
 }
 
 fn existing_parent(path: &Path) -> &Path {
@@ -238,15 +249,22 @@ fn move_away(dir: &Path, target: &Path, needs_copy: bool) -> anyhow::Result<()> 
         rustix::fs::syncfs(File::open(&temporary)?).context("cannot sync the copy")?;
     }
     dumps::retire(dir)?;
-    let original = dir.with_added_extension("copied");
-    rename(dir, if needs_copy { &original } else { &temporary })?;
+    rename(dir, &if needs_copy { copied(dir) } else { temporary })?;
+    close_old_path(dir, target)
+}
+
+/// Leaves a file in the place of `dir`, whose data has moved, and removes the original of a copy.
+fn close_old_path(dir: &Path, target: &Path) -> anyhow::Result<()> {
     // Without this file, the single node's command would serve an empty database at the clients' address.
     fs::write(
         dir,
         format!("The data has moved to {}, and belongs to a cluster.\n", target.display()),
-    )?;
-    if needs_copy {
-        fs::remove_dir_all(original)?;
+    )
+    .with_context(|| {
+        format!("cannot create the file {}; move away what is there", dir.display())
+    })?;
+    if copied(dir).exists() {
+        fs::remove_dir_all(copied(dir))?;
     }
     Ok(RealDisk.sync_directory(existing_parent(dir))?)
 }
