@@ -90,6 +90,8 @@ def from_redis(site: Site) -> None:
     other.kill()
     other.wait()
 
+    # The operator has left the same password there, but only root can read it.
+    machine.write("/etc/arakoon/password.txt", "secret\n", "600")
     for _ in range(2):
         at(desk, site.install)
         starts = [" ".join(manager.starts) for manager in site.managers]
@@ -154,6 +156,8 @@ def from_hardened_redis(site: Site) -> None:
     refuses(site.desk, site.first, f"<new/bundles/{machine.address}", "an interrupted installation")
     at(site.desk, site.install.replace("status", "status --user admin --pass-file password.txt"))
     machine.shell("cd /var/lib/redis; test -f arakoon-node; test ! -e arakoon-node.copied")
+    for manager in site.managers[:3]:
+        manager.machine.shell("! grep -rx secret /etc/arakoon")
     machine.shell("grep 'ReadWritePaths=\"/var/volume/data/n1\"' /etc/systemd/system/arakoon.service.d/*")
     replies(site.desk, f"{cli} -h {machine.address} get greeting", "hello")
     replies(machine, f"{cli} -s /run/arakoon-proxy/redis.sock get greeting", "hello")

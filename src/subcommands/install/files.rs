@@ -3,7 +3,7 @@
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, fchown};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt, chown, fchown};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
@@ -23,6 +23,8 @@ const PACKAGED_ASSIGNMENT: &str = "ARAKOON_NODE=n1";
 pub struct Files {
     /// The temporary and the final path of each file that is missing or differs.
     changes: Vec<(PathBuf, PathBuf)>,
+    /// The final paths of the password and the keys.
+    secrets: Vec<PathBuf>,
     /// The variables to which the operator has given other values.
     overridden: Vec<&'static str>,
     /// Keeps a second installation out.
@@ -33,22 +35,25 @@ impl Files {
     pub fn stage(bundle: &Bundle, account: &Account) -> anyhow::Result<Files> {
         let lock = File::open(CONFIG_DIR).with_context(|| format!("cannot open {CONFIG_DIR}"))?;
         lock.try_lock().context("another installation is running")?;
-        let mut files = Files { changes: Vec::new(), overridden: Vec::new(), _lock: lock };
+        let mut files =
+            Files { changes: Vec::new(), secrets: Vec::new(), overridden: Vec::new(), _lock: lock };
         // An installation that was killed leaves its directory.
         let _ = fs::remove_dir_all(files.staged());
         let created = DirBuilder::new().mode(0o700).create(files.staged());
         created.with_context(|| format!("cannot write to {CONFIG_DIR}"))?;
         for (name, bytes) in contents(bundle)? {
             let is_secret = name == PASSWORD || name.ends_with(".key");
-            files.add(
-                name,
-                Path::new(CONFIG_DIR).join(name),
-                &bytes,
-                is_secret.then_some(account),
-            )?;
+            let target = Path::new(CONFIG_DIR).join(name);
+            files.write(name, &bytes, is_secret.then_some(account))?;
+            // A node reads only the password of `default`. That of another user serves the installation.
+            if name != PASSWORD || bundle.user.is_none() || bundle.has_backup {
+                files.secrets.extend(is_secret.then(|| target.clone()));
+                files.compare(name, target, &bytes);
+            }
         }
         let text = files.environment(bundle)?;
-        files.add("environment", ENVIRONMENT.into(), text.as_bytes(), None)?;
+        files.write("environment", text.as_bytes(), None)?;
+        files.compare("environment", ENVIRONMENT.into(), text.as_bytes());
         // The operator may have closed the file, because it holds a secret.
         fs::set_permissions(
             files.staged().join("environment"),
@@ -61,14 +66,14 @@ impl Files {
         Path::new(CONFIG_DIR).join(".bundle")
     }
 
+    /// Returns where the bundle's file `name` is now, which changes when it is installed.
+    pub fn path(&self, name: &str) -> PathBuf {
+        let staged = self.staged().join(name);
+        if staged.exists() { staged } else { Path::new(CONFIG_DIR).join(name) }
+    }
+
     /// Stages a file. If it has an `owner`, no other user can read it.
-    fn add(
-        &mut self,
-        name: &str,
-        target: PathBuf,
-        bytes: &[u8],
-        owner: Option<&Account>,
-    ) -> anyhow::Result<()> {
+    fn write(&self, name: &str, bytes: &[u8], owner: Option<&Account>) -> anyhow::Result<()> {
         let path = self.staged().join(name);
         let write = || {
             fs::create_dir_all(path.with_file_name(""))?;
@@ -78,11 +83,14 @@ impl Files {
             file.write_all(bytes)?;
             file.sync_all()
         };
-        write().with_context(|| format!("cannot write {}", path.display()))?;
+        write().with_context(|| format!("cannot write {}", path.display()))
+    }
+
+    /// Marks a staged file for installation, unless `target` already has its `bytes`.
+    fn compare(&mut self, name: &str, target: PathBuf, bytes: &[u8]) {
         if fs::read(&target).ok().as_deref() != Some(bytes) {
-            self.changes.push((path, target));
+            self.changes.push((self.staged().join(name), target));
         }
-        Ok(())
     }
 
     /// Returns the text of [`ENVIRONMENT`] with the variables of the bundle's services.
@@ -134,6 +142,15 @@ impl Files {
             conflicts.join(", ")
         );
         Ok(())
+    }
+
+    /// Gives the secrets to `account` alone, including those that the machine already had.
+    pub fn protect_secrets(&self, account: &Account) -> anyhow::Result<()> {
+        self.secrets.iter().try_for_each(|path| {
+            fs::set_permissions(path, fs::Permissions::from_mode(0o600))
+                .and_then(|()| chown(path, Some(account.user), Some(account.group)))
+                .with_context(|| format!("cannot give {} to the user arakoon", path.display()))
+        })
     }
 
     pub fn install(&self) -> anyhow::Result<()> {

@@ -1,10 +1,12 @@
 //! What an installation asks of the cluster: it adds its node, and waits until that serves.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 
+use super::files::Files;
+use super::services::CONFIG_DIR;
 use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PASSWORD};
 use crate::admin::join::{self, Join};
 use crate::admin::members::listing::{self, Listed};
@@ -19,22 +21,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const PATIENCE: Duration = Duration::from_secs(90);
 
 pub struct Members {
-    config: PathBuf,
     client: ClientOptions,
     cluster: Cluster,
 }
 
 impl Members {
-    /// Uses the bundle's files in `dir`. It contacts no node.
-    pub fn new(bundle: &Bundle, dir: &Path) -> anyhow::Result<Members> {
+    /// Uses the bundle's files where they are now. It contacts no node.
+    pub fn new(bundle: &Bundle, files: &Files) -> anyhow::Result<Members> {
         let mut client = ClientOptions {
             user: bundle.user.clone(),
-            password_file: Some(dir.join(PASSWORD)),
+            password_file: Some(files.path(PASSWORD)),
             ..ClientOptions::default()
         };
-        client.tls.ca = Some(dir.join(AUTHORITY));
+        client.tls.ca = Some(files.path(AUTHORITY));
         let cluster = Cluster::of_servers(&bundle.servers, &client, Origin::Option("the bundle"))?;
-        Ok(Members { config: dir.join(CONFIG), client, cluster })
+        Ok(Members { client, cluster })
     }
 
     pub fn contact(&self) -> anyhow::Result<Master> {
@@ -55,7 +56,7 @@ impl Members {
             server: &self.cluster.addresses().join(","),
             client: self.client.clone(),
             name: &node.name,
-            config: Some(&self.config),
+            config: Some(&Path::new(CONFIG_DIR).join(CONFIG)),
             dir: &node.dir,
             tls_dir: None,
         })

@@ -17,7 +17,7 @@ use rustix::process::geteuid;
 use self::data::Data;
 use self::files::Files;
 use self::members::Members;
-use self::services::{Account, CONFIG_DIR, NODE_UNIT, PROXY_UNIT, is_active, systemctl};
+use self::services::{Account, NODE_UNIT, PROXY_UNIT, is_active, systemctl};
 use crate::admin::init::bundle::{Bundle, CONFIG};
 use crate::check::{self, Finding};
 use crate::config::ConfigFile;
@@ -77,7 +77,7 @@ fn prepare<'a>(
     }
     check_services(bundle, options, data.as_ref().is_some_and(Data::has_running_predecessor))?;
     if bundle.has_backup || data.as_ref().is_some_and(Data::must_join) {
-        let members = Members::new(bundle, &files.staged())?;
+        let members = Members::new(bundle, &files)?;
         members.contact().context("install the bundles in the order that `init` has printed")?;
     }
     Ok((account, files, data))
@@ -160,10 +160,11 @@ fn apply(
         services.iter().try_for_each(|service| systemctl(&["stop", service.unit]))?;
         files.install()?;
     }
+    files.protect_secrets(account)?;
     if data.is_none() && !bundle.has_backup {
         return services::start(&services);
     }
-    let members = Members::new(bundle, Path::new(CONFIG_DIR))?;
+    let members = Members::new(bundle, files)?;
     let Some(data) = data else {
         members.await_master()?;
         return services::start(&services);
