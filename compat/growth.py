@@ -105,6 +105,11 @@ def from_redis(site: Site) -> None:
     expect("moved the data" in output, f"the old command prints {output}")
     output = at(site.managers[3].machine, from_manual("install.md", "--dir trial"))
     expect("hello" in output.splitlines(), f"the trial restore lacks the key: {output}")
+
+    # The first node loses its disk, and gets the data from the others.
+    first.execute("stop", "arakoon")
+    machine.shell("rm -r /var/lib/arakoon/n1")
+    at(desk, site.install.splitlines()[0])
     site.fail_over(REDIS_CLI)
 
 
@@ -125,6 +130,8 @@ def after_return_to_redis(site: Site) -> None:
     replies(machine, f"{REDIS_CLI} get greeting", "hello")
     at(desk, f"rm -r bundles tls cluster.toml\n{site.init.splitlines()[1]}\n{site.install.splitlines()[0]}")
     replies(machine, f"{REDIS_CLI} get greeting", "hello")
+    replies(machine, f"{REDIS_CLI} config set requirepass changed", "OK")
+    refuses(desk, first, f"<bundles/{machine.address}", "If the password has changed")
     for unit in first.running.values():
         unit.stop()
 

@@ -40,11 +40,13 @@ pub struct Data<'a> {
 
 impl<'a> Data<'a> {
     /// Finds the node's data. `is_installed` says whether the machine already has the bundle's keys.
+    /// `has_grown` asks whether the single node's data has reached further members.
     pub fn examine(
         bundle: &'a Bundle,
         node: NodeConfig,
         is_installed: bool,
         account: &Account,
+        has_grown: impl FnOnce() -> bool,
     ) -> anyhow::Result<Data<'a>> {
         let target = node.dir.as_path();
         let parent = existing_parent(target);
@@ -81,14 +83,14 @@ impl<'a> Data<'a> {
             }
             _ if identity.is_none() || holds_node(target) => Source::Own,
             Some(dir) if holds_node(&temporary) => Source::Moving(dir),
-            Some(dir) => bail!(
+            Some(dir) if !has_grown() => bail!(
                 "{} does not have the data that `init --from` has seen. The first host of `init` must be \
                  the single node's machine. If that node runs in a container, stop it, and move its \
                  directory to {}",
                 dir.display(),
                 target.display()
             ),
-            None => Source::Cluster,
+            _ => Source::Cluster,
         };
         Ok(Data { node, source })
     }

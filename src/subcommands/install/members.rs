@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 
 use super::files::Files;
 use super::services::CONFIG_DIR;
@@ -42,6 +42,31 @@ impl Members {
         Ok(Master::connect(&self.cluster)?.with_patience(PATIENCE))
     }
 
+    /// Returns whether a node answers that is not its cluster's only member.
+    pub fn are_several(&self) -> bool {
+        self.cluster.contact(REPLY_TIMEOUT).is_ok_and(|contact| contact.status.members.len() > 1)
+    }
+
+    /// Returns whether a master answers. Fails if nodes refuse the bundle's login, and none accepts it.
+    fn has_master(&self) -> anyhow::Result<bool> {
+        let (mut refusal, mut is_accepted) = (None, false);
+        for address in self.cluster.addresses() {
+            match self.report(&address) {
+                Ok(report) if report.status.is_master() => return Ok(true),
+                Ok(_) => is_accepted = true,
+                Err(ClientError::Refused(reason)) => refusal = Some((address, reason)),
+                Err(_) => {}
+            }
+        }
+        if let Some((address, reason)) = refusal.filter(|_| !is_accepted) {
+            bail!(
+                "{address} refuses the bundle's login. If the password has changed since `init`, add the \
+                 old one again with ACL SETUSER. The error is: {reason}"
+            );
+        }
+        Ok(false)
+    }
+
     fn report(&self, address: &str) -> Result<Report, ClientError> {
         Report::fetch(&self.cluster.connector, address, REPLY_TIMEOUT)
     }
@@ -63,11 +88,9 @@ impl Members {
     }
 
     pub fn await_master(&self) -> anyhow::Result<()> {
-        let (began, addresses) = (Instant::now(), self.cluster.addresses());
-        let is_master =
-            |address: &String| self.report(address).is_ok_and(|report| report.status.is_master());
+        let began = Instant::now();
         print_line("Waiting for a master.");
-        while !addresses.iter().any(is_master) {
+        while !self.has_master()? {
             ensure!(
                 began.elapsed() < PATIENCE,
                 "the cluster has no master; check that all nodes run, and reach each other's peer ports"

@@ -67,7 +67,8 @@ fn prepare<'a>(
         let config = ConfigFile::load(&files.staged().join(CONFIG))?.config;
         let node = config.node(name).context("the bundle's config lacks its node")?;
         let is_installed = files.has(&node.tls.for_peers.key);
-        data = Some(Data::examine(bundle, node.clone(), is_installed, &account)?);
+        let has_grown = || Members::new(bundle, &files).is_ok_and(|members| members.are_several());
+        data = Some(Data::examine(bundle, node.clone(), is_installed, &account, has_grown)?);
     }
     if !options.replaces {
         files.refuse_conflicts(bundle)?;
