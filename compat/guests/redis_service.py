@@ -69,3 +69,6 @@ def test(scratch: Path, files: Path) -> None:
         check(first, 5, "the first machine after a reboot")
         first.sh("systemctl stop arakoon")
         check(first, 6, "the two new nodes")
+        first.until("redis-cli -e set backed-up yes")
+        desk.until("arakoon history --from /var/lib/arakoon-backup --command set | grep backed-up")
+        passed("found a later write in the service's backup")
