@@ -4,19 +4,20 @@
 pub mod config {
     #[doc(inline)]
     pub use arakoon_replication::config::{
-        Allowed, AuthConfig, Choice, ClientCertificates, ClientTlsMode, ClusterConfig, Config,
-        ConfigError, ConfigFile, DISK_RESERVE_BYTES_DEFAULT, EngineKind, KeyPairFiles,
-        LEASE_DEFAULT, LEASE_MAX, LEASE_MIN, LOG_KEEP_BYTES_DEFAULT, LOG_SEGMENT_BYTES_DEFAULT,
-        MEMORY_BYTES_MIN, NODES_MAX, NodeConfig, NodeTlsConfig, OnZoneLoss, OutputLimit,
-        OutputLimits, PROXY_TIMEOUT_DEFAULT, PasswordSource, PeerTlsMode, ReplicaReads,
-        SNAPSHOT_EVERY_BYTES_DEFAULT, Secret, Settings, TLS_DIR_DEFAULT, TlsConfig, TlsDirectory,
-        UPGRADE_AFTER_DEFAULT,
+        Allowed, AuthConfig, Choice, ClientCertificates, ClientTlsMode, ConfigError,
+        DISK_RESERVE_BYTES_DEFAULT, EngineKind, KeyPairFiles, LEASE_DEFAULT, LEASE_MAX, LEASE_MIN,
+        LOG_KEEP_BYTES_DEFAULT, LOG_SEGMENT_BYTES_DEFAULT, MEMORY_BYTES_MIN, NODES_MAX, NodeConfig,
+        NodeTlsConfig, OnZoneLoss, OutputLimit, OutputLimits, PROXY_TIMEOUT_DEFAULT,
+        PasswordSource, PeerTlsMode, ReplicaReads, SNAPSHOT_EVERY_BYTES_DEFAULT, Secret,
+        TLS_DIR_DEFAULT, TlsConfig, TlsDirectory, UPGRADE_AFTER_DEFAULT,
     };
     #[doc(hidden)]
     pub use arakoon_replication::config::{
         check_address, check_name, is_unspecified, parse_address, parse_listening_address,
         parse_memory, parse_proxy_timeout, read_bounded, refuse_shell_expansion, refuse_url,
     };
+    #[doc(inline)]
+    pub use arakoon_replication::frozen::{ClusterConfig, Config, ConfigFile, Settings};
 
     #[doc(hidden)]
     pub use crate::exports::frozen::config::joined_config;
@@ -30,10 +31,10 @@ pub mod config {
 
 /// Selects the node to run, and prepares its data directory for a restart.
 pub mod directory {
-    #[doc(inline)]
-    pub use arakoon_replication::directory::ServerOptions;
     #[doc(hidden)]
     pub use arakoon_replication::directory::{ClusterIdentity, expect_users};
+    #[doc(inline)]
+    pub use arakoon_replication::frozen::ServerOptions;
     #[doc(hidden)]
     pub mod cluster_identity {
         pub use arakoon_replication::directory::cluster_identity::{ClusterFile, ClusterIdentity};
@@ -51,11 +52,14 @@ pub mod directory {
     /// Prepares a data directory for a restart.
     pub mod open {
         #[doc(inline)]
-        pub use arakoon_replication::directory::open::prepare_restart;
+        pub use crate::exports::frozen::config::prepare_restart;
+        #[doc(hidden)]
+        pub use crate::exports::frozen::config::{
+            in_member_order, memory_bytes, new_cluster, open, open_offline,
+        };
         #[doc(hidden)]
         pub use arakoon_replication::directory::open::{
-            in_member_order, memory_bytes, new_cluster, new_incarnation, open, open_offline,
-            temporary_store, usable_bytes,
+            new_incarnation, temporary_store, usable_bytes,
         };
     }
     #[doc(hidden)]
@@ -261,10 +265,12 @@ pub mod status {
     }
     /// The settings and addresses on which the nodes disagree.
     pub mod disagreements {
+        #[doc(hidden)]
+        pub use crate::exports::frozen::config::profile_of;
         #[doc(inline)]
         pub use arakoon_replication::status::disagreements::Disagreements;
         #[doc(hidden)]
-        pub use arakoon_replication::status::disagreements::{describe_claim, profile_of};
+        pub use arakoon_replication::status::disagreements::describe_claim;
     }
     /// The ports that need no authentication.
     pub mod exposure {

@@ -2,7 +2,8 @@
 
 #[doc(hidden)]
 pub mod check {
-    pub use arakoon_subcommands::check::{Finding, Report, run};
+    pub use crate::exports::frozen::tools::check as run;
+    pub use arakoon_subcommands::check::{Finding, Report};
 }
 
 #[doc(hidden)]

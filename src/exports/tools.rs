@@ -5,27 +5,30 @@ pub mod admin {
 
     pub use crate::forwarding::admin::*;
     pub mod certificates {
-        pub use arakoon_tools::admin::certificates::{
-            DAYS_DEFAULT, Selection, create_first_certificates, ensure_certificates,
-            issue_for_new_node, issue_selected,
+        pub use crate::exports::frozen::tools::{
+            create_first_certificates, ensure_certificates, issue_selected,
         };
+        pub use arakoon_tools::admin::certificates::{DAYS_DEFAULT, Selection, issue_for_new_node};
     }
     pub mod failover {
-        pub use arakoon_tools::admin::failover::{Handover, run};
+        pub use crate::exports::frozen::tools::failover as run;
+        pub use arakoon_tools::admin::failover::Handover;
     }
     pub mod first_start {
-        pub use arakoon_tools::admin::first_start::objection;
+        pub use crate::exports::frozen::tools::objection;
     }
     pub mod init {
-        pub use arakoon_tools::admin::init::{Plan, run};
+        pub use crate::exports::frozen::tools::init as run;
+        pub use arakoon_tools::admin::init::Plan;
     }
     pub mod join {
         pub use arakoon_tools::admin::join::{Join, config_file, prepare};
     }
     pub mod members {
-        pub use arakoon_tools::admin::members::{change, connect, remove, wait_until};
+        pub use crate::exports::frozen::tools::connect;
+        pub use arakoon_tools::admin::members::{change, remove, wait_until};
         pub mod instructions {
-            pub use arakoon_tools::admin::members::instructions::Newcomer;
+            pub use crate::exports::frozen::tools::Newcomer;
         }
         pub mod listing {
             pub use arakoon_tools::admin::members::listing::{
@@ -36,9 +39,8 @@ pub mod admin {
             pub use arakoon_tools::admin::members::setup::Setup;
         }
         pub mod sync {
-            pub use arakoon_tools::admin::members::sync::{
-                Plan, await_spare_votes, check_without_master,
-            };
+            pub use crate::exports::frozen::tools::check_without_master;
+            pub use arakoon_tools::admin::members::sync::{Plan, await_spare_votes};
         }
         pub mod tolerance {
             pub use arakoon_tools::admin::members::tolerance::describe;
@@ -53,7 +55,7 @@ pub mod admin {
         pub use crate::forwarding::admin::recover::*;
     }
     pub mod rejoin {
-        pub use arakoon_tools::admin::rejoin::prepare;
+        pub use crate::exports::frozen::tools::prepare_rejoin as prepare;
     }
     pub mod report {
         pub use arakoon_tools::admin::report::collect;
@@ -83,8 +85,9 @@ pub mod backup {
         pub use arakoon_tools::backup::listing::{push_headings, push_write, word};
     }
     pub mod restore {
+        pub use crate::exports::frozen::tools::restore as run;
         pub use arakoon_tools::backup::restore::{
-            Destination, Restored, begin, finish, reached, run, write,
+            Destination, Restored, begin, finish, reached, write,
         };
 
         pub use crate::forwarding::backup::restore::*;
@@ -120,18 +123,22 @@ pub mod bench {
 pub mod client {
     #[doc(inline)]
     pub use arakoon_tools::client::{
-        Client, ClientError, ClientOptions, Cluster, Connector, Contact, DEV_ID, Master, Nodes,
-        Origin, PASSWORD_VARIABLE, Password, Report, ServerUrl, has_code, mask_credentials,
+        Client, ClientError, ClientOptions, Connector, Contact, DEV_ID, Master, Nodes, Origin,
+        PASSWORD_VARIABLE, Password, Report, ServerUrl, has_code, mask_credentials,
     };
+    #[doc(inline)]
+    pub use arakoon_tools::frozen::Cluster;
     /// Fetches an export from a cluster's master with AK.EXPORT.
     pub mod export {
         #[doc(inline)]
-        pub use arakoon_tools::client::export::export;
+        pub use crate::exports::frozen::tools::export;
     }
     /// Fetches the status of all members of a cluster.
     pub mod query {
         #[doc(inline)]
-        pub use arakoon_tools::client::query::{REPLY_TIMEOUT, config_members, fetch_all};
+        pub use crate::exports::frozen::tools::config_members;
+        #[doc(inline)]
+        pub use arakoon_tools::client::query::{REPLY_TIMEOUT, fetch_all};
     }
 }
 
@@ -147,12 +154,14 @@ pub mod export {
 
 #[doc(hidden)]
 pub mod import {
-    pub use arakoon_tools::import::{Existing, Options, Sender, Source, Summary};
+    pub use crate::exports::frozen::tools::ImportOptions as Options;
+    pub use arakoon_tools::import::{Existing, Sender, Source, Summary};
     pub mod file {
-        pub use arakoon_tools::import::file::run;
+        pub use crate::exports::frozen::tools::import_file as run;
     }
     pub mod live {
-        pub use arakoon_tools::import::live::{Source, run};
+        pub use crate::exports::frozen::tools::import_live as run;
+        pub use arakoon_tools::import::live::Source;
     }
     pub mod queue {
         pub use arakoon_tools::import::queue::Queue;

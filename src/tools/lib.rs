@@ -10,5 +10,6 @@ pub mod backup;
 pub mod bench;
 pub mod client;
 pub mod export;
+pub mod frozen;
 pub mod import;
 pub mod terminal;

@@ -2,6 +2,7 @@
 
 #![allow(deprecated, reason = "the old paths are the subject of these tests")]
 
+mod conversions;
 #[allow(unused_imports, reason = "an import that compiles is the test")]
 mod paths_0_3_0;
 #[allow(unused_imports, reason = "an import that compiles is the test")]
@@ -32,14 +33,18 @@ use bytes::Bytes;
 use resp::Reply;
 use test_support::{Client, WAIT_TIMEOUT, eventually, free_ports};
 
-/// Runs a node in this process until it has incremented a counter, and returns the reply.
-async fn increment(options: ServerOptions) -> anyhow::Result<Reply> {
-    let host = Host {
+fn host() -> Host {
+    Host {
         limits: Default::default(),
         fatal: Arc::new(|reason| panic!("{reason}")),
         early_stop: Default::default(),
         unwritten_log: Default::default,
-    };
+    }
+}
+
+/// Runs a node in this process until it has incremented a counter, and returns the reply.
+async fn increment(options: ServerOptions) -> anyhow::Result<Reply> {
+    let host = host();
     let LoadOutcome::Ready(loaded) = Server::load(&options, &host).await? else {
         panic!("nothing has stopped the node");
     };

@@ -5,3 +5,4 @@ pub mod apply;
 pub mod batch;
 pub mod config;
 pub mod planted;
+pub mod tools;

@@ -3,13 +3,13 @@
 use std::fmt::Write;
 
 use super::shared::Keys;
-use super::{ClientTlsMode, Config, PeerTlsMode, Settings};
+use super::{ClientTlsMode, Config, PeerTlsMode};
 use crate::paxos::Member;
 
 /// Returns a config for `member` alone, with all keys of `[cluster]` and the TLS modes of `config`.
 /// The file belongs in the node's data directory. If there is a `[tls]` table, it comes last, so that
 /// its `dir` can be appended.
-pub fn joined_config(config: &Config, settings: &Settings, member: &Member) -> String {
+pub fn joined_config(config: &Config, member: &Member) -> String {
     let mut node: Keys = vec![
         ("name", member.name.as_str().into()),
         ("client", member.client_address.as_str().into()),
@@ -18,8 +18,7 @@ pub fn joined_config(config: &Config, settings: &Settings, member: &Member) -> S
     ];
     node.extend(member.zone.as_deref().map(|zone| ("zone", zone.into())));
     node.extend(member.is_witness().then(|| ("role", member.role.name().into())));
-    let cluster = config.cluster.keys().into_iter().chain(settings.cluster_keys());
-    let cluster = cluster.filter_map(|(key, it)| Some((key, it?)));
+    let cluster = config.cluster.keys().into_iter().filter_map(|(key, it)| Some((key, it?)));
     let mut tables = vec![("[cluster]", cluster.collect()), ("[[node]]", node)];
     let tls = &config.tls;
     if tls.clients != ClientTlsMode::Off || tls.peers != PeerTlsMode::Off {
@@ -40,7 +39,6 @@ pub fn joined_config(config: &Config, settings: &Settings, member: &Member) -> S
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::ConfigFile;
     use crate::paxos::MemberRole;
 
     #[test]
@@ -60,12 +58,9 @@ mod tests {
         };
         for settings in ["", custom] {
             let parse =
-                |text: &str| ConfigFile::parse("d/c.toml".as_ref(), text).expect("a valid config");
-            let ConfigFile { config, settings } =
-                parse(&format!("[cluster]\nid = 'c'\n{settings}{node}"));
-            let ConfigFile { config: joined, settings: copied } =
-                parse(&joined_config(&config, &settings, &member));
-            assert_eq!(copied, settings);
+                |text: &str| Config::parse("d/c.toml".as_ref(), text).expect("a valid config");
+            let config = parse(&format!("[cluster]\nid = 'c'\n{settings}{node}"));
+            let joined = parse(&joined_config(&config, &member));
             assert_eq!((&joined.cluster, &joined.tls), (&config.cluster, &config.tls));
             assert_eq!(joined.membership("w").expect("w is listed").own(), &member);
         }

@@ -8,6 +8,7 @@
 //! Every error is reported with the file, the line and a suggested fix. The file is read only at
 //! startup, so a change requires a restart.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -22,7 +23,6 @@ mod joined;
 mod output_limits;
 mod reader;
 pub mod secrets;
-mod settings;
 mod shared;
 #[cfg(test)]
 mod tests;
@@ -37,8 +37,6 @@ pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
 pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use reader::parse_memory;
-pub use settings::{ConfigFile, Settings};
-pub use shared::shared_settings;
 pub use text::{refuse_shell_expansion, refuse_url};
 pub use tls::{
     Choice, ClientCertificates, ClientTlsMode, KeyPairFiles, NodeTlsConfig, PeerTlsMode,
@@ -129,6 +127,9 @@ pub struct ClusterConfig {
     pub preferred_zone: Option<String>,
     /// How many backups with `--follow` should be saving, or 0 if that is not known.
     pub expected_backups: u8,
+    /// The table `[cluster.settings]`, with names and values as CONFIG SET takes them. The server
+    /// validates them.
+    pub parameters: BTreeMap<String, String>,
 }
 
 impl ClusterConfig {
@@ -150,6 +151,7 @@ impl ClusterConfig {
             on_zone_loss: OnZoneLoss::default(),
             preferred_zone: None,
             expected_backups: 0,
+            parameters: BTreeMap::new(),
         }
     }
 }
@@ -317,14 +319,20 @@ impl fmt::Display for ConfigError {
 impl std::error::Error for ConfigError {}
 
 impl Config {
-    /// Like [`ConfigFile::load`], but drops the [`Settings`], and logs a warning if the file has any.
+    /// Reads and validates a config file. Relative directories are resolved against the file's
+    /// directory.
     pub fn load(file: &Path) -> Result<Config, ConfigError> {
-        Ok(ConfigFile::load(file)?.into_config(file))
+        let wrong = |line, message| ConfigError { file: file.to_path_buf(), line, message };
+        let bytes =
+            std::fs::read(file).map_err(|error| wrong(None, format!("cannot be read: {error}")))?;
+        let text = text::decode(&bytes).map_err(|(line, message)| wrong(line, message))?;
+        Config::parse(file, &text)
     }
 
-    /// Like [`ConfigFile::parse`], but drops the [`Settings`], and logs a warning if the text has any.
+    /// Parses and validates the text of a config file. `file` appears in errors and is the base for
+    /// relative directories.
     pub fn parse(file: &Path, text: &str) -> Result<Config, ConfigError> {
-        Ok(ConfigFile::parse(file, text)?.into_config(file))
+        reader::read(file, text)
     }
 
     /// Returns the config of a single node that runs without a config file.

@@ -18,7 +18,7 @@ use self::tls::TlsTable;
 use super::addresses::{check_listening_address, check_name, is_unspecified, overlap};
 use super::text::{Lookalike, refuse_shell_expansion};
 use super::variables::expand;
-use super::{Config, ConfigError, ConfigFile, EngineKind, NODES_MAX, NodeConfig};
+use super::{Config, ConfigError, EngineKind, NODES_MAX, NodeConfig};
 use crate::paxos::MemberRole;
 
 const TOP_KEYS: &[&str] = &["cluster", "node", "auth", "tls"];
@@ -57,7 +57,7 @@ const MEMORY_BYTES: std::ops::RangeInclusive<u64> = super::MEMORY_BYTES_MIN..=16
 /// The upper bound of `io_threads`, which is the same as in Redis.
 const IO_THREADS_MAX: u8 = 128;
 
-pub(super) fn read(file: &Path, text: &str) -> Result<ConfigFile, ConfigError> {
+pub(super) fn read(file: &Path, text: &str) -> Result<Config, ConfigError> {
     Reader { file, text }.config()
 }
 
@@ -82,12 +82,12 @@ impl<'a> Table<'a> {
 type Checked<T> = Result<T, ConfigError>;
 
 impl<'a> Reader<'a> {
-    fn config(&self) -> Checked<ConfigFile> {
+    fn config(&self) -> Checked<Config> {
         let document = DeTable::parse(self.text).map_err(|error| self.syntax_error(&error))?;
         let top = Table { title: "the file", entries: document.get_ref(), span: 0..0 };
         self.refuse_unknown(&top, TOP_KEYS)?;
 
-        let (cluster, settings) = match top.get("cluster") {
+        let cluster = match top.get("cluster") {
             None => {
                 return Err(self.file_error(
                     "no [cluster] table; write [cluster] and below it id = \"demo\"".to_string(),
@@ -105,8 +105,7 @@ impl<'a> Reader<'a> {
             }
             Some(value) => self.nodes(value, &tls)?,
         };
-        let config = Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config };
-        Ok(ConfigFile { config, settings })
+        Ok(Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config })
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {

@@ -3,7 +3,7 @@
 
 use toml::Value;
 
-use super::{Choice, Config, Settings};
+use super::{Choice, Config};
 
 /// Keys with their values as a config file would have them.
 pub(super) type Keys = Vec<(&'static str, Value)>;
@@ -20,18 +20,17 @@ fn as_text((key, value): (&str, Option<Value>)) -> (String, String) {
     (key.to_owned(), text)
 }
 
-/// Returns the keys of `[cluster]` in `settings`, in the form of [`Config::shared_settings`].
-pub fn shared_settings(settings: &Settings) -> Vec<(String, String)> {
-    settings.cluster_keys().into_iter().map(as_text).collect()
-}
-
 impl Config {
     /// Returns the keys of `[cluster]` and the modes of `[tls]`, with their values as text. A key that
     /// is not set has the value `none`.
     pub fn shared_settings(&self) -> Vec<(String, String)> {
         let cluster = self.cluster.keys().into_iter().map(as_text);
         let tls = self.tls_modes().into_iter();
-        cluster.chain(tls.map(|(key, it)| (format!("[tls] {key}"), it.to_string()))).collect()
+        let tls = tls.map(|(key, value)| (format!("[tls] {key}"), value.to_string()));
+        let mut keys = Vec::from_iter(cluster.chain(tls));
+        // The handshake lists this key last.
+        keys.sort_by_key(|(key, _)| key == "settings");
+        keys
     }
 
     pub(super) fn tls_modes(&self) -> Keys {

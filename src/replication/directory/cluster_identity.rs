@@ -156,7 +156,10 @@ impl ClusterIdentity {
     ///
     /// # Errors
     /// There is no member list, and the config lists different nodes than the cluster has.
-    pub fn arrange(&self, mut options: ServerOptions) -> anyhow::Result<ServerOptions> {
+    pub(crate) fn order_members(
+        &self,
+        mut options: ServerOptions,
+    ) -> anyhow::Result<ServerOptions> {
         if let Some((list, id)) = &self.list {
             let Some(membership) = options.membership.with_list(list, *id) else {
                 let (node, owner) = (options.node(), list.get(*id).map_or("", |own| &own.name));
@@ -222,10 +225,11 @@ mod tests {
             Some(newest.clone())
         );
 
-        let membership = newest.arrange(options(&["c"], "c")).expect("c is a member").membership;
+        let membership =
+            newest.order_members(options(&["c"], "c")).expect("c is a member").membership;
         assert_eq!((membership.count(), membership.own_id()), (3, NodeId(2)));
         assert_eq!(membership.own().client_address, "h:1", "the config's address wins");
-        let error = newest.arrange(options(&["b"], "b")).expect_err("the data are c's");
+        let error = newest.order_members(options(&["b"], "b")).expect_err("the data are c's");
         assert!(error.to_string().contains("has the data of c, not of b"), "{error}");
     }
 
@@ -239,12 +243,13 @@ mod tests {
         let read = ClusterIdentity::read(directory.path()).expect("readable");
         assert_eq!(read.as_ref(), Some(&stored));
 
-        let arranged = stored.arrange(options(&["c", "a", "b"], "c")).expect("the same nodes");
+        let arranged =
+            stored.order_members(options(&["c", "a", "b"], "c")).expect("the same nodes");
         assert_eq!(arranged.membership.names(), ["a", "b", "c"]);
         assert_eq!(arranged.membership.own_id(), NodeId(2));
         assert_eq!(arranged.node().client, "h:1", "each keeps its address");
 
-        let error = stored.arrange(options(&["a", "b"], "a")).expect_err("c is missing");
+        let error = stored.order_members(options(&["a", "b"], "a")).expect_err("c is missing");
         let message = error.to_string();
         assert!(message.contains("nodes a, b, c,") && message.contains("lists a, b;"), "{message}");
 

@@ -42,7 +42,7 @@ pub struct MemoryPlan {
 impl MemoryPlan {
     /// Returns the plan for the configured memory, or else for the node's share of the machine or
     /// control group.
-    pub fn of(config: &Config, node: &NodeConfig) -> MemoryPlan {
+    pub(crate) fn for_node(config: &Config, node: &NodeConfig) -> MemoryPlan {
         let share = || usable_bytes() / config.nodes_on_machine(node).max(1) as u64;
         MemoryPlan::divide(node.memory_bytes.unwrap_or_else(share), node.cache_bytes, node.engine)
     }
@@ -183,7 +183,7 @@ mod tests {
         let mut config = Config::single([127, 0, 0, 1].into(), 4000, Path::new("d"));
         config.nodes = vec![config.nodes[0].clone(); 3];
         config.nodes[1].memory_bytes = Some(1 << 30);
-        let total = |node| MemoryPlan::of(&config, &config.nodes[node]).store.memory_bytes;
+        let total = |node| MemoryPlan::for_node(&config, &config.nodes[node]).store.memory_bytes;
         assert_eq!([total(0), total(1)], [usable_bytes() / 3, 1 << 30]);
     }
 

@@ -59,7 +59,7 @@ pub fn is_complete(options: &ServerOptions, index: u64) -> anyhow::Result<bool> 
 
 /// Returns the node's `memory` setting, or its default.
 pub fn memory_bytes(options: &ServerOptions) -> u64 {
-    MemoryPlan::of(&options.config, options.node()).store.memory_bytes
+    MemoryPlan::for_node(&options.config, options.node()).store.memory_bytes
 }
 
 /// Creates a store in `directory` that is never opened again. It divides `memory_bytes` as a node
@@ -96,7 +96,7 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
         return match stored.list {
             Some(_) => open_on(
                 disk,
-                &stored.arrange(options.clone())?,
+                &stored.order_members(options.clone())?,
                 Incarnation(0),
                 &EarlyStop::default(),
             ),
@@ -136,7 +136,7 @@ pub fn in_member_order(
     stored: Option<&ClusterIdentity>,
 ) -> anyhow::Result<ServerOptions> {
     match stored {
-        Some(stored) => stored.arrange(options.clone()),
+        Some(stored) => stored.order_members(options.clone()),
         None => Ok(options.clone()),
     }
 }
@@ -157,7 +157,7 @@ fn open_on(
     early_stop: &EarlyStop,
 ) -> anyhow::Result<OpenedNode> {
     let node = options.node();
-    let memory = MemoryPlan::of(&options.config, node);
+    let memory = MemoryPlan::for_node(&options.config, node);
     if let Some(warning) = memory.warning() {
         tracing::warn!("{warning}");
     }
@@ -191,7 +191,7 @@ pub(super) fn store_in(
     directory: &Path,
     control_file: MemoryFile,
 ) -> (StoreOptions, StoreLocation) {
-    let memory = MemoryPlan::of(&options.config, options.node());
+    let memory = MemoryPlan::for_node(&options.config, options.node());
     let engine = engine(options.node().engine, directory, &memory);
     let control_file = Box::new(control_file);
     (memory.store, StoreLocation { engine, control_file, ..StoreLocation::in_memory() })

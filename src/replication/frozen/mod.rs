@@ -4,8 +4,12 @@
 
 #![allow(missing_docs, reason = "the internal items describe each member")]
 
+mod config;
+mod directory;
 mod messages;
 mod node;
 
+pub use config::{ClusterConfig, Config, ConfigFile, Settings, with_settings};
+pub use directory::ServerOptions;
 pub use messages::{Input, NodeMessage};
 pub use node::{Environment, NodeDependencies, Outbox};

@@ -33,16 +33,9 @@ pub struct NodeTls {
 
 impl NodeTls {
     /// Loads and checks the files of `node`, and starts to follow their changes.
-    pub fn start(config: &Config, node: &NodeConfig) -> anyhow::Result<NodeTls> {
-        NodeTls::start_at(config, node, node.advertised())
-    }
-
-    /// Like [`NodeTls::start`], for clients that connect to `address`, which is empty if it is unknown.
-    pub(super) fn start_at(
-        config: &Config,
-        node: &NodeConfig,
-        address: &str,
-    ) -> anyhow::Result<NodeTls> {
+    /// Clients connect to `address`, which is empty if it is unknown.
+    #[doc(hidden)]
+    pub fn start_at(config: &Config, node: &NodeConfig, address: &str) -> anyhow::Result<NodeTls> {
         let TlsConfig { clients, peers, client_certificates, .. } = config.tls;
         let start_clients = || start_clients(&config.tls, node, address).map(Arc::new);
         let start_peers = || start_peers(config, node).map(Arc::new);

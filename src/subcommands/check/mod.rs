@@ -13,7 +13,7 @@ use std::path::Path;
 use rustix::process::{Resource, getrlimit};
 
 pub(crate) use self::disk::is_in_use;
-use crate::config::{ConfigFile, MEMORY_BYTES_MIN, NodeConfig};
+use crate::config::{Config, MEMORY_BYTES_MIN, NodeConfig};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::server::limits::ConnectionLimits;
@@ -55,9 +55,8 @@ pub fn run(
     node: Option<&String>,
     adjust: impl Fn(&mut ServerOptions),
 ) -> anyhow::Result<Report> {
-    let read = ConfigFile::load(file)?;
-    check_settings(&read.settings(&read.config.nodes[0].name))?;
-    let config = read.config;
+    let config = Config::load(file)?;
+    check_settings(&config)?;
     let local = config.nodes.iter().filter(|node| network::is_local(&node.peer));
     let names: Vec<&String> = match node {
         Some(name) => vec![name],

@@ -67,7 +67,7 @@ pub fn users(config: &Config, seed: &Result<Seed, String>) -> Vec<Finding> {
 
 /// Loads the certificates, keys and authorities of `node`.
 pub fn certificates(config: &Config, node: &NodeConfig) -> Vec<Finding> {
-    let tls = match NodeTls::start(config, node) {
+    let tls = match NodeTls::start_at(config, node, node.advertised()) {
         Ok(tls) => tls,
         Err(error) => return vec![Finding::Error(one_line(&error))],
     };

@@ -197,7 +197,7 @@ fn add<'a>(
     let contact = listing::contact(&members, old);
     let newcomer = Newcomer {
         member,
-        setup: given.completed(member, &members, cluster.config.as_ref()),
+        setup: given.completed_from(member, &members, cluster.config.as_ref()),
         old,
         contact: contact.map_or(&cluster.servers[0].address, |it| &it.client),
         needs_certificates: master.first_status().tls.is_on(),

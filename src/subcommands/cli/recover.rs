@@ -8,7 +8,7 @@ use clap::Args;
 use super::client_args::ClientArgs;
 use super::path_parser;
 use crate::admin::recover::{self, Request};
-use crate::config::ConfigFile;
+use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::open;
 
@@ -58,6 +58,6 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
 /// Returns the memory of the node that is recovered, or `None` if that is not known in advance.
 pub fn memory_bytes(args: &RecoverArgs) -> Option<u64> {
     // A config in a pipe can be read only once.
-    let config = args.config.is_file().then(|| ConfigFile::load(&args.config))?.ok()?.config;
+    let config = args.config.is_file().then(|| Config::load(&args.config))?.ok()?;
     Some(open::memory_bytes(&ServerOptions::for_node(config, &args.node, &args.config).ok()?))
 }

@@ -126,7 +126,7 @@ pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode
 fn run_node(mut plan: Plan, is_daemon: bool) -> anyhow::Result<ExitCode> {
     plan.notes.iter().for_each(|note| tracing::info!("{note}"));
     plan.mode.loader = first_start::prepare(&plan)?;
-    let Plan { options, settings, mode, pid_file, .. } = plan;
+    let Plan { options, mode, pid_file, .. } = plan;
     let kind = mode.ports.tcp.first().map_or("unix", |it| if it.has_tls { "tls" } else { "tcp" });
     let (pid, socket, mut created) = (std::process::id(), mode.ports.unix.clone(), Vec::new());
     if let Some(path) = pid_file {
@@ -136,7 +136,7 @@ fn run_node(mut plan: Plan, is_daemon: bool) -> anyhow::Result<ExitCode> {
             Err(error) => tracing::warn!(%error, "cannot write the pidfile {}", path.display()),
         }
     }
-    let ended = serve::run_node(&options, settings, Mode::Redis(Box::new(mode)), || {
+    let ended = serve::run_node(&options, Mode::Redis(Box::new(mode)), || {
         created.extend(socket.map(|(path, _)| path));
         let time = humantime::format_rfc3339_millis(SystemTime::now());
         logging::write_line(&format!("{pid}:M {time} * Server initialized"));

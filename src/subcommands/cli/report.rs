@@ -12,7 +12,6 @@ use clap::Args;
 use super::cluster_args::ClusterArgs;
 use super::path_parser;
 use crate::admin::report;
-use crate::admin::status::ClusterStatus;
 use crate::terminal::print;
 use crate::terminal::progress::print_line;
 
@@ -30,7 +29,7 @@ pub struct ReportArgs {
 /// Writes the report. It succeeds if any node has answered, because a report is most needed when some do not.
 pub fn run(args: &ReportArgs) -> anyhow::Result<ExitCode> {
     let cluster = args.cluster.find()?;
-    let status = ClusterStatus::of(&cluster)?;
+    let status = cluster.status()?;
     let (report, gaps) = report::collect(&status, &cluster.connector);
     gaps.iter().for_each(|gap| print_line(gap));
     anyhow::ensure!(

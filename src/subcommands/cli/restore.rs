@@ -11,7 +11,7 @@ use super::path_parser;
 use crate::admin::{first_start, new_cluster};
 use crate::backup::restore::{self, Restored};
 use crate::backup::{Location, Until};
-use crate::config::{Config, ConfigFile, parse_memory};
+use crate::config::{Config, parse_memory};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::terminal::progress::Unit;
@@ -107,9 +107,7 @@ pub fn memory_bytes(args: &RestoreArgs) -> Option<u64> {
 
 fn options(args: &RestoreArgs) -> anyhow::Result<ServerOptions> {
     let mut options = match (&args.config, &args.node) {
-        (Some(file), Some(name)) => {
-            ServerOptions::for_node(ConfigFile::load(file)?.config, name, file)?
-        }
+        (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
         // Any address will do, because a standalone node's directory does not record it.
         _ => ServerOptions::standalone(Config::single(Ipv4Addr::LOCALHOST.into(), 0, &args.dir)),
     };

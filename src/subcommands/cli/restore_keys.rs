@@ -130,7 +130,7 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
         return undo::run(args);
     }
     let mut backup = BackupState::open_backup(&args.from, &args.private_key.read()?, args.until)?;
-    let mut master = Master::connect_to_change(&args.cluster.find()?)?;
+    let mut master = args.cluster.find()?.master_to_change()?;
     if let Some(mismatch) = other_cluster(&backup, &master) {
         print_line(&format!("WARNING: {mismatch}"));
     }

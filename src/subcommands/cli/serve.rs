@@ -16,7 +16,7 @@ use self::signals::ExitWhileLoading;
 use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
-use crate::config::{ClientTlsMode, Config, ConfigFile, Settings};
+use crate::config::{ClientTlsMode, Config};
 use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::directory::users_marker::UsersMarker;
@@ -47,14 +47,14 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
             tls_dir: args.tls_dir.as_deref(),
         })?;
     }
-    let (mut options, settings) = options(args)?;
+    let mut options = options(args)?;
     if args.config.is_some() && args.join.is_none() {
         check_protection(args, &options)?;
         options = rejoin::prepare(options, args.rejoin)?;
     }
     warn_of_redis_files(&options.node().dir);
     let mode = password(args)?.map_or(Mode::Configured, Mode::Password);
-    run_node(&options, settings, mode, || ())
+    run_node(&options, mode, || ())
 }
 
 /// Refuses a password or TLS on the command line of a node whose config would leave it without.
@@ -106,7 +106,6 @@ fn warn_of_redis_files(directory: &Path) {
 /// Runs a node in this process. `on_ready` is called once it accepts clients.
 pub(super) fn run_node(
     options: &ServerOptions,
-    settings: Settings,
     mode: Mode,
     on_ready: impl FnOnce(),
 ) -> anyhow::Result<ExitCode> {
@@ -121,13 +120,13 @@ pub(super) fn run_node(
     }
     abort_on_panic();
     restart::keep_process_name();
-    let host = host(&settings);
+    let host = host(&options.config);
     // This runtime handles signals and periodic tasks. All other work runs on the I/O threads.
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .context("cannot start Tokio")?;
-    match runtime.block_on(serve(options, settings, mode, &host, on_ready))? {
+    match runtime.block_on(serve(options, mode, &host, on_ready))? {
         Ended::Stopped => {
             notify::status("stopped");
             Ok(ExitCode::SUCCESS)
@@ -151,7 +150,6 @@ pub(super) fn run_node(
 
 async fn serve(
     options: &ServerOptions,
-    settings: Settings,
     mode: Mode,
     host: &Host,
     on_ready: impl FnOnce(),
@@ -161,7 +159,7 @@ async fn serve(
     let exit_guard = ExitWhileLoading::start(host.early_stop.clone())?;
     notify::status("loading the data");
     let awaits_log = !matches!(mode, Mode::Configured);
-    let loaded = match load(options, settings, mode, host).await? {
+    let loaded = match load(options, mode, host).await? {
         LoadOutcome::Ready(loaded) => *loaded,
         LoadOutcome::Stopped => signals::exit_while_loading(),
         LoadOutcome::MemberOrderChanged => return Ok(Ended::Superseded(Incarnation(0))),
@@ -184,27 +182,23 @@ pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
     if args.config.as_ref().is_some_and(|file| !file.is_file()) {
         return None;
     }
-    Some(open::memory_bytes(&options(args).ok()?.0))
+    Some(open::memory_bytes(&options(args).ok()?))
 }
 
 /// Reads the config file, or builds the config of a standalone node from the flags.
-pub(super) fn options(args: &ServeArgs) -> anyhow::Result<(ServerOptions, Settings)> {
+pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let file = args
         .join
         .as_ref()
         .map(|_| join::config_file(args.config.as_deref(), &args.dir))
         .or(args.config.clone());
-    let (mut options, settings) = match (&file, &args.node) {
-        (Some(file), Some(name)) => {
-            let read = ConfigFile::load(file)?;
-            let settings = read.settings(name);
-            (ServerOptions::for_node(read.config, name, file)?, settings)
-        }
+    let mut options = match (&file, &args.node) {
+        (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
         _ => {
             let mut config = Config::single(args.bind, args.port, &args.dir);
             config.nodes[0].memory_bytes = args.memory;
             config.nodes[0].advertise = args.advertise.clone();
-            (ServerOptions::standalone(config), Settings::default())
+            ServerOptions::standalone(config)
         }
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
@@ -213,14 +207,15 @@ pub(super) fn options(args: &ServeArgs) -> anyhow::Result<(ServerOptions, Settin
     for node in options.config.nodes.iter_mut().filter(|node| node.name == *name) {
         node.engine = args.engine.unwrap_or(node.engine);
     }
-    Ok((ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options }, settings))
+    Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }
 
-fn host(settings: &Settings) -> Host {
+fn host(config: &Config) -> Host {
     /// The descriptors are reserved at once, so a huge `maxclients` would waste memory.
     const CLIENTS_MAX: usize = 1_000_000;
     let mut limits = ConnectionLimits::default();
-    let wanted = settings.parameters.get("maxclients").and_then(|it| it.parse().ok()).unwrap_or(0);
+    let wanted =
+        config.cluster.parameters.get("maxclients").and_then(|it| it.parse().ok()).unwrap_or(0);
     limits.clients_max = open_files::clients_allowed(wanted.clamp(limits.clients_max, CLIENTS_MAX));
     open_files::reserve_descriptors(limits.clients_max);
     Host {
@@ -294,7 +289,7 @@ mod tests {
 
     #[test]
     fn without_arguments_a_node_is_standalone() {
-        let (options, _) = options(&args(None, None)).expect("the defaults are valid");
+        let options = options(&args(None, None)).expect("the defaults are valid");
         assert!(options.standalone);
         assert_eq!(options.node().client, "127.0.0.1:4000");
     }
@@ -313,11 +308,7 @@ mod tests {
                     peer = \"h:2\"\ndir = \"a\"\n";
         std::fs::write(&file, text).expect("the file is written");
         assert_eq!(
-            options(&args(Some(file.clone()), Some("a")))
-                .expect("a is listed")
-                .0
-                .membership
-                .own_id(),
+            options(&args(Some(file.clone()), Some("a"))).expect("a is listed").membership.own_id(),
             NodeId(0)
         );
         let error = options(&args(Some(file.clone()), Some("b"))).expect_err("b is not listed");

@@ -8,8 +8,7 @@ use clap::{Args, Subcommand};
 use super::path_parser;
 use crate::admin::certificates::{DAYS_DEFAULT, Selection, issue_for_new_node, issue_selected};
 use crate::config::{
-    ClientCertificates, ClientTlsMode, Config, ConfigFile, NodeConfig, NodeTlsConfig, PeerTlsMode,
-    TlsDirectory,
+    ClientCertificates, ClientTlsMode, Config, NodeConfig, NodeTlsConfig, PeerTlsMode, TlsDirectory,
 };
 use crate::terminal::{print, table};
 
@@ -79,7 +78,7 @@ pub fn run(command: &TlsCommand) -> anyhow::Result<ExitCode> {
             (issue_for_new_node(&selection, &dir)?, WHERE_FILES_GO.to_owned())
         }
         (_, dir) => {
-            let config = ConfigFile::load(&file)?.config;
+            let config = Config::load(&file)?;
             let dir = dir.unwrap_or_else(|| config.tls.dir.clone());
             (issue_selected(&selection, &config, &dir)?, advice(args, &file, &config, &dir)?)
         }

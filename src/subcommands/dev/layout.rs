@@ -10,7 +10,7 @@ use anyhow::{Context, bail};
 use super::Options;
 use crate::admin::certificates;
 use crate::client::DEV_ID;
-use crate::config::{ClientTlsMode, Config, ConfigFile, NodeConfig, PeerTlsMode};
+use crate::config::{ClientTlsMode, Config, NodeConfig, PeerTlsMode};
 
 /// Distance between a node's client port and its peer port.
 const PEER_PORT_OFFSET: u16 = 500;
@@ -66,7 +66,7 @@ fn require_tls(config: Config, file: &Path) -> anyhow::Result<Config> {
         (config.tls.clients, config.tls.peers) == (ClientTlsMode::Require, PeerTlsMode::Require);
     if !has_table {
         let text = std::fs::read_to_string(file).map(|text| text + TLS_TABLE);
-        if !text.is_ok_and(|text| ConfigFile::parse(file, &text).is_ok()) {
+        if !text.is_ok_and(|text| Config::parse(file, &text).is_ok()) {
             bail!(
                 "{} has its own TLS settings; leave out --tls, or write clients = \"require\" and \
                  peers = \"require\" in its [tls] table",
@@ -81,15 +81,15 @@ fn require_tls(config: Config, file: &Path) -> anyhow::Result<Config> {
             .and_then(|mut opened| opened.write_all(TLS_TABLE.as_bytes()))
             .with_context(|| format!("cannot write {}", file.display()))?;
     }
-    Ok(ConfigFile::load(file)?.config)
+    Ok(Config::load(file)?)
 }
 
 fn prepare_config(options: &Options) -> anyhow::Result<(Config, PathBuf)> {
     let text = text(options)?;
     let file = options.dir.join(FILE_NAME);
-    let wanted = ConfigFile::parse(&file, &text).expect("dev writes a valid config").config;
+    let wanted = Config::parse(&file, &text).expect("dev writes a valid config");
     if file.exists() {
-        let existing = ConfigFile::load(&file)?.config;
+        let existing = Config::load(&file)?;
         let nodes_of = |config: &Config| -> Vec<(String, String, PathBuf)> {
             let describe = |node: &NodeConfig| {
                 // The table that `member add` prints has an absolute path.

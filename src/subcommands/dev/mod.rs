@@ -78,7 +78,7 @@ pub fn run(options: &Options, log: Option<&str>) -> anyhow::Result<ExitCode> {
     let (mut config, file) = layout::prepare(options)?;
     config.cluster.redis_cluster &= !options.no_redis_cluster;
     let members = query::config_members(&config);
-    let connector = ClientOptions::default().for_config(&config)?;
+    let connector = ClientOptions::default().for_nodes_of(&config)?;
     let (sender, events) = mpsc::channel();
     watch_signals(sender.clone())?;
 

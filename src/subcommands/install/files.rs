@@ -12,7 +12,7 @@ use super::services::{
     self, Account, CONFIG_DIR, PROXY_CERT, PROXY_CLIENT_CA, PROXY_KEY, STATE_DIR,
 };
 use crate::admin::init::bundle::{Bundle, CONFIG, PASSWORD};
-use crate::config::ConfigFile;
+use crate::config::Config;
 use crate::terminal::progress::print_line;
 
 const ENVIRONMENT: &str = "/etc/default/arakoon";
@@ -186,8 +186,8 @@ fn contents(bundle: &Bundle) -> anyhow::Result<Vec<(&str, Vec<u8>)>> {
 
 /// Returns whether `config` is the package's and was never used, or is that of the node that is taken over.
 fn is_superseded(config: &Path, bundle: &Bundle) -> bool {
-    let Ok(file) = ConfigFile::load(config) else { return false };
-    let [node] = &file.config.nodes[..] else { return false };
+    let Ok(file) = Config::load(config) else { return false };
+    let [node] = &file.nodes[..] else { return false };
     match node.dir.canonicalize() {
         Ok(dir) => bundle.predecessor().is_some_and(|single| single.description.dir == dir),
         Err(_) => node.dir == Path::new(STATE_DIR).join("single"),

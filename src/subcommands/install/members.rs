@@ -39,7 +39,7 @@ impl Members {
     }
 
     pub fn contact(&self) -> anyhow::Result<Master> {
-        Ok(Master::connect(&self.cluster)?.with_patience(PATIENCE))
+        Ok(self.cluster.master()?.with_patience(PATIENCE))
     }
 
     /// Returns whether a node answers that is not its cluster's only member.

@@ -20,7 +20,7 @@ use self::members::Members;
 use self::services::{Account, NODE_UNIT, PROXY_UNIT, is_active, systemctl};
 use crate::admin::init::bundle::{Bundle, CONFIG};
 use crate::check::{self, Finding};
-use crate::config::ConfigFile;
+use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::status::description::Ports;
 use crate::terminal::print;
@@ -64,7 +64,7 @@ fn prepare<'a>(
     let files = Files::stage(bundle, &account)?;
     let mut data = None;
     if let Some(name) = &bundle.node {
-        let config = ConfigFile::load(&files.staged().join(CONFIG))?.config;
+        let config = Config::load(&files.staged().join(CONFIG))?;
         let node = config.node(name).context("the bundle's config lacks its node")?;
         let is_installed = files.has(&node.tls.for_peers.key);
         let has_grown = || Members::new(bundle, &files).is_ok_and(|members| members.are_several());

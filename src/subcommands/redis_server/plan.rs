@@ -10,7 +10,7 @@ use super::access;
 use super::reader::{Directive, Directives};
 use crate::command::acl::User;
 use crate::command::parse::memory_bytes;
-use crate::config::{Allowed, Config, EngineKind, Settings, parse_listening_address};
+use crate::config::{Allowed, Config, EngineKind, parse_listening_address};
 use crate::directory::ServerOptions;
 use crate::keyspace::{DATABASES_MIN, EventClasses};
 use crate::server::dumps::{RedisFiles, SAVE_DEFAULT, save_points};
@@ -49,7 +49,6 @@ const SHOWN: [(&str, &str); 13] = [
 /// Everything that the directives ask for. Relative paths begin at Redis' `dir`.
 pub struct Plan {
     pub options: ServerOptions,
-    pub settings: Settings,
     pub mode: RedisMode,
     pub daemonizes: bool,
     pub log_file: Option<PathBuf>,
@@ -67,12 +66,13 @@ impl Plan {
             STORED_DEFAULTS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let mut sorted = Sorted { stored, ..Sorted::default() };
         given.all.iter().try_for_each(|directive| sorted.add(directive))?;
-        let Sorted { settings, stored, save, disabled_commands, mut notes } = sorted;
+        let Sorted { parameters, stored, save, disabled_commands, mut notes } = sorted;
 
         let (files, ports) = (files(given, umask)?, access::ports(given, umask)?);
         let address = ports.tcp.first().map_or((Ipv4Addr::LOCALHOST, 0).into(), |it| it.address);
         let mut config = Config::single(address.ip(), address.port(), &files.node_dir());
         config.cluster.redis_cluster = false;
+        config.cluster.parameters = parameters;
         let allowed = [Allowed::No, Allowed::Yes, Allowed::Local].map(|it| (it.name(), it));
         config.cluster.debug_command = given.choice("enable-debug-command", &allowed)?;
         config.auth.users_file = given.path("aclfile")?.map(|path| given.dir.join(path));
@@ -94,7 +94,6 @@ impl Plan {
         let daemonizes = given.switch("daemonize", false)? && !is_supervised;
         Ok(Plan {
             options: ServerOptions::standalone(config),
-            settings,
             mode: RedisMode {
                 ports,
                 files,
@@ -163,7 +162,7 @@ fn shown(given: &Directives, files: &RedisFiles) -> anyhow::Result<BTreeMap<&'st
 /// The validated directives, by their class.
 #[derive(Default)]
 struct Sorted {
-    settings: Settings,
+    parameters: BTreeMap<String, String>,
     stored: BTreeMap<String, String>,
     save: Option<String>,
     disabled_commands: Vec<String>,
@@ -222,7 +221,7 @@ impl Sorted {
                     value = bytes.unwrap_or(value);
                 }
                 check_parameter(name, &value).map_err(invalid)?;
-                let parameters = &mut self.settings.parameters;
+                let parameters = &mut self.parameters;
                 if let ("client-output-buffer-limit", Some(earlier)) = (name.as_str(), parameters.get(name)) {
                     value = format!("{earlier} {value}");
                 }

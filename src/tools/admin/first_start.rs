@@ -32,7 +32,7 @@ pub fn objection(options: &ServerOptions) -> anyhow::Result<Option<String>> {
     }
     // A witness is asked too. If only it remembers the cluster, a restore would roll that back unnoticed.
     waiting.retain(|member| member.name != node.name);
-    let connector = ClientOptions::default().for_config(&options.config)?;
+    let connector = ClientOptions::default().for_nodes_of(&options.config)?;
     let (began, mut reported) = (Instant::now(), String::new());
     loop {
         // All must be empty in the same round, because a node can get data at any time.

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use resp::Reply;
 
-use crate::client::{ClientOptions, Cluster, Master, Origin};
-use crate::config::ConfigFile;
+use crate::client::{ClientOptions, Cluster, Origin};
+use crate::config::Config;
 use crate::directory::{ClusterIdentity, data_directory};
 use crate::disk::RealDisk;
 use crate::paxos::MemberList;
@@ -42,7 +42,7 @@ pub fn config_file(config: Option<&Path>, dir: &Path) -> PathBuf {
 /// Fetches from the cluster what the node lacks in its directory.
 pub fn prepare(join: &Join) -> anyhow::Result<()> {
     let (name, file) = (join.name, config_file(join.config, join.dir));
-    let given = join.config.map(ConfigFile::load).transpose()?.map(|it| it.config);
+    let given = join.config.map(Config::load).transpose()?;
     let directory = match &given {
         Some(config) => {
             &config
@@ -57,9 +57,7 @@ pub fn prepare(join: &Join) -> anyhow::Result<()> {
     let is_member = |stored: &ClusterIdentity| stored.list.is_some() || given.is_none();
     if let Some(stored) = stored.as_ref().filter(|it| file.exists() && is_member(it)) {
         // The node's own config lists no other node, and a recovery records no addresses.
-        if stored.list.is_none()
-            && stored.members.len() > ConfigFile::load(&file)?.config.nodes.len()
-        {
+        if stored.list.is_none() && stored.members.len() > Config::load(&file)?.nodes.len() {
             bail!(
                 "{} was recovered or restored as the first node of a new cluster of {}; start it without \
                  --join, as in: arakoon serve --config FILE --node {name}, with the config of that cluster",
@@ -91,7 +89,7 @@ pub fn prepare(join: &Join) -> anyhow::Result<()> {
     let _lock = data_directory::lock(directory)?;
     if !file.exists() {
         text += &tls_directory(&text, join.tls_dir, name)?;
-        ConfigFile::parse(&file, &text)
+        Config::parse(&file, &text)
             .context("the cluster's settings are not valid for this release")?;
         let written = RealFile::new(&file).replace(text.as_bytes());
         written.with_context(|| format!("cannot write {}", file.display()))?;
@@ -102,7 +100,7 @@ pub fn prepare(join: &Join) -> anyhow::Result<()> {
 
 fn fetch(join: &Join) -> anyhow::Result<(String, MemberList)> {
     let cluster = Cluster::of_servers(&[join.server], &join.client, Origin::Option("--join"))?;
-    let mut master = Master::connect(&cluster)?;
+    let mut master = cluster.master()?;
     match master.call(&["AK.MEMBER", "JOIN", join.name])? {
         Reply::Error(text) => Err(master.explain(&text)),
         Reply::Array(parts) => match &parts[..] {

@@ -73,7 +73,7 @@ fn is_removed(list: &MemberList, id: NodeId) -> bool {
 /// Returns the newest member list that names this node, among those of the other nodes.
 fn fetch_list(options: &ServerOptions, stored: &ClusterIdentity) -> Option<MemberList> {
     let name = &options.node().name;
-    let connector = ClientOptions::default().for_config(&options.config).ok()?;
+    let connector = ClientOptions::default().for_nodes_of(&options.config).ok()?;
     let others = options.config.members().into_iter().filter(|it| it.name != *name);
     let ask = |address: &str| {
         let list = ask_for_list(&connector, address, name);

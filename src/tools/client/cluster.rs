@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow, bail, ensure};
 
 use super::{ClientError, ClientOptions, Connector, Report, ServerUrl};
-use crate::config::{Config, ConfigFile};
+use crate::config::Config;
 use crate::status::NodeInfo;
 use crate::terminal::progress::print_line;
 
@@ -102,7 +102,7 @@ impl Cluster {
     }
 
     fn of_config(file: &Path, client: &ClientOptions, origin: Origin) -> anyhow::Result<Cluster> {
-        let config = ConfigFile::load(file)?.config;
+        let config = Config::load(file)?;
         let mut members = config.members();
         // A witness serves no clients, so it is listed only if the file has no other node.
         if members.iter().any(|member| !member.is_witness()) {
@@ -110,7 +110,7 @@ impl Cluster {
         }
         let server = |address| ServerUrl { address, ..ServerUrl::default() };
         let servers = members.into_iter().map(|member| server(member.client_address)).collect();
-        let connector = client.for_config(&config)?;
+        let connector = client.for_nodes_of(&config)?;
         Ok(Cluster { connector, servers, config: Some(config), origin })
     }
 

@@ -15,7 +15,7 @@ const MALFORMED: &str = "the reply to AK.EXPORT is malformed";
 
 /// Exports `cluster` to `output`. It starts again if the master changes.
 pub fn export(cluster: &Cluster, options: Options, output: &mut Output) -> anyhow::Result<Summary> {
-    let mut master = Master::connect(cluster)?;
+    let mut master = cluster.master()?;
     for attempt in 0..ATTEMPTS_MAX {
         if attempt > 0 {
             output.start_over().context("the connection to the master was lost")?;

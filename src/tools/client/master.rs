@@ -45,17 +45,19 @@ pub struct Master {
     patience: Duration,
 }
 
+impl Cluster {
+    /// Returns a client for the master, after it has asked any node for the members.
+    pub fn master(&self) -> anyhow::Result<Master> {
+        Master::through(self, Cluster::contact)
+    }
+
+    /// Like [`Cluster::master`], for a tool that changes the cluster; see [`Cluster::contact_to_change`].
+    pub fn master_to_change(&self) -> anyhow::Result<Master> {
+        Master::through(self, Cluster::contact_to_change)
+    }
+}
+
 impl Master {
-    /// Asks any node of `cluster` for the members.
-    pub fn connect(cluster: &Cluster) -> anyhow::Result<Master> {
-        Master::through(cluster, Cluster::contact)
-    }
-
-    /// Like [`Master::connect`], for a tool that changes the cluster; see [`Cluster::contact_to_change`].
-    pub fn connect_to_change(cluster: &Cluster) -> anyhow::Result<Master> {
-        Master::through(cluster, Cluster::contact_to_change)
-    }
-
     fn through(
         cluster: &Cluster,
         contact: fn(&Cluster, Duration) -> anyhow::Result<Contact>,

@@ -66,7 +66,8 @@ impl ClientOptions {
 
     /// Returns the connector for the nodes of `config`. The config supplies the settings that the
     /// options and the environment leave open.
-    pub fn for_config(&self, config: &Config) -> anyhow::Result<Connector> {
+    #[doc(hidden)]
+    pub fn for_nodes_of(&self, config: &Config) -> anyhow::Result<Connector> {
         let mut password = self.password_option()?.or_else(|| password_in(PASSWORD_VARIABLE));
         let mut password_problem = None;
         // The config's password is that of `default`.

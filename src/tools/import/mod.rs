@@ -51,7 +51,7 @@ pub struct Options {
 impl Options {
     /// Connects to the cluster that receives the data.
     fn target(&self) -> anyhow::Result<Master> {
-        Master::connect_to_change(self.cluster.as_ref().context("a dry run has no cluster")?)
+        self.cluster.as_ref().context("a dry run has no cluster")?.master_to_change()
     }
 }
 

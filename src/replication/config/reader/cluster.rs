@@ -8,20 +8,20 @@ use toml::Value;
 use toml::de::DeValue;
 
 use super::{Checked, GIB, KIB, MIB, Reader, TIB, Table, format_bytes};
-use crate::config::{Allowed, Choice, ClusterConfig, LEASE_MAX, LEASE_MIN, OutputLimits, Settings};
+use crate::config::{Allowed, Choice, ClusterConfig, LEASE_MAX, LEASE_MIN, OutputLimits};
 use crate::keyspace::EventClasses;
 
-/// A key whose value is in a `T`.
-struct Key<T> {
+struct Key {
     name: &'static str,
     /// It is called only if the table has the key.
-    read: fn(&Entry, &mut T) -> Checked<()>,
-    /// Returns `None` if the key is not set.
-    write: fn(&T) -> Option<Value>,
+    read: fn(&Entry, &mut ClusterConfig) -> Checked<()>,
+    /// Returns `None` if the key is not set. A new key must do so for its default, because an older
+    /// release refuses a file with that key.
+    write: fn(&ClusterConfig) -> Option<Value>,
 }
 
 /// [`ClusterConfig::new`] has the defaults.
-const KEYS: &[Key<ClusterConfig>] = &[
+const KEYS: &[Key] = &[
     Key {
         name: "id",
         read: |it, config| it.name("demo").map(|value| config.id = value),
@@ -97,18 +97,14 @@ const KEYS: &[Key<ClusterConfig>] = &[
     Key {
         name: "expected_backups",
         read: |it, config| it.count(16).map(|value| config.expected_backups = value),
-        // A node of an older release refuses a file with this key.
         write: |config| (config.expected_backups > 0).then(|| config.expected_backups.into()),
     },
+    Key {
+        name: "settings",
+        read: |entry, config| entry.parameters().map(|value| config.parameters = value),
+        write: |config| (!config.parameters.is_empty()).then(|| config.parameters.clone().into()),
+    },
 ];
-
-/// The keys whose values are in [`Settings`]. `write` must return `None` for a key that is not set,
-/// because an older release refuses a file with that key.
-const SETTINGS_KEYS: &[Key<Settings>] = &[Key {
-    name: "settings",
-    read: |it, settings| it.parameters().map(|value| settings.parameters = value),
-    write: |it| (!it.parameters.is_empty()).then(|| it.parameters.clone().into()),
-}];
 
 fn duration(duration: Duration) -> Option<Value> {
     Some(humantime::format_duration(duration).to_string().into())
@@ -125,26 +121,12 @@ impl ClusterConfig {
     }
 }
 
-impl Settings {
-    /// Returns every key, with its value as a config file would have it.
-    pub(in crate::config) fn cluster_keys(&self) -> Vec<(&'static str, Option<Value>)> {
-        SETTINGS_KEYS.iter().map(|key| (key.name, (key.write)(self))).collect()
-    }
-}
-
 impl<'a> Reader<'a> {
-    pub(super) fn cluster(&self, table: &Table<'a>) -> Checked<(ClusterConfig, Settings)> {
-        let mut known: Vec<_> = KEYS.iter().map(|key| key.name).collect();
-        known.extend(SETTINGS_KEYS.iter().map(|key| key.name));
+    pub(super) fn cluster(&self, table: &Table<'a>) -> Checked<ClusterConfig> {
+        let known: Vec<_> = KEYS.iter().map(|key| key.name).collect();
         self.refuse_unknown(table, &known)?;
-        let defaults = ClusterConfig::new(self.name(table, "id", "demo")?.0);
-        let config = self.read_keys(table, KEYS, defaults)?;
-        Ok((config, self.read_keys(table, SETTINGS_KEYS, Settings::default())?))
-    }
-
-    /// Returns `config` with the values of those `keys` that `table` has.
-    fn read_keys<T>(&self, table: &Table<'a>, keys: &[Key<T>], mut config: T) -> Checked<T> {
-        for key in keys {
+        let mut config = ClusterConfig::new(self.name(table, "id", "demo")?.0);
+        for key in KEYS {
             let name = self.name_in_use(table, key.name)?;
             if table.get(name).is_some() {
                 (key.read)(&Entry { reader: self, table, key: name }, &mut config)?;

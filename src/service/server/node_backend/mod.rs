@@ -16,7 +16,7 @@ use tokio::sync::{Notify, oneshot};
 use self::frozen_views::FrozenViews;
 use self::outcomes::Outcomes;
 use super::backend::{Backend, ClientSubmission, Synced};
-use crate::config::{Config, NodeConfig, ReplicaReads, Settings, joined_config};
+use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
 use crate::directory::ServerOptions;
 use crate::directory::disk_plan::DiskPlan;
 use crate::keyspace::{Meta, ScriptLimits};
@@ -69,7 +69,6 @@ pub struct NodeBackend {
     handle: Handle,
     services: NodeServices,
     config: Config,
-    settings: Settings,
     /// The members until the consensus loop has published its first status.
     members_at_start: Arc<Membership>,
     /// The address on which this node listens for clients.
@@ -92,7 +91,7 @@ pub struct NodeBackend {
 
 impl NodeBackend {
     /// Creates the backend of a running node.
-    pub fn new(
+    pub(crate) fn for_node(
         handle: Handle,
         options: &ServerOptions,
         clients_max: usize,
@@ -108,7 +107,6 @@ impl NodeBackend {
             directory: own.dir.canonicalize().unwrap_or_else(|_| own.dir.clone()),
             config: options.config.clone(),
             disk_plan: DiskPlan::of(&options.config.cluster, &own.dir),
-            settings: Settings::default(),
             clients_max,
             started: Instant::now(),
             started_ms: node::clock::wall_ms(),
@@ -119,12 +117,6 @@ impl NodeBackend {
             shutdown: Notify::new(),
             fatal,
         }
-    }
-
-    /// Sets the settings that a node copies when it joins.
-    pub(in crate::server) fn with_settings(mut self, settings: Settings) -> NodeBackend {
-        self.settings = settings;
-        self
     }
 
     /// Returns the present members.
@@ -323,7 +315,7 @@ impl Backend for NodeBackend {
         let membership = self.membership();
         let list = membership.list()?;
         let member = membership.get(list.find(name)?)?;
-        Some((joined_config(&self.config, &self.settings, member), list.clone()))
+        Some((joined_config(&self.config, member), list.clone()))
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {

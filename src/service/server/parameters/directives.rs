@@ -14,7 +14,7 @@ use crate::command::glob;
 use crate::command::outcome::Failure;
 use crate::command::parse::is;
 use crate::command::session::data_settings;
-use crate::config::Settings;
+use crate::config::Config;
 use crate::server::backend::NodeSettings;
 use crate::server::dumps::save_points;
 use crate::server::limits::ConnectionLimits;
@@ -215,8 +215,8 @@ pub fn check_parameter(name: &str, value: &str) -> Result<(), String> {
 }
 
 /// Validates the table `[cluster.settings]`.
-pub fn check_settings(settings: &Settings) -> anyhow::Result<()> {
-    settings.parameters.iter().try_for_each(|(name, value)| {
+pub fn check_settings(config: &Config) -> anyhow::Result<()> {
+    config.cluster.parameters.iter().try_for_each(|(name, value)| {
         check_parameter(name, value)
             .map_err(|why| anyhow::anyhow!("{name} in [cluster.settings]: {why}"))
     })

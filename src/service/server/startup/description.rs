@@ -15,9 +15,10 @@ pub(super) fn at_start(options: &ServerOptions, sockets: &[Socket]) -> Descripti
     let defaults = Config::single(Ipv4Addr::LOCALHOST.into(), 0, &node.dir).shared_settings();
     let changed = config.shared_settings().into_iter().filter(|pair| !defaults.contains(pair));
     let mut cluster: BTreeMap<String, String> = changed.collect();
-    // The settings have the present output limits.
+    // The settings have the present output limits and values of `[cluster.settings]`.
     cluster.retain(|key, _| {
-        key != "id" && key != "client_output_buffer_limit" && !key.starts_with("[tls]")
+        !["id", "client_output_buffer_limit", "settings"].contains(&key.as_str())
+            && !key.starts_with("[tls]")
     });
     let tuning = [
         ("engine", (node.engine != EngineKind::Sled).then(|| format!("{:?}", node.engine.name()))),

@@ -14,7 +14,7 @@ use super::mode::{Mode, RedisMode};
 use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
 use crate::command::acl::PasswordHash;
 use crate::command::users::{Seed, has_manager};
-use crate::config::{Config, Settings};
+use crate::config::Config;
 use crate::directory::ClusterIdentity;
 use crate::directory::ServerOptions;
 use crate::directory::users_marker::UsersMarker;
@@ -53,7 +53,6 @@ pub enum LoadOutcome {
 pub struct LoadedNode {
     /// The options, with the nodes in the order of their member ids.
     pub(super) options: ServerOptions,
-    pub(super) settings: Settings,
     pub(super) opened: OpenedNode,
     /// The cluster that the data belongs to, if that is known.
     pub(super) stored: Option<ClusterIdentity>,
@@ -71,14 +70,13 @@ pub struct LoadedNode {
     pub(super) lock: File,
 }
 
-/// Like [`super::Server::load_with_settings`], in any mode.
+/// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
 pub async fn load(
     options: &ServerOptions,
-    settings: Settings,
     mut mode: Mode,
     host: &Host,
 ) -> anyhow::Result<LoadOutcome> {
-    check_settings(&settings)?;
+    check_settings(&options.config)?;
     // Redis' directives do not say how clients reach and verify the server.
     let advertised = if matches!(mode, Mode::Redis(_)) { "" } else { options.node().advertised() };
     let tls = NodeTls::start_at(&options.config, options.node(), advertised)?;
@@ -198,7 +196,6 @@ pub async fn load(
     );
     let loaded = LoadedNode {
         options,
-        settings,
         mode,
         opened,
         stored: recovered.or(stored),

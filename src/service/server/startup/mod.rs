@@ -29,7 +29,7 @@ use self::callbacks::ClusterListeners;
 pub use self::load::{LoadOutcome, LoadedNode, load};
 use self::mode::Mode;
 use self::peer_links::PeerLinks;
-use crate::config::{Config, Settings, shared_settings};
+use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::V5;
@@ -77,7 +77,8 @@ const PROXY_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 const PROXY_LINKS_QUEUED_MAX: usize = 1024;
 
 /// A step of the start. The box is part of the released signatures.
-type Starting<'a, T> = std::pin::Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
+pub(crate) type Starting<'a, T> =
+    std::pin::Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
 
 /// What the surrounding process provides to a server.
 pub struct Host {
@@ -109,20 +110,6 @@ pub struct Server {
 }
 
 impl Server {
-    /// Like [`Server::load_with_settings`], with the default settings.
-    pub fn load<'a>(options: &'a ServerOptions, host: &'a Host) -> Starting<'a, LoadOutcome> {
-        Server::load_with_settings(options, Settings::default(), host)
-    }
-
-    /// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
-    pub fn load_with_settings<'a>(
-        options: &'a ServerOptions,
-        settings: Settings,
-        host: &'a Host,
-    ) -> Starting<'a, LoadOutcome> {
-        Box::pin(load(options, settings, Mode::Configured, host))
-    }
-
     /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
     /// spawned on the caller's runtime.
     pub fn start(loaded: LoadedNode, host: &Host) -> Starting<'_, Server> {
@@ -130,7 +117,7 @@ impl Server {
     }
 
     async fn start_parts(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
-        let LoadedNode { options, settings, opened, user_seed, threads, .. } = loaded;
+        let LoadedNode { options, opened, user_seed, threads, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
         let log = opened.log.reader();
@@ -164,7 +151,6 @@ impl Server {
         let (proxy_links, from_proxies) = mpsc::channel(PROXY_LINKS_QUEUED_MAX);
         let mut profile = profile_of(&options.config);
         profile.sentinel.clone_from(&options.node().sentinel);
-        profile.settings.extend(shared_settings(&settings));
         let links = PeerLinks {
             at_start: options.membership.clone(),
             address: options.node().peer_listening().to_owned(),
@@ -193,14 +179,14 @@ impl Server {
         shared.snapshots.get_or_init(|| snapshots.clone());
         let backups = Source::new(node.handle().clone(), log, snapshots.clone());
         let services = start_services(node.handle(), snapshots, backups, &peers, &threads);
-        let backend = NodeBackend::new(
+        let backend = NodeBackend::for_node(
             node.handle().clone(),
             &options,
             host.limits.clients_max,
             read_failed,
             services,
         );
-        let backend = Arc::new(backend.with_settings(settings.clone()));
+        let backend = Arc::new(backend);
         if !options.membership.own().is_witness() {
             let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
             super::events::attach_broker(
@@ -229,9 +215,15 @@ impl Server {
         shared.description.get_or_init(|| description::at_start(&options, &sockets));
         let mut listener = match options.membership.own().is_witness() {
             true => accept_as_witness(sockets, host, &threads, &shared, &backend)?,
-            false => {
-                accept_clients(sockets, &settings, config_file, host, &threads, &shared, &backend)?
-            }
+            false => accept_clients(
+                sockets,
+                &options.config,
+                config_file,
+                host,
+                &threads,
+                &shared,
+                &backend,
+            )?,
         };
         links.propagate_parameters();
         if let Some(address) = &options.node().sentinel {
@@ -426,7 +418,7 @@ fn accept_as_sentinel(
 /// Connects the sessions to the node, and starts accepting clients.
 fn accept_clients(
     sockets: Vec<Socket>,
-    settings: &Settings,
+    config: &Config,
     config_file: Option<RedisConf>,
     host: &Host,
     threads: &Arc<IoThreads>,
@@ -455,7 +447,7 @@ fn accept_clients(
         make_handler.clone(),
     )?;
     shared.set_registry(listener.registry().clone());
-    for (name, value) in &settings.parameters {
+    for (name, value) in &config.cluster.parameters {
         let configured = shared.parameters.configure(name, value, shared.clients.registry());
         configured.map_err(|why| anyhow::anyhow!("{name}: {why}"))?;
     }

@@ -12,7 +12,7 @@ use crate::admin::members::sync::{Plan, await_spare_votes, check_without_master}
 use crate::cli::cluster_args::ClusterArgs;
 use crate::cli::path_parser;
 use crate::client::{Cluster, Master};
-use crate::config::ConfigFile;
+use crate::config::Config;
 use crate::terminal::{confirm, one_line, print};
 
 /// Arguments of `arakoon member sync`.
@@ -38,7 +38,7 @@ pub struct SyncArgs {
 
 /// Adds or removes members, and prints each change.
 pub fn run(args: &SyncArgs) -> anyhow::Result<ExitCode> {
-    let config = ConfigFile::load(&args.file)?.config;
+    let config = Config::load(&args.file)?;
     let wanted = config.members();
     if args.before_update && args.cluster.lacks_config() {
         print("There is no cluster yet.\n")?;

@@ -15,7 +15,6 @@ use crate::backup::restore_keys::Pattern;
 use crate::backup::restore_keys::undo::{Action, IndexRange, Mode, Plan, WriteUndo, Writes};
 use crate::backup::{self, Filter};
 use crate::cli::import::spool_dir;
-use crate::client::Master;
 use crate::terminal::progress::Unit;
 use crate::terminal::{print, table};
 
@@ -75,7 +74,7 @@ pub struct UndoArgs {
 /// Shows what the writes have changed, asks, and sets it back.
 pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
     let mut backup = backup::open_with(&args.from.read()?, &args.private_key.read()?)?;
-    let mut master = Master::connect_to_change(&args.cluster.find()?)?;
+    let mut master = args.cluster.find()?.master_to_change()?;
     if let Some(mismatch) = super::other_cluster(&backup, &master) {
         anyhow::bail!(
             "{mismatch}. Writes can be undone only in the cluster that ran them; copy keys with --until \

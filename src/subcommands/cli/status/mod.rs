@@ -61,7 +61,7 @@ pub struct StatusArgs {
 /// Prints the status. The exit code indicates success only if [`ClusterStatus::is_healthy`].
 pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
     let cluster = args.cluster.find()?;
-    let status = ClusterStatus::of(&cluster)?;
+    let status = cluster.status()?;
     let findings = top::findings(&status, &cluster.connector);
     let explained = status.reachable().filter(|(_, node)| args.disk || node.is_master());
     let mut causes: String = explained.map(|(_, node)| usage::disk(node)).collect();

@@ -11,7 +11,6 @@ use clap::Args;
 
 use self::layout::Order;
 use super::cluster_args::ClusterArgs;
-use crate::admin::status::ClusterStatus;
 use crate::admin::top::Watcher;
 use crate::status::top::SECONDS_MAX;
 use crate::terminal::print;
@@ -48,7 +47,7 @@ pub struct TopArgs {
 /// Shows the lists until the user quits, or prints them once.
 pub fn run(args: &TopArgs) -> anyhow::Result<ExitCode> {
     let cluster = args.cluster.find()?;
-    let status = ClusterStatus::of(&cluster)?;
+    let status = cluster.status()?;
     let mut watcher = Watcher::new(&status, &cluster.connector, args.node.as_deref())?;
     let mut look = || {
         let overview = watcher.look(args.seconds);

@@ -16,7 +16,7 @@ use anyhow::{Context, anyhow, bail};
 use self::bundle::Bundle;
 use self::single::SingleNode;
 use super::certificates;
-use crate::config::{AuthConfig, Config, ConfigFile, PasswordSource};
+use crate::config::{AuthConfig, Config, PasswordSource};
 
 /// The length of a generated password in random bytes.
 const PASSWORD_BYTES: usize = 32;
@@ -97,9 +97,8 @@ pub fn write(plan: &Plan, deployment: &Deployment) -> anyhow::Result<Written> {
         plan.password_file.as_deref().map(|it| as_seen_from(file, it)).transpose()?;
     let nodes = hosts::parse(plan, single.map(|single| single.name.as_str()))?;
     let text = template::render(plan, deployment, &nodes, password_file.as_deref())?;
-    let config = ConfigFile::parse(file, &text)
-        .map_err(|error| anyhow!("the arguments give no valid config: {}", error.message))?
-        .config;
+    let config = Config::parse(file, &text)
+        .map_err(|error| anyhow!("the arguments give no valid config: {}", error.message))?;
     if let Some(single) = single {
         single.check_ports(&config.nodes[0])?;
     }

@@ -33,7 +33,7 @@ struct Invalid(String);
 
 /// Connects to `cluster`, to list the members or else to change them.
 pub fn connect(cluster: &Cluster, only_lists: bool) -> anyhow::Result<Master> {
-    let connect = if only_lists { Master::connect } else { Master::connect_to_change };
+    let connect = if only_lists { Cluster::master } else { Cluster::master_to_change };
     Ok(connect(cluster)?.with_patience(PATIENCE))
 }
 

@@ -45,7 +45,13 @@ impl Setup {
 
     /// Completes the settings that the operator has given for `new`. The rest is copied from the node that has
     /// listed `members`, or else one in `config`.
-    pub fn completed(self, new: &Listed, members: &[Listed], config: Option<&Config>) -> Setup {
+    #[doc(hidden)]
+    pub fn completed_from(
+        self,
+        new: &Listed,
+        members: &[Listed],
+        config: Option<&Config>,
+    ) -> Setup {
         let others = || members.iter().filter(|it| it.name != new.name);
         let reported = others().find(|it| it.setup.dir.is_some()).map(|it| (it, it.setup.clone()));
         let configured = || {
@@ -143,7 +149,7 @@ mod tests {
         };
         let setup = Setup { client_listen, peer_listen, http, proxy, sentinel, dir, engine: None };
         let members = [Listed { setup, ..member("n1", "10.0.0.1:4000") }, member("n2", client)];
-        let it = Setup::default().completed(&members[1], &members, None);
+        let it = Setup::default().completed_from(&members[1], &members, None);
         let words = [it.client_listen, it.peer_listen, it.http, it.proxy, it.sentinel, it.dir];
         words.map(|word| word.unwrap_or("-".into())).join(" ")
     }

@@ -17,7 +17,7 @@ use self::search::Running;
 use crate::admin::new_cluster;
 use crate::admin::recover::survivors::{OldCluster, Survivors};
 use crate::client::ClientOptions;
-use crate::config::ConfigFile;
+use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::{ClusterIdentity, data_directory, lost_log, open};
 use crate::disk::{Disk, RealDisk};
@@ -56,17 +56,14 @@ pub struct Request {
 /// Compares the logs of the surviving nodes. With `--yes`, recovers the cluster from this node,
 /// unless another node may have later writes. Returns whether the node now starts a new cluster.
 pub fn run(request: &Request) -> anyhow::Result<bool> {
-    let options = ServerOptions::for_node(
-        ConfigFile::load(&request.config)?.config,
-        &request.node,
-        &request.config,
-    )?;
+    let options =
+        ServerOptions::for_node(Config::load(&request.config)?, &request.node, &request.config)?;
     let (config, name, dir) = (&options.config, &request.node, &options.node().dir);
     let members = options.membership.names();
     let names = members.join(", ");
     let mut old = OldCluster::read(config, ClusterIdentity::read(dir)?.as_ref());
     let Running { reports, master } =
-        search::run(&request.client.for_config(config)?, config, request, &mut old);
+        search::run(&request.client.for_nodes_of(config)?, config, request, &mut old);
     let no_master = master.map_or(Ok(()), Err);
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
     let no_data = || format!("{}: this directory has no data to recover", dir.display());

@@ -32,17 +32,22 @@ pub struct ClusterStatus {
     pub cluster: Reference,
 }
 
-impl ClusterStatus {
+impl Cluster {
     /// Queries the nodes of the cluster's config, or else the members that its first node lists.
-    pub fn of(cluster: &Cluster) -> anyhow::Result<ClusterStatus> {
-        let connector = &cluster.connector;
-        let Some(config) = &cluster.config else {
-            return Ok(Self::of_contact(connector, patience::contact(cluster, Cluster::contact)?));
+    pub fn status(&self) -> anyhow::Result<ClusterStatus> {
+        let connector = &self.connector;
+        let Some(config) = &self.config else {
+            return Ok(ClusterStatus::of_contact(
+                connector,
+                patience::contact(self, Cluster::contact)?,
+            ));
         };
-        cluster.announce();
-        Ok(Self::query(connector, query::config_members(config), &config.cluster.id, None))
+        self.announce();
+        Ok(ClusterStatus::query(connector, query::config_members(config), &config.cluster.id, None))
     }
+}
 
+impl ClusterStatus {
     /// Queries the members that `contact` lists.
     pub fn of_contact(connector: &Connector, contact: Contact) -> ClusterStatus {
         let Contact { address, mut status } = contact;
