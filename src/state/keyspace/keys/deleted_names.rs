@@ -55,21 +55,21 @@ fn decode(page: &[u8]) -> impl DoubleEndedIterator<Item = Deletion> {
 }
 
 /// The deletions of earlier entries.
-struct Earlier {
+struct StoredDeletions {
     pages: u64,
     /// The deletions behind the full pages.
     tail: Bytes,
     index: SharedIdIndex,
 }
 
-impl Earlier {
+impl StoredDeletions {
     /// Reads the end of the list, and brings the index up to date. An entry writes its pages last, so the
     /// index learns only committed ones, and a discarded entry leaves it valid.
-    fn read(rows: &dyn RowsMut) -> Result<Earlier, StoreError> {
+    fn read(rows: &dyn RowsMut) -> Result<StoredDeletions, StoreError> {
         let (pages, tail) = read_counted(rows, &HEAD_ROW)?;
         let index = rows.id_index();
         if rows.is_speculative() {
-            return Ok(Earlier { pages, tail, index });
+            return Ok(StoredDeletions { pages, tail, index });
         }
         let mut guard = index.lock();
         let known = &mut guard.deleted_names;
@@ -85,7 +85,7 @@ impl Earlier {
             known.pages.retain(|_, number| *number >= first);
         }
         drop(guard);
-        Ok(Earlier { pages, tail, index })
+        Ok(StoredDeletions { pages, tail, index })
     }
 
     /// Returns the latest deletion with this hash.
@@ -106,7 +106,7 @@ impl Earlier {
 #[derive(Default)]
 pub(in crate::keyspace) struct DeletedNames {
     /// It is read when the entry first creates or deletes a key.
-    earlier: Option<Earlier>,
+    earlier: Option<StoredDeletions>,
     /// The entry's first deletion of each key.
     own: Vec<Deletion>,
     /// The position of each hash in `own`.
@@ -114,8 +114,8 @@ pub(in crate::keyspace) struct DeletedNames {
 }
 
 impl DeletedNames {
-    fn earlier(&mut self, rows: &dyn RowsMut) -> Result<&Earlier, StoreError> {
-        let earlier = self.earlier.take().map_or_else(|| Earlier::read(rows), Ok)?;
+    fn earlier(&mut self, rows: &dyn RowsMut) -> Result<&StoredDeletions, StoreError> {
+        let earlier = self.earlier.take().map_or_else(|| StoredDeletions::read(rows), Ok)?;
         Ok(self.earlier.insert(earlier))
     }
 

@@ -6,13 +6,13 @@
 use bytes::Bytes;
 
 /// What the memtables had for a row: nothing, a tombstone or a value.
-pub(in crate::store) type Earlier = Option<Option<Bytes>>;
+pub(in crate::store) type ReplacedValue = Option<Option<Bytes>>;
 
 struct Reader {
     number: u64,
     /// The end of the last memtable that was frozen when the reader began.
     frozen_end: u64,
-    rows: foldhash::HashMap<Box<[u8]>, Earlier>,
+    rows: foldhash::HashMap<Box<[u8]>, ReplacedValue>,
 }
 
 #[derive(Default)]
@@ -59,7 +59,7 @@ impl History {
     }
 
     /// Records a row that is about to change.
-    pub fn record(&mut self, row: &[u8], earlier: impl FnOnce() -> Earlier) {
+    pub fn record(&mut self, row: &[u8], earlier: impl FnOnce() -> ReplacedValue) {
         if let Some(newest) =
             self.readers.last_mut().filter(|newest| !newest.rows.contains_key(row))
         {
@@ -68,7 +68,7 @@ impl History {
     }
 
     /// Returns what a reader sees of a row, if that has changed since the reader began.
-    pub fn earlier(&self, number: u64, row: &[u8]) -> Option<Earlier> {
+    pub fn earlier(&self, number: u64, row: &[u8]) -> Option<ReplacedValue> {
         self.readers[self.position(number)..]
             .iter()
             .find_map(|reader| reader.rows.get(row))
