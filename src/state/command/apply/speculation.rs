@@ -22,9 +22,7 @@ use crate::keyspace::{EntryEffects, Keyspace, Quota, Victims};
 use crate::lua::name_of;
 use crate::store::{RowList, RowsMut, StoreError};
 
-/// The memory that Lua gets beside an item's quota.
-const LUA_BYTES: u64 = 4 << 20;
-/// The largest Lua state that each of the many threads keeps between speculations.
+/// The largest Lua state that each of the many threads keeps. A script gets its item's quota beside that.
 const KEPT_LUA_BYTES_MAX: usize = 1 << 20;
 /// So many of the keys that a transaction or a script names are loaded together.
 const EXPECTED_KEYS_MAX: usize = 4096;
@@ -125,7 +123,7 @@ pub fn speculate(
             keyspace.put_script_slot(*slot, &name_of(script), script);
         }
         let mut limits = keyspace.script_limits()?;
-        limits.memory_bytes = limits.memory_bytes.min(LUA_BYTES + quota.bytes);
+        limits.memory_bytes = limits.memory_bytes.min(KEPT_LUA_BYTES_MAX as u64 + quota.bytes);
         keyspace.set_script_limits(limits);
         let observer = Observer { on_script: &|_| (), progress: &Progress::default() };
         let mut applying = Applying::new(keyspace, mode, &USERS, observer, batch.stamp_us);
