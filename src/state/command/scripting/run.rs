@@ -275,3 +275,6 @@ fn run_read_only_from_log(context: &ReadContext, meter: &Meter, job: &Job) -> Ou
         Err((stop, _)) => Err(exceeded(stop, limits)),
     }
 }
+
+#[cfg(test)]
+mod tests;
