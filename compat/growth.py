@@ -151,6 +151,11 @@ def from_hardened_redis(site: Site) -> None:
     replies(machine, f"{cli} set greeting hello", "OK")
     at(site.desk, site.init.replace("--bundles", "--bundles --user admin --data-dir /var/volume/data"))
 
+    machine.shell("mkdir /var/lib/redis/arakoon-node.copied")
+    output = at(site.desk, f"! {site.install.splitlines()[0]}")
+    expect("needs that name" in output, f"the operator's own copy is not reported: {output}")
+    machine.shell("rmdir /var/lib/redis/arakoon-node.copied")
+
     # The first attempt leaves half a copy. The second fails after the original is gone.
     for fault, error in [('rm -r "$3/log"; exit 1', "cp has failed"), ("touch /var/volume/data/n1", "cannot rename")]:
         machine.write("/usr/local/bin/cp", f'#!/bin/sh\n/bin/cp "$@"; {fault}\n', "755")

@@ -199,6 +199,11 @@ fn plan_move(dir: &Path, target: &Path) -> anyhow::Result<bool> {
         "{to} exists, but {from} must take its place; move it away"
     );
     ensure!(
+        copied(dir).symlink_metadata().is_err(),
+        "{} exists, but the move needs that name; rename it",
+        copied(dir).display()
+    );
+    ensure!(
         !target.starts_with(dir),
         "{to} is inside {from}; choose another --data-dir for `init`"
     );
