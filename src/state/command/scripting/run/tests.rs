@@ -19,9 +19,10 @@ fn a_speculation_keeps_only_a_small_lua_state() {
     let mode = Mode::read(&rows, Replies::Wanted).expect("reads");
     apply_batch(1, &seal(1, 0, 1, &[items]), &mut rows, mode, Options::default()).expect("applies");
     rows.commit(1);
-    for (length, is_kept) in [("10", true), ("1500000", false)] {
-        let (script, mut items) = ("return #string.rep('x', ARGV[1])", BytesMut::new());
-        encode_command(&mut items, 0, &["EVAL", script, "0", length].map(Bytes::from));
+    for (count, is_kept) in [("1", true), ("700", false)] {
+        let script = "local t, x = {}, ('x'):rep(10000) for i = 1, ARGV[1] do t[i] = i .. x end";
+        let mut items = BytesMut::new();
+        encode_command(&mut items, 0, &["EVAL", script, "0", count].map(Bytes::from));
         let batch = Batch::unsealed(2, items.freeze(), 1);
         let (task, quota) =
             (&mut Task::all_of(batch.clone())[0], Quota { steps: 1 << 20, bytes: 32 << 20 });
