@@ -114,6 +114,18 @@ impl RedisFiles {
         names.iter().filter_map(|name| Fingerprint::of(&self.dir, name).transpose()).collect()
     }
 
+    fn manifest(&self) -> PathBuf {
+        Path::new(&self.append_dir).join(format!("{}.manifest", self.append_file))
+    }
+
+    fn record_names(&self, record: &mut Record) {
+        record.append_file = self.is_append_only.then(|| self.append_file.clone());
+        record.configured_names = vec![PathBuf::from(&self.dump)];
+        if self.is_append_only {
+            record.configured_names.extend([self.manifest(), PathBuf::from(&self.append_file)]);
+        }
+    }
+
     pub(super) fn is_append_name(&self, name: &Path) -> bool {
         let name = name.strip_prefix(&self.append_dir).unwrap_or(name);
         format!("{}.", name.display()).starts_with(&format!("{}.", self.append_file))
@@ -126,8 +138,7 @@ impl RedisFiles {
     /// Returns the file that Redis would load, or the RDB file if there is no append-only file.
     pub fn source(&self) -> anyhow::Result<Option<PathBuf>> {
         let found = if self.is_append_only { self.append_only_files()? } else { Vec::new() };
-        let manifest = Path::new(&self.append_dir).join(format!("{}.manifest", self.append_file));
-        let single = PathBuf::from(&self.append_file);
+        let (manifest, single) = (self.manifest(), PathBuf::from(&self.append_file));
         match [&manifest, &single].into_iter().find(|name| found.contains(name)) {
             Some(name) => Ok(Some(self.dir.join(name))),
             None if found.is_empty() => Ok(self.existing_dump()),
@@ -149,7 +160,7 @@ impl RedisFiles {
         record.written.retain(|file| !(is_forced && found.contains(file)));
         let unknown: Vec<_> = found.iter().filter(|file| !record.knows(file)).cloned().collect();
         record.originals.extend(unknown);
-        record.append_file = self.is_append_only.then(|| self.append_file.clone());
+        self.record_names(&mut record);
         record.stamp_all(&self.dir, node_dir);
         let written = if record == old { Ok(()) } else { record.write(node_dir) };
         // A node must start on a full disk, so that clients can delete data.
@@ -383,26 +394,29 @@ impl RedisFiles {
         fs::rename(new, dir.join(&self.dump))?;
         sync(dir)?;
         record.remove_outdated(dir, &names)?;
-        let append_file = self.is_append_only.then(|| self.append_file.clone());
-        let mut record = Record { written, append_file, index, ..Record::default() };
+        let mut record = Record { written, index, ..Record::default() };
+        self.record_names(&mut record);
         record.stamp_all(dir, &node_dir);
         record.write(&node_dir)?;
         Ok(Generations::advance(&node_dir, false)?)
     }
 }
 
-/// Returns a file of Redis that another program has written beside the stopped node in `node_dir`. Without
-/// Redis' config, only the recorded and the default names are known.
+/// Returns a file of Redis that another program has written beside the stopped node in `node_dir`.
 pub fn foreign_file(node_dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     if !node_dir.join(RECORD).exists() || node_dir.join(KEEP_MARKER).exists() {
         return Ok(None);
     }
     let (dir, record) = (node_dir.with_file_name(""), Record::read(node_dir)?);
     let mut names: BTreeSet<PathBuf> = record.all().map(|file| file.name.clone()).collect();
-    names.extend(node_dir.ends_with("arakoon-node").then(|| "dump.rdb".into()));
-    names.extend(
-        record.append_file.iter().map(|name| format!("appendonlydir/{name}.manifest").into()),
-    );
+    names.extend(record.configured_names.iter().cloned());
+    // A rollback to 0.6.0 drops the configured names, so Redis' defaults stand in for them.
+    if record.configured_names.is_empty() {
+        names.extend(node_dir.ends_with("arakoon-node").then(|| "dump.rdb".into()));
+        names.extend(
+            record.append_file.iter().map(|name| format!("appendonlydir/{name}.manifest").into()),
+        );
+    }
     for name in names {
         if Fingerprint::of(&dir, &name)?.is_some_and(|file| !record.knows(&file)) {
             return Ok(Some(dir.join(name)));
@@ -456,4 +470,53 @@ fn remove_if_present(path: &Path) -> io::Result<()> {
 
 fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn assert_found_once_written(node_dir: &Path, name: &str) {
+        assert_eq!(foreign_file(node_dir).unwrap(), None);
+        let path = node_dir.with_file_name("").join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, "later writes").unwrap();
+        assert_eq!(foreign_file(node_dir).unwrap(), Some(path));
+    }
+
+    #[test]
+    fn a_foreign_file_is_found_under_each_configured_name() {
+        for name in ["own.rdb", "own.aof", "parts/own.aof.manifest"] {
+            for has_saved in [false, true] {
+                let dir = tempfile::tempdir().unwrap();
+                let files = RedisFiles {
+                    dir: dir.path().into(),
+                    dump: "own.rdb".into(),
+                    append_dir: "parts".into(),
+                    append_file: "own.aof".into(),
+                    is_append_only: true,
+                    mode: 0o600,
+                };
+                let node_dir = files.node_dir();
+                fs::create_dir(&node_dir).unwrap();
+                files.accept(&node_dir, &[]).unwrap();
+                if has_saved {
+                    files.replace(1, |_| Ok(())).unwrap();
+                }
+                assert_found_once_written(&node_dir, name);
+            }
+        }
+    }
+
+    #[test]
+    fn the_default_names_apply_to_a_record_of_0_6_0() {
+        for name in ["dump.rdb", "appendonlydir/own.aof.manifest"] {
+            let dir = tempfile::tempdir().unwrap();
+            let node_dir = dir.path().join("arakoon-node");
+            fs::create_dir(&node_dir).unwrap();
+            let record = r#"{"originals":[],"written":[],"append_file":"own.aof"}"#;
+            fs::write(node_dir.join(RECORD), record).unwrap();
+            assert_found_once_written(&node_dir, name);
+        }
+    }
 }

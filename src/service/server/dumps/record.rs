@@ -115,6 +115,8 @@ pub(super) struct Record {
     pub append_file: Option<String>,
     /// Those of the files above that exist.
     pub stamps: BTreeMap<PathBuf, Stamp>,
+    /// The files that a Redis with the node's directives would load, whether or not they exist.
+    pub configured_names: Vec<PathBuf>,
     /// The stamp of [`LOCK`].
     pub lock: Option<Stamp>,
     /// The log index that the last written file includes.
