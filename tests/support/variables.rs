@@ -19,7 +19,7 @@ pub fn check_variables() {
 fn is_unknown(name: &str) -> bool {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
     // A comment has the name bare or in backticks.
-    let in_code = format!(r#"(["'${{]|export ){name}\b"#);
+    let in_code = format!(r#"(["'${{]|export |=){name}\b"#);
     let search =
         Command::new("grep").args(["-rqIE", &in_code]).args(READERS).current_dir(root).status();
     // Any other result means that the sources are not here.
@@ -56,4 +56,6 @@ fn only_a_variable_that_no_code_names_is_unknown() {
     // This comment does not make `ARAKOON_SEEDS_OF_NOTHING` known.
     let misspelled = ["ARAKOON", "SEEDS", "OF", "NOTHING"].join("_");
     assert_eq!([is_unknown("ARAKOON_SEEDS"), is_unknown(&misspelled)], [false, true]);
+    // Only `.ci/find-server` names this one, as the value of an assignment.
+    assert!(!is_unknown(&["ARAKOON", "KVROCKS"].join("_")));
 }
