@@ -402,6 +402,10 @@ pub enum Bug {
     RepliesOvertakeMessages,
     /// A replica drops the messages of an entry unless the latest announcement names it.
     UnannouncedMessagesDropped,
+    /// A replica confirms subscriptions and notifies subscribers before the master has applied their entry.
+    SubscriberAheadOfMaster,
+    /// A replica takes a late announcement for a lost one, without asking the master.
+    OverdueEntryNotConfirmed,
     /// A function library stays loaded although a call has changed its variables.
     ChangedLibraryKept,
     /// The total of a query includes the deleted texts whose words are still stored.

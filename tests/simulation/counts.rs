@@ -9,7 +9,8 @@ mod history;
 use std::time::Duration;
 
 use arakoon_service::server::events::BrokerTimes;
-use arakoon_state::keyspace::subscribers::Table;
+use arakoon_state::command::scopes::of_channel;
+use arakoon_state::keyspace::subscribers::{Kind, Table};
 use resp::Reply;
 
 use self::history::{Action, Call, CountHistory, Subscription};
@@ -33,6 +34,8 @@ const TRANSACTIONS_FROM: u64 = 100;
 const SCOPES_FROM: u64 = 1_000;
 /// The length of those pauses, and of the times between them.
 const PAUSE_US: u64 = 600_000;
+/// A slow master's store hangs for longer than a replica waits for an announcement.
+const HANG_US: u64 = 700_000;
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
@@ -60,6 +63,15 @@ pub fn plan_with_transactions(seed: u64) -> Plan {
 /// Like [`plan`], for the runs in which scopes begin and end.
 pub fn plan_with_scopes(seed: u64) -> Plan {
     plan(SCOPES_FROM + seed)
+}
+
+/// Like [`plan`], for the runs whose only fault is that the master's store hangs now and then.
+pub fn plan_with_slow_master(seed: u64) -> Plan {
+    Plan { lease_us: 1_000_000, replica_readers: 0, ..plan(seed) }.only(&[])
+}
+
+fn has_slow_master(plan: &Plan) -> bool {
+    plan.rates.is_empty()
 }
 
 fn ends_scopes(plan: &Plan) -> bool {
@@ -176,6 +188,27 @@ fn is_table_empty(world: &World) -> bool {
             && it.patterns.is_empty()
             && it.groups.values().all(|it| it.rows == 0)
     })
+}
+
+/// Checks that a read on the master would include a change that has just been confirmed.
+fn check_count_on_master(world: &mut World, changed: &Subscription) {
+    let (prefix, channel) = (prefix_of(changed.channel), format!("c{}.", changed.channel));
+    let scope = of_channel(prefix == "S", channel.as_bytes());
+    let name = match prefix {
+        "P" => (Kind::Pattern, format!("{channel}*").into()),
+        _ => (scope.kind, channel.into()),
+    };
+    let master = world.master().and_then(|it| world.machines[it].process.as_ref());
+    let count = master.and_then(|process| {
+        let view = process.store.read();
+        Table(&view).summary().ok()?.filter(|summary| summary.counts(&scope))?;
+        Table(&view).count(&name).ok()
+    });
+    let Some(count) = count else { return };
+    world.tally("count read");
+    if count != u64::from(changed.unsubscribe.is_none()) {
+        world.violate("counts", format!("the master counts {count} after {changed:?}"));
+    }
 }
 
 impl CountsTest {
@@ -313,6 +346,15 @@ impl CountsTest {
             }
             subscriber.link.send(world, &requests, TIMEOUT_US);
             subscriber.sent_us = now_us;
+            if has_slow_master(&world.plan)
+                && slot % 2 == 1
+                && let Some(master) = world.master()
+            {
+                let until_us = &mut world.machines[master].store_hangs_until_us;
+                if !world.healed && now_us > *until_us + HANG_US {
+                    *until_us = now_us + HANG_US;
+                }
+            }
         }
         Some(subscriber)
     }
@@ -340,6 +382,9 @@ impl CountsTest {
             } else {
                 latest.unsubscribe.as_mut().unwrap_or(&mut latest.subscribe).1 = Some(world.now_us);
                 world.tally("subscription changed");
+                if has_slow_master(&world.plan) {
+                    check_count_on_master(world, latest);
+                }
             }
         }
         let is_open = world.connections[link.connection].open;
@@ -373,4 +418,10 @@ fn counts_stay_exact_while_scopes_begin_and_end_and_changes_share_entries() {
     let Some(counts) = run_seeds(4, plan_with_scopes) else { return };
     let closed = counts.get("subscriber closed").copied().unwrap_or(0);
     assert!(10 * closed < counts["subscription changed"], "{counts:?}");
+}
+
+#[test]
+fn a_replica_confirms_no_change_that_a_slow_master_does_not_count_yet() {
+    let Some(counts) = run_seeds(2, plan_with_slow_master) else { return };
+    assert!(counts["count read"] > 10, "{counts:?}");
 }

@@ -145,6 +145,8 @@ pub const BUGS: &[Bug] = &[
     Bug::EndedScopeKeepsRows,
     Bug::RepliesOvertakeMessages,
     Bug::UnannouncedMessagesDropped,
+    Bug::SubscriberAheadOfMaster,
+    Bug::OverdueEntryNotConfirmed,
     Bug::ChangedLibraryKept,
     Bug::DeletedTextsCounted,
     Bug::BackdatedEntryNotScheduled,
@@ -457,6 +459,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::UnsubscribedBeforeLog
         | Bug::ReturningSubscriberNotCounted
         | Bug::UnannouncedMessagesDropped => crate::counts::plan(seed),
+        Bug::SubscriberAheadOfMaster | Bug::OverdueEntryNotConfirmed => {
+            crate::counts::plan_with_slow_master(seed)
+        }
         Bug::LoggedChangeIgnored => crate::counts::plan_with_transactions(seed),
         Bug::OlderSubscriptionNotReported
         | Bug::EndedScopeKeepsRows

@@ -28,7 +28,8 @@ pub enum NodeEvent {
     /// An entry has been applied. An index is left out if a snapshot has covered it, or if the node
     /// cannot vouch for its effects.
     Published(Publication),
-    /// This node has proposed the entry of the next [`NodeEvent::Published`] under this ballot.
+    /// The entry of the next [`NodeEvent::Published`] has this ballot. That is left out if no client waits
+    /// for the entry, and it publishes nothing.
     #[doc(hidden)]
     ProposedUnder(Ballot),
     /// The leader has logged these scripts repeatedly.

@@ -185,11 +185,11 @@ pub enum PeerMessage {
         /// The database and the XXH3 of each key, and its number of uses.
         keys: Vec<((u8, u64), u8)>,
     },
-    /// From the master: it has applied this entry, whose pub/sub messages are the next ones for the
+    /// From the master: it has applied this entry, whose messages and other effects are next for the
     /// receiver's subscribers. The receiver's consensus loop gets it too, and so learns that the entry is
     /// chosen. It needs cluster version 5.
     PublishLogged {
-        /// The ballot under which the sender has proposed the entry.
+        /// The ballot of the entry.
         ballot: paxos::Ballot,
         /// The index of the entry.
         index: paxos::Index,

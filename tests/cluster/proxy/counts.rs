@@ -52,6 +52,74 @@ fn subscribers_of_replicas_and_proxies_are_counted_at_once_and_through_a_failove
 }
 
 #[test]
+fn a_read_on_the_master_includes_what_a_subscriber_of_a_replica_has_seen() {
+    let cluster = Cluster::start_with("lease = \"5s\"\nnotify_keyspace_events = \"KA\"");
+    let (master, replica) = (cluster.address(cluster.master()), cluster.address(cluster.replica()));
+    let [mut reader, mut listener, mut subscriber] = [master, replica, replica].map(connect);
+    let count = "MULTI; PUBSUB NUMSUB news; EXEC";
+    ask(&mut reader, count);
+    ask(&mut listener, "SUBSCRIBE __keyspace@0__:n");
+    std::thread::scope(|scope| {
+        // These keep the master's apply thread behind its log.
+        for _ in 0..3 {
+            scope.spawn(|| {
+                let script = "redis.call('incr', 'n') for i = 1, 1e6 do end";
+                let mut writer = connect(master);
+                for _ in 0..60 {
+                    writer.call(&["EVAL", script, "0"]).expect("the connection stays open");
+                }
+            });
+        }
+        scope.spawn(|| {
+            let mut reader = connect(master);
+            for notified in 1..=180 {
+                next(&mut listener);
+                let read = ask(&mut reader, "GET n").trim_matches('"').parse().unwrap_or(0);
+                assert!(read >= notified, "{read} follows notification {notified}");
+            }
+        });
+        for (change, expected) in [("SUBSCRIBE", ":1]]"), ("UNSUBSCRIBE", ":0]]")].repeat(30) {
+            ask(&mut subscriber, &format!("{change} news"));
+            let replies = ask(&mut reader, count);
+            assert!(replies.ends_with(expected), "{replies} follows {change}");
+        }
+    });
+}
+
+#[test]
+fn an_expiry_reaches_the_subscribers_of_a_replica_before_its_entry_is_overdue() {
+    let cluster = Cluster::start_with("lease = \"5s\"\nnotify_keyspace_events = \"Kx\"");
+    let nodes = [cluster.master(), cluster.replica()];
+    let [mut on_master, mut on_replica] = nodes.map(|node| connect(cluster.address(node)));
+    for subscriber in [&mut on_master, &mut on_replica] {
+        ask(subscriber, "SUBSCRIBE __keyspace@0__:k");
+    }
+    let delays = [(); 10].map(|()| {
+        ask(&mut connect(cluster.address(nodes[0])), "SET k 1 PX 20");
+        let (event, began) = (next(&mut on_master), Instant::now());
+        assert_eq!(next(&mut on_replica), event);
+        began.elapsed()
+    });
+    assert!(delays.iter().any(|delay| *delay < Duration::from_millis(150)), "{delays:?}");
+}
+
+#[test]
+fn a_replica_delivers_an_entry_that_the_master_never_announces() {
+    let mut cluster = Cluster::start_with("lease = \"5s\"");
+    let replica = cluster.replica();
+    cluster.stop(replica);
+    cluster.set_settings("lease = \"5s\"\nnotify_keyspace_events = \"KA\"");
+    cluster.start_node(replica);
+    cluster.wait_until_caught_up(replica);
+    let mut subscriber = connect(cluster.address(replica));
+    ask(&mut subscriber, "SUBSCRIBE __keyspace@0__:k");
+    for _ in 0..2 {
+        assert_eq!(ask(&mut connect(cluster.address(cluster.master())), "SET k 1"), "+OK");
+        assert_eq!(next(&mut subscriber), r#"["message", "__keyspace@0__:k", "set"]"#);
+    }
+}
+
+#[test]
 fn subscriptions_cost_no_entry_before_a_count_and_other_channels_none_afterwards() {
     const CHANNELS: usize = 2_500;
     let cluster = Cluster::single_node();

@@ -320,7 +320,7 @@ impl Applier {
             }
             let needs_counts = wanted == Replies::Wanted
                 && effects.published.iter().any(|it| matches!(it, Published::Message(_)));
-            if wanted == Replies::Wanted {
+            if wanted == Replies::Wanted || !effects.published.is_empty() {
                 self.emit(NodeEvent::ProposedUnder(entry.ballot));
             }
             if let Some(overhead) = &mut overhead {

@@ -219,7 +219,7 @@ impl Driver {
             requests.truncate(UNSENT_MAX);
             self.replica_reads.requests = std::mem::take(&mut requests);
         }
-        for (from, id) in requests {
+        for (from, mut id) in requests {
             let read_index = ReadIndex {
                 index: self.replica.chosen(),
                 stamp_ms: match environment.peer_version(from).unwrap_or(self.cluster_version()) {
@@ -232,11 +232,9 @@ impl Driver {
                 environment.send(from, PeerMessage::ReadIndexReply { id, granted: None });
                 // The index is not enough for a linearizable read, because replicas may be ahead of
                 // this node. It goes under the complement of the id, which only a barrier accepts.
-                if may_reply {
-                    let granted = Some((self.replica.state().promised, read_index));
-                    environment.send(from, PeerMessage::ReadIndexReply { id: !id, granted });
-                }
-            } else if may_reply && self.replica_reads.unsent.len() < UNSENT_MAX {
+                id = !id;
+            }
+            if may_reply && self.replica_reads.unsent.len() < UNSENT_MAX {
                 self.replica_reads.unsent.push_back((from, id, read_index));
             }
         }

@@ -254,7 +254,7 @@ impl Broker {
         self.sequence.add_direct(messages).into_iter().chain(elsewhere).sum()
     }
 
-    /// Records the ballot of this node's entry that [`Broker::publish_applied`] gets next.
+    /// Records the ballot of the entry that [`Broker::publish_applied`] gets next.
     pub(in crate::server) fn note_ballot(&self, ballot: Ballot) {
         self.incoming.lock().ballot = Some(ballot);
     }
@@ -270,7 +270,7 @@ impl Broker {
         let (links, index) = (&self.links, publication.index);
         let sends = publication.is_proposer && messages_in(&publication.items).next().is_some();
         let mut outgoing = sends.then(|| self.outgoing.lock());
-        let changed_table = self.with_incoming(|incoming, local| {
+        let announcement = self.with_incoming(|incoming, local| {
             let (ballot, version) = (incoming.ballot.take(), incoming.read_version(links));
             if let Some(outgoing) = &mut outgoing {
                 outgoing.version = outgoing.version.max(version);
@@ -286,14 +286,15 @@ impl Broker {
             if publication.is_proposer {
                 incoming.registrar.note_needed(&used);
             }
-            let has_changed = incoming.add_entry(local, publication);
+            // An entry that only expires keys has no proposer, because no client waits for it.
+            let leads = publication.is_proposer || links.leads();
+            let has_other_effects = incoming.add_entry(local, publication, leads);
             let is_for_all = |table: &Summary| table.scopes != incoming.registrar.scopes();
             ballot
-                .filter(|_| has_changed)
+                .filter(|_| leads && has_other_effects)
                 .map(|ballot| (ballot, incoming.summary.as_ref().is_some_and(is_for_all)))
         });
-        // A subscription on a replica would otherwise wait for the next heartbeat.
-        if let Some((ballot, is_for_all)) = changed_table {
+        if let Some((ballot, is_for_all)) = announcement {
             let mut outgoing = outgoing.unwrap_or_else(|| self.outgoing.lock());
             outgoing.announce(links, ballot, index, is_for_all);
         }

@@ -1,8 +1,9 @@
 //! Merges this node's applied entries and the master's unlogged messages in the master's order.
 //!
-//! The master announces the index of each entry with messages among its unlogged ones. Those wait for the
-//! entries that were announced before them, and an entry waits for its announcement. An announcement only
-//! orders: an entry is also delivered after a later one, or after a short time without any.
+//! Once the master has applied an entry that concerns subscribers, it announces the index among its unlogged
+//! messages. Those wait for the entries that were announced before them. An entry waits for its announcement
+//! or a later one, so a subscriber sees nothing that a read on the master would still miss. Without any, the
+//! entry soon becomes overdue, and `incoming.rs` releases it.
 
 use std::collections::VecDeque;
 
@@ -12,12 +13,14 @@ use crate::node::Publication;
 use crate::paxos::NodeId;
 use crate::planted::{Bug, plants};
 
-/// The checks are at least this far apart. An entry waits for its announcement until the second one.
+/// The checks are at least this far apart. An entry is overdue from the second one on.
 const CHECK_EVERY_US: u64 = 200_000;
 /// The queue is stuck if it lacks an announced entry, and this node applies nothing for this many checks.
 const STALLED_CHECKS_MAX: u32 = 50;
 /// It is also stuck if this much waits for an entry.
 const BYTES_MAX: usize = 256 << 20;
+/// No more overdue entries wait. A master stops proposing before it has so many left to apply.
+const OVERDUE_MAX: u64 = 2048;
 
 /// Messages that the master has sent together.
 pub(super) struct Batch {
@@ -32,6 +35,8 @@ pub(super) struct Entry {
     pub publication: Publication,
     /// Whether it has messages that all nodes take from their logs.
     pub is_from_log: bool,
+    /// Whether the master announces it.
+    pub expects_announcement: bool,
     /// The subscription table's summary, if the entry has changed it.
     pub summary: Option<Summary>,
 }
@@ -54,6 +59,8 @@ pub(super) struct Forwarded {
     announced: u64,
     /// The entries up to this index need no announcement.
     released: u64,
+    /// The entries up to this index have waited from one check to the next.
+    overdue: u64,
     /// The messages up to this index are older than all subscriptions of this node.
     unwanted: u64,
     /// The time of the previous check, and the value of `applied` then.
@@ -91,14 +98,24 @@ impl Forwarded {
 
     /// Lets the applied entries pass without their announcements.
     pub fn release_entries(&mut self) {
-        self.released = self.applied;
+        self.release_up_to(self.applied);
+    }
+
+    pub fn release_up_to(&mut self, index: u64) {
+        self.released = self.released.max(index);
+    }
+
+    /// Returns the index up to which announcements may have been lost, if such an entry waits.
+    pub fn overdue(&self) -> Option<u64> {
+        (self.entries.front()?.publication.index <= self.overdue).then_some(self.overdue)
     }
 
     /// Does the periodic work. It counts checks instead of time, so a pause of this process is no stall.
     pub fn check(&mut self, now_us: u64) {
         let (checked_us, applied) = self.checked;
         if now_us >= checked_us + CHECK_EVERY_US {
-            (self.checked, self.released) = ((now_us, self.applied), self.released.max(applied));
+            (self.checked, self.overdue) = ((now_us, self.applied), applied);
+            self.release_up_to(applied.saturating_sub(OVERDUE_MAX));
             let is_stalled = applied == self.applied && applied < self.announced;
             self.stalled_checks =
                 if is_stalled { self.stalled_checks.saturating_add(1) } else { 0 };
@@ -123,8 +140,9 @@ impl Forwarded {
             return Some(Ready::Batch(batch));
         }
         let is_due = next <= self.announced.max(self.released);
-        let mut entry =
-            self.entries.pop_front_if(|it| is_due || !it.is_from_log || !has_subscribers())?;
+        let mut entry = self
+            .entries
+            .pop_front_if(|it| is_due || !it.expects_announcement || !has_subscribers())?;
         let is_dropped = plants(Bug::UnannouncedMessagesDropped) && next != self.announced;
         entry.is_from_log &= next > self.unwanted && !is_dropped;
         Some(Ready::Entry(entry))
@@ -138,7 +156,12 @@ mod tests {
     fn apply(queue: &mut Forwarded, index: u64) {
         let publication =
             Publication { index, items: Vec::new(), is_proposer: false, is_replayed: false };
-        queue.add_entry(Entry { publication, is_from_log: true, summary: None });
+        queue.add_entry(Entry {
+            publication,
+            is_from_log: true,
+            expects_announcement: true,
+            summary: None,
+        });
     }
 
     fn send(queue: &mut Forwarded, number: u64) {
@@ -165,8 +188,20 @@ mod tests {
         assert_eq!(delivered(queue), [1]);
         (2..=4).for_each(|index| apply(queue, index));
         assert_eq!(delivered(queue), [2, 90, 3]);
-        (1..=2).for_each(|check| queue.check(check * CHECK_EVERY_US));
+        for (check, overdue) in [(1, None), (2, Some(4))] {
+            queue.check(check * CHECK_EVERY_US);
+            assert_eq!(queue.overdue(), overdue);
+        }
+        queue.release_up_to(4);
         assert_eq!(delivered(queue), [4], "a lost announcement loses no message");
+    }
+
+    #[test]
+    fn the_number_of_overdue_entries_is_bounded() {
+        let queue = &mut Forwarded::default();
+        (1..=OVERDUE_MAX + 2).for_each(|index| apply(queue, index));
+        (1..=2).for_each(|check| queue.check(check * CHECK_EVERY_US));
+        assert_eq!(delivered(queue), [1, 2]);
     }
 
     #[test]

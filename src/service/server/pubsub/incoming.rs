@@ -13,19 +13,22 @@ use super::links::Links;
 use super::registrar::{BrokerTimes, Local, Registrar};
 use super::subscriptions::Audience;
 use crate::keyspace::subscribers::Summary;
-use crate::keyspace::{ChannelMessage, ClusterRecord, Published, V6};
-use crate::node::{PeerMessage, Publication};
+use crate::keyspace::{ChannelMessage, ClusterRecord, Published, V6, V7};
+use crate::node::{PeerMessage, Publication, ReadBarrier};
 use crate::paxos::{Ballot, NodeId};
+use crate::planted::{Bug, plants};
 
 #[derive(Default)]
 pub(super) struct Incoming {
     pub registrar: Registrar,
     pub interest: Interest,
-    /// The ballot of the next entry, if this node has proposed it.
+    /// The ballot of the next entry, if a master may have to announce it.
     pub ballot: Option<Ballot>,
     reporter: Reporter,
     forwarded: Forwarded,
-    /// The cluster version, up to 6, and the subscription table's summary after the last applied entry.
+    /// An overdue index, and a barrier that was created after this node had applied it.
+    barrier: Option<(u64, ReadBarrier)>,
+    /// The cluster version, up to 7, and the subscription table's summary after the last applied entry.
     version: u16,
     pub summary: Option<Summary>,
 }
@@ -33,6 +36,11 @@ pub(super) struct Incoming {
 fn from_parts(messages: Vec<(bool, Bytes, Bytes)>) -> Vec<ChannelMessage> {
     let join = |(sharded, channel, payload)| ChannelMessage { sharded, channel, payload };
     messages.into_iter().map(join).collect()
+}
+
+/// Returns whether a client of this node subscribes, or waits for the log in order to do so.
+fn has_subscribers(registrar: &Registrar, local: Local) -> bool {
+    registrar.has_subscribers() || local.subscriptions().awaits_clients()
 }
 
 impl Incoming {
@@ -50,7 +58,7 @@ impl Incoming {
     /// Returns the store's cluster version. All nodes must agree on it for each entry, because it decides
     /// the route of that entry's messages.
     pub fn read_version(&mut self, links: &Links) -> u16 {
-        if self.version < V6 {
+        if self.version < V7 {
             let stored = links.read(|table| ClusterRecord::read_version(table.0));
             self.version = stored.unwrap_or(self.version);
         }
@@ -87,21 +95,24 @@ impl Incoming {
         }
     }
 
-    /// Queues what the last applied entry has published. Returns whether it has changed the table.
-    pub fn add_entry(&mut self, local: Local, publication: Publication) -> bool {
+    /// Queues what the last applied entry has published. Returns whether it needs an announcement
+    /// apart from that of its messages, for a change of the table or for keyspace notifications.
+    pub fn add_entry(&mut self, local: Local, publication: Publication, leads: bool) -> bool {
         if local.links.node.get().is_some() && publication.index > self.forwarded.applied + 1 {
             self.close_subscribers(local, "has passed over some entries");
         }
         let (summary, items) = (self.read_summary(local), &publication.items);
         let is_from_log =
             messages_in(items).next().is_some() && !legacy::sends_content(self.version, items);
-        let (has_changed, leads) =
-            (summary.is_some(), publication.is_proposer || self.registrar.leads());
-        self.forwarded.add_entry(Entry { publication, is_from_log, summary });
+        let has_other_effects =
+            summary.is_some() || self.version >= V7 && !is_from_log && !items.is_empty();
+        let expects_announcement =
+            is_from_log || has_other_effects && !plants(Bug::SubscriberAheadOfMaster);
+        self.forwarded.add_entry(Entry { publication, is_from_log, expects_announcement, summary });
         if leads {
             self.forwarded.release_entries();
         }
-        has_changed
+        has_other_effects
     }
 
     /// Delivers the applied entries without waiting for their announcements.
@@ -111,10 +122,10 @@ impl Incoming {
     }
 
     pub fn deliver_ready(&mut self, local: Local) {
-        while let Some(ready) = self.forwarded.pop(|| local.subscriptions().awaits_clients()) {
+        while let Some(ready) = self.forwarded.pop(|| has_subscribers(&self.registrar, local)) {
             match ready {
                 Ready::Batch(batch) => deliver_batch(local, batch),
-                Ready::Entry(Entry { publication, is_from_log, summary }) => {
+                Ready::Entry(Entry { publication, is_from_log, summary, .. }) => {
                     if !local.sequence.pass(&publication) {
                         let switches = self.registrar.observe_changes(local, &publication.items);
                         local.sequence.add_entry(publication, is_from_log, &switches);
@@ -144,6 +155,7 @@ impl Incoming {
     /// Does the periodic work. `master` is the other node that takes this one's reports.
     pub fn tick(&mut self, local: Local, master: Option<NodeId>, now_us: u64) {
         self.forwarded.check(now_us);
+        self.release_overdue(local, master.is_some());
         if self.forwarded.is_stuck() {
             self.close_subscribers(local, "is too far behind the master");
         }
@@ -153,6 +165,24 @@ impl Incoming {
         let is_due = self.reporter.tick(own, master, now_us);
         self.report_counts(local, is_due);
         self.registrar.tick(local, now_us);
+    }
+
+    /// Releases the entries whose announcements are lost. A barrier tells that apart from a slow master,
+    /// which replies only once it has applied them.
+    fn release_overdue(&mut self, local: Local, has_master: bool) {
+        let Some(overdue) = self.forwarded.overdue() else { return };
+        // A node that catches up would keep its whole backlog in memory until the barrier has passed.
+        let node =
+            local.links.node.get().filter(|node| {
+                has_master && node.status().is_some_and(|status| status.has_caught_up)
+            });
+        let Some(node) = node.filter(|_| !plants(Bug::OverdueEntryNotConfirmed)) else {
+            return self.forwarded.release_up_to(overdue);
+        };
+        self.barrier.get_or_insert_with(|| (overdue, node.read_barrier()));
+        if let Some((index, _)) = self.barrier.take_if(|(_, barrier)| barrier.is_passed()) {
+            self.forwarded.release_up_to(index);
+        }
     }
 
     /// Tells the master's census which counts have changed. With `is_due`, it also hears of none.
@@ -175,7 +205,7 @@ impl Incoming {
             PeerMessage::PublishLogged { index, .. } => {
                 self.forwarded.announce(index.0);
                 // The log itself orders the messages and the subscriptions of the table.
-                if !self.registrar.has_subscribers() && !local.subscriptions().awaits_clients() {
+                if !has_subscribers(&self.registrar, local) {
                     self.forwarded.skip_announced();
                 }
             }

@@ -1,7 +1,7 @@
 //! Lets a node without subscribers decline the messages that need no acknowledgement.
 //!
-//! For logged messages that saves only the announcement of their entry (`forwarded.rs`), but each one would
-//! cost the master a system call and wake this node.
+//! For logged messages and notifications that saves only the announcement of their entry (`forwarded.rs`),
+//! but each one would cost the master a system call and wake this node.
 //!
 //! Invariant: a node that has declined confirms no subscription before the master sends to it again, unless
 //! the master does not answer. A master sends to every node about which it is in doubt.

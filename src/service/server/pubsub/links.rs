@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::command::batch;
 use crate::keyspace::subscribers::Table;
-use crate::node::{Handle, PeerMessage};
+use crate::node::{Handle, PeerMessage, Role};
 use crate::paxos::NodeId;
 use crate::server::backend::ClientSubmission;
 use crate::store::StoreError;
@@ -22,6 +22,12 @@ pub(super) struct Links {
 }
 
 impl Links {
+    /// Returns whether this node is the master, or is about to serve as that.
+    pub fn leads(&self) -> bool {
+        let status = self.node.get().and_then(Handle::status);
+        status.is_some_and(|status| matches!(status.role, Role::Master | Role::Leader))
+    }
+
     /// Sends a frame whose loss the receiver can handle. Returns false if the node is unreachable.
     pub fn send_frame(&self, to: NodeId, frame: Bytes) -> bool {
         self.peers.get().is_some_and(|send| send(to, frame))

@@ -2,7 +2,8 @@
 //! ([`crate::keyspace::subscribers`]).
 //!
 //! A subscription that no scope covers changes at once. Any other change goes through the log, and
-//! this node starts or stops the delivery when it has applied that entry. The reply waits until then.
+//! this node starts or stops the delivery when it and the master have applied that entry. The reply waits
+//! until then.
 //!
 //! Invariant: while a scope counts, a connected subscriber gets a logged message of that scope exactly
 //! if the table had its subscription at that point. A subscriber for which that may not hold is closed.
