@@ -286,7 +286,7 @@ impl Broker {
             if publication.is_proposer {
                 incoming.registrar.note_needed(&used);
             }
-            // An entry that only expires keys has no proposer, because no client waits for it.
+            // `is_proposer` is false for an entry that only expires keys, because no client waits for it.
             let leads = publication.is_proposer || links.leads();
             let has_other_effects = incoming.add_entry(local, publication, leads);
             let is_for_all = |table: &Summary| table.scopes != incoming.registrar.scopes();

@@ -19,7 +19,8 @@ const CHECK_EVERY_US: u64 = 200_000;
 const STALLED_CHECKS_MAX: u32 = 50;
 /// It is also stuck if this much waits for an entry.
 const BYTES_MAX: usize = 256 << 20;
-/// No more overdue entries wait. A master stops proposing before it has so many left to apply.
+/// At most this many overdue entries wait. It must exceed the driver's `UNAPPLIED_ENTRIES_MAX`, so that
+/// the master has applied the older ones.
 const OVERDUE_MAX: u64 = 2048;
 
 /// Messages that the master has sent together.

@@ -22,7 +22,7 @@ pub(super) struct Links {
 }
 
 impl Links {
-    /// Returns whether this node is the master, or is about to serve as that.
+    /// Returns whether this node is the master, or is elected but does not serve yet.
     pub fn leads(&self) -> bool {
         let status = self.node.get().and_then(Handle::status);
         status.is_some_and(|status| matches!(status.role, Role::Master | Role::Leader))
