@@ -53,7 +53,7 @@ mod version_gate;
 pub use apply::{Applier, UsersNeeded};
 pub use clock::{StampClock, StampFloor};
 pub use condition::{Condition, DiskSpace};
-pub use driver::{Driver, DriverSetup, ServingSettings, write_timeout_us};
+pub use driver::{Driver, DriverSetup, ServingSettings, UNAPPLIED_ENTRIES_MAX, write_timeout_us};
 pub use environment::{Environment, HandOverRequest, Input};
 pub use event::{AppliedUsers, Callback, EventListener, NodeEvent, Publication};
 pub use eviction::{Demand, Eviction, UsedKeys, take_use_report};

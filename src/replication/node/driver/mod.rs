@@ -78,7 +78,7 @@ const CANDIDATE_BACKLOG_MAX: u64 = 256;
 const SOON_US: u64 = 2_000;
 /// The maximum number of log entries that are proposed but not yet applied. Further writes wait in
 /// the queue.
-const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
+pub const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
 /// How long [`Input::WantVotes`] lasts.
 const VOTES_WANTED_US: u64 = 1_000_000;
 

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 
 use crate::keyspace::ChannelMessage;
 use crate::keyspace::subscribers::Summary;
-use crate::node::Publication;
+use crate::node::{Publication, UNAPPLIED_ENTRIES_MAX};
 use crate::paxos::NodeId;
 use crate::planted::{Bug, plants};
 
@@ -19,9 +19,9 @@ const CHECK_EVERY_US: u64 = 200_000;
 const STALLED_CHECKS_MAX: u32 = 50;
 /// It is also stuck if this much waits for an entry.
 const BYTES_MAX: usize = 256 << 20;
-/// At most this many overdue entries wait. It must exceed the driver's `UNAPPLIED_ENTRIES_MAX`, so that
-/// the master has applied the older ones.
-const OVERDUE_MAX: u64 = 2048;
+/// At most this many overdue entries wait. The master has applied the older ones, because it
+/// proposes no more than `UNAPPLIED_ENTRIES_MAX` ahead.
+const OVERDUE_MAX: u64 = 2 * UNAPPLIED_ENTRIES_MAX;
 
 /// Messages that the master has sent together.
 pub(super) struct Batch {
