@@ -3,27 +3,49 @@
 //!
 //! A pin is a line `FILE NAME TYPE VALUE`. A constant may change either its file or its name.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::iter::zip;
 use std::path::Path;
+
+/// The text of each source file, by its path.
+type Sources = BTreeMap<String, String>;
 
 /// The binary operators, from the lowest precedence to the highest.
 const OPERATORS: [&str; 6] = [" | ", " << ", " + ", " - ", " * ", " / "];
 
-/// Returns the name, type and expression of each integer constant.
+/// Returns the name, type and expression of each constant that is declared on one line.
 fn declarations(source: &str) -> impl Iterator<Item = [&str; 3]> {
     source.lines().filter(|line| !line.trim_start().starts_with("//")).filter_map(|line| {
         let (name, rest) = line.split_once("const ")?.1.split_once(": ")?;
         let (kind, expression) = rest.strip_suffix(';')?.split_once(" = ")?;
-        kind.starts_with(['u', 'i']).then_some([name, kind, expression])
+        Some([name, kind, expression])
     })
 }
 
-/// Computes an expression of literals and of the constants in `source`.
-fn evaluate(text: &str, source: &str) -> Option<i128> {
+/// Returns the expression and file of the constant that `file` calls `path`. Among several with
+/// that name, it takes the one whose file is nearest.
+fn resolve<'s>(path: &str, file: &str, sources: &'s Sources) -> Option<(&'s str, &'s str)> {
+    let name = path.rsplit("::").next()?;
+    let candidates = sources.iter().filter(|(other, _)| name == path || *other != file);
+    let declaration = format!("const {name}: ");
+    let declared = candidates.filter(|(_, source)| source.contains(&declaration)).filter_map(
+        |(other, source)| {
+            let [.., expression] = declarations(source).find(|[declared, ..]| *declared == name)?;
+            Some((expression, other.as_str()))
+        },
+    );
+    declared.max_by_key(|(_, other)| {
+        zip(other.bytes(), file.bytes()).take_while(|(a, b)| a == b).count()
+    })
+}
+
+/// Computes an expression in `file`.
+fn evaluate(text: &str, file: &str, sources: &Sources) -> Option<i128> {
     // A split inside parentheses fails, because its halves are no expressions.
     let split = |(at, operator): (usize, &str)| {
-        let left = evaluate(&text[..at], source)?;
-        let right = evaluate(&text[at + operator.len()..], source)?;
+        let left = evaluate(&text[..at], file, sources)?;
+        let right = evaluate(&text[at + operator.len()..], file, sources)?;
         match operator.trim() {
             "|" => Some(left | right),
             "<<" => left.checked_shl(right.try_into().ok()?),
@@ -37,30 +59,60 @@ fn evaluate(text: &str, source: &str) -> Option<i128> {
     // `*` and `/` have the same precedence, and the rounding makes their order matter.
     let products = splits.partition_point(|(_, sign)| !sign.contains(['*', '/']));
     splits[products..].sort_by_key(|(at, _)| text.len() - at);
-    splits.into_iter().find_map(split).or_else(|| match text.as_bytes() {
-        [b'(', .., b')'] => evaluate(&text[1..text.len() - 1], source),
+    splits.into_iter().find_map(split).or_else(|| evaluate_operand(text, file, sources))
+}
+
+/// Computes an expression without a binary operator at its top level.
+fn evaluate_operand(text: &str, file: &str, sources: &Sources) -> Option<i128> {
+    let value_of = |part| evaluate(part, file, sources);
+    if let Some(branches) = text.strip_prefix("if cfg!(test) {") {
+        return value_of(branches.split_once("} else { ")?.1.strip_suffix(" }")?);
+    }
+    if let Some(number) = text.strip_suffix(".trailing_zeros()") {
+        return Some(value_of(number)?.trailing_zeros().into());
+    }
+    if let Some(sequence) = text.strip_suffix(".len()") {
+        let length = match sequence.as_bytes() {
+            [b'"', string @ .., b'"'] => string.len(),
+            _ => resolve(sequence, file, sources)?.0.strip_prefix('[')?.split(',').count(),
+        };
+        return length.try_into().ok();
+    }
+    if let Some((number, _)) = text.rsplit_once(" as ").filter(|(_, kind)| !kind.contains(' ')) {
+        return value_of(number);
+    }
+    match text.as_bytes() {
+        b"u32::MAX" => Some(u32::MAX.into()),
+        b"u64::MAX" => Some(u64::MAX.into()),
+        b"i64::MAX" => Some(i64::MAX.into()),
+        b"size_of::<u64>()" => Some(8),
+        [b'(', .., b')'] => value_of(&text[1..text.len() - 1]),
         [b'b', b'\'', byte, b'\''] => Some((*byte).into()),
         [b'0', b'x', ..] => i128::from_str_radix(&text[2..].replace('_', ""), 16).ok(),
         [b'-' | b'0'..=b'9', ..] => text.replace('_', "").parse().ok(),
-        _ => evaluate(declarations(source).find(|[name, ..]| *name == text)?[2], source),
-    })
+        _ => resolve(text, file, sources).and_then(|(text, file)| evaluate(text, file, sources)),
+    }
 }
 
-/// Returns the pins for one file. An expression that cannot be computed stands for its value.
-fn pins_of(file: &str, source: &str) -> Vec<String> {
-    let pin = |[name, kind, expression]: [&str; 3]| match evaluate(expression, source) {
-        Some(value) => format!("{file} {name} {kind} {value}"),
-        None => format!("{file} {name} {kind} {expression}"),
-    };
-    declarations(source).map(pin).collect()
+/// Returns a pin for each integer constant whose value can be computed.
+fn pins_of(sources: &Sources) -> Vec<String> {
+    let mut pins = Vec::new();
+    for (file, source) in sources {
+        let integers = declarations(source).filter(|[_, kind, _]| kind.starts_with(['u', 'i']));
+        for [name, kind, expression] in integers {
+            let value = evaluate(expression, file, sources);
+            pins.extend(value.map(|value| format!("{file} {name} {kind} {value}")));
+        }
+    }
+    pins
 }
 
-fn collect(root: &Path, path: &Path, pins: &mut Vec<String>) {
+fn collect(root: &Path, path: &Path, sources: &mut Sources) {
     if let Ok(entries) = fs::read_dir(path) {
-        entries.for_each(|entry| collect(root, &entry.expect("list the source").path(), pins));
+        entries.for_each(|entry| collect(root, &entry.expect("list the source").path(), sources));
     } else if path.extension().is_some_and(|extension| extension == "rs") {
         let file = path.strip_prefix(root).expect("a path below the root").to_string_lossy();
-        pins.extend(pins_of(&file, &fs::read_to_string(path).expect("read the source")));
+        sources.insert(file.into_owned(), fs::read_to_string(path).expect("read the source"));
     }
 }
 
@@ -82,9 +134,10 @@ fn broken(pinned: &str, current: &[String]) -> Vec<String> {
 
 #[test]
 fn the_released_constants_keep_their_values() {
-    let (root, mut current) = (Path::new(env!("CARGO_MANIFEST_DIR")).join("src/state"), Vec::new());
-    collect(&root, &root, &mut current);
-    let broken = broken(include_str!("../../fixtures/entries/constants.txt"), &current);
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/state");
+    let mut sources = Sources::new();
+    collect(&root, &root, &mut sources);
+    let broken = broken(include_str!("../../fixtures/entries/constants.txt"), &pins_of(&sources));
     assert!(
         broken.is_empty(),
         "These constants have changed: {broken:#?}\nIf one decides what an entry does, keep it for the \
@@ -94,9 +147,16 @@ fn the_released_constants_keep_their_values() {
 
 #[test]
 fn a_pin_survives_a_new_name_file_or_spelling_but_no_new_value() {
-    let holds = |file, source| broken("a.rs A u8 16", &pins_of(file, source)).is_empty();
+    let holds = |file: &str, source: &str| {
+        let sources = [(file, source), ("c.rs", "const C: u16 = 8;")];
+        let sources = Sources::from(sources.map(|(file, source)| (file.into(), source.into())));
+        broken("a.rs A u8 16", &pins_of(&sources)).is_empty()
+    };
     assert!(holds("a.rs", "const B: u8 = 0x10;"));
     assert!(holds("b.rs", "const B: u8 = 1 << 2;\nconst A: u8 = 11 * (B - 1) / 2;"));
+    assert!(holds("a.rs", "const A: u8 = 2 * c::C as u8;"));
+    assert!(!holds("a.rs", "const A: u8 = 2 * C as u8;\nconst C: u16 = 9;"));
+    assert!(!holds("a.rs", "const A: u8 = unknown();"));
     assert!(!holds("a.rs", "const A: u8 = 17;\nconst B: u8 = 16;"));
     assert!(!holds("a.rs", "const B: u8 = 17;") && !holds("a.rs", "const A: u16 = 16;"));
     assert!(!holds("b.rs", "const B: u8 = 16;"));
