@@ -46,7 +46,7 @@ const LIMITS: &[(&str, &str)] = &[
         "acl|load",
         "reads the master's users file; see [users](../operate/security.md#keep-users-in-a-file)",
     ),
-    ("acl|save", "does nothing: users are stored with the data"),
+    ("acl|save", "writes a file only under [`arakoon redis-server`](../replace-redis.md)"),
     ("bgrewriteaof", "requests a snapshot"),
     ("bgsave", "requests a snapshot"),
     ("client|no-evict", "the client does not wait for memory either"),
