@@ -1,11 +1,13 @@
 //! Deliberate faults that the simulator must detect; see `docs/internals/testing.md`.
 //!
-//! Without the feature `planted-bugs`, and so in every release, [`plants`] returns false and costs
-//! nothing. With the feature, a fault is enabled per thread, because the simulator runs each
-//! cluster in one thread and several clusters in parallel. Any module may check for a fault, but
-//! its correct behaviour must not depend on this module.
+//! Unless [`IS_ENABLED`], and so in every release, [`plants`] returns false and costs nothing. A fault
+//! is enabled per thread, because the simulator runs each cluster in one thread and several clusters
+//! in parallel. Any module may check for a fault, but its correct behaviour must not depend on this
+//! module.
 
 mod tally;
+
+use std::sync::LazyLock;
 
 pub use tally::Tally;
 
@@ -438,77 +440,80 @@ pub enum Bug {
     DoubtNotPassedOn,
 }
 
-#[cfg(feature = "planted-bugs")]
+/// Whether this build can plant faults. A debug build can if it is made in the repository, whose
+/// `.cargo/config.toml` sets the variable. A feature that only the tests enable would make Cargo
+/// build every crate once for `cargo run` and again for `cargo test`.
+pub const IS_ENABLED: bool = cfg!(feature = "planted-bugs")
+    || (cfg!(debug_assertions) && option_env!("PLANTED_BUGS_IN_DEBUG_BUILDS").is_some());
+
 thread_local! {
     static PLANTED: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
     static PANICS: std::cell::Cell<bool> = const { std::cell::Cell::new(false) };
     static NOISE: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
 }
 
+/// Fails a test that would otherwise run without the fault or the count that it asks for.
+fn require_enabled() {
+    if !IS_ENABLED {
+        panic!("this build has no planted faults; add --features planted-bugs");
+    }
+}
+
 /// Enables a fault for this thread, and disables any other.
-#[cfg(feature = "planted-bugs")]
 pub fn plant(bug: Option<Bug>) {
+    if bug.is_some() {
+        require_enabled();
+    }
     PLANTED.set(bug);
     NOISE.set(0);
 }
 
 /// Sets whether every command that this thread applies panics.
-#[cfg(feature = "planted-bugs")]
 pub fn plant_panics(panics: bool) {
+    if panics {
+        require_enabled();
+    }
     PANICS.set(panics);
 }
 
 /// Simulates a bug in a command by panicking after the command has run. It panics if `plant_panics`
-/// is enabled, or if an argument equals the environment variable `ARAKOON_PLANTED_PANIC`. Does
-/// nothing without the feature `planted-bugs`.
+/// is enabled, or if an argument equals the environment variable `ARAKOON_PLANTED_PANIC`.
 #[inline]
 pub fn panic_if_planted<A: AsRef<[u8]>>(args: &[A]) {
-    #[cfg(feature = "planted-bugs")]
-    {
-        static ARGUMENT: std::sync::LazyLock<Option<String>> =
-            std::sync::LazyLock::new(|| std::env::var("ARAKOON_PLANTED_PANIC").ok());
-        let is_named = ARGUMENT
-            .as_ref()
-            .is_some_and(|it| args.iter().any(|arg| arg.as_ref() == it.as_bytes()));
-        assert!(!is_named, "a planted panic");
-        if PANICS.get() {
-            // `resume_unwind` bypasses the panic hook, which would print thousands of lines in a
-            // simulation.
-            std::panic::resume_unwind(Box::new("a planted panic"));
-        }
+    static ARGUMENT: LazyLock<Option<String>> =
+        LazyLock::new(|| std::env::var("ARAKOON_PLANTED_PANIC").ok());
+    if !IS_ENABLED {
+        return;
     }
-    #[cfg(not(feature = "planted-bugs"))]
-    let _ = args;
+    let is_named =
+        ARGUMENT.as_ref().is_some_and(|it| args.iter().any(|arg| arg.as_ref() == it.as_bytes()));
+    assert!(!is_named, "a planted panic");
+    if PANICS.get() {
+        // `resume_unwind` bypasses the panic hook, which would print thousands of lines in a
+        // simulation.
+        std::panic::resume_unwind(Box::new("a planted panic"));
+    }
 }
 
 /// Sleeps for two seconds, as a slow disk would, if the row's key ends with the value of the
-/// environment variable `ARAKOON_PLANTED_SLOW_READ`. Does nothing without the feature
-/// `planted-bugs`.
+/// environment variable `ARAKOON_PLANTED_SLOW_READ`.
 #[inline]
 pub fn delay_read_if_planted(row: &[u8]) {
-    #[cfg(feature = "planted-bugs")]
-    {
-        static KEY: std::sync::LazyLock<Option<String>> =
-            std::sync::LazyLock::new(|| std::env::var("ARAKOON_PLANTED_SLOW_READ").ok());
-        if KEY.as_ref().is_some_and(|key| row.ends_with(key.as_bytes())) {
-            std::thread::sleep(std::time::Duration::from_secs(2));
-        }
+    static KEY: LazyLock<Option<String>> =
+        LazyLock::new(|| std::env::var("ARAKOON_PLANTED_SLOW_READ").ok());
+    if IS_ENABLED && KEY.as_ref().is_some_and(|key| row.ends_with(key.as_bytes())) {
+        std::thread::sleep(std::time::Duration::from_secs(2));
     }
-    #[cfg(not(feature = "planted-bugs"))]
-    let _ = row;
 }
 
 /// Blocks, as a hung disk would, while the file that the environment variable
-/// `ARAKOON_PLANTED_HUNG_DISK` names exists. Does nothing without the feature `planted-bugs`.
+/// `ARAKOON_PLANTED_HUNG_DISK` names exists.
 #[inline]
 pub fn hang_disk_if_planted() {
-    #[cfg(feature = "planted-bugs")]
-    {
-        static FILE: std::sync::LazyLock<Option<std::ffi::OsString>> =
-            std::sync::LazyLock::new(|| std::env::var_os("ARAKOON_PLANTED_HUNG_DISK"));
-        while FILE.as_ref().is_some_and(|file| std::path::Path::new(file).exists()) {
-            std::thread::sleep(std::time::Duration::from_millis(10));
-        }
+    static FILE: LazyLock<Option<std::ffi::OsString>> =
+        LazyLock::new(|| std::env::var_os("ARAKOON_PLANTED_HUNG_DISK"));
+    while IS_ENABLED && FILE.as_ref().is_some_and(|file| std::path::Path::new(file).exists()) {
+        std::thread::sleep(std::time::Duration::from_millis(10));
     }
 }
 
@@ -516,22 +521,11 @@ pub fn hang_disk_if_planted() {
 /// reproducible sequence. Returns 0 unless `bug` is enabled.
 #[inline]
 pub fn noise(bug: Bug) -> u64 {
-    if plants(bug) {
-        #[cfg(feature = "planted-bugs")]
-        return NOISE.replace(NOISE.get() + 1);
-    }
-    0
+    if plants(bug) { NOISE.replace(NOISE.get() + 1) } else { 0 }
 }
 
-/// Returns whether the deliberate fault `bug` is enabled. Always returns false without the feature
-/// `planted-bugs`.
+/// Returns whether the deliberate fault `bug` is enabled.
 #[inline]
 pub fn plants(bug: Bug) -> bool {
-    #[cfg(feature = "planted-bugs")]
-    return PLANTED.get() == Some(bug);
-    #[cfg(not(feature = "planted-bugs"))]
-    {
-        let _ = bug;
-        false
-    }
+    IS_ENABLED && PLANTED.get() == Some(bug)
 }

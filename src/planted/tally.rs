@@ -1,7 +1,7 @@
 //! Adds up what a thread's commands are charged, so that `tests/released/entries` can pin the totals.
 //!
 //! A changed charge makes nodes diverge only at the boundary of a limit, but it changes these totals
-//! with any input. Without the feature `planted-bugs`, nothing is counted.
+//! with any input. A build without planted faults counts nothing.
 
 /// The kinds of charges.
 #[derive(Clone, Copy, Debug)]
@@ -28,7 +28,6 @@ pub enum Tally {
     DocumentBytes,
 }
 
-#[cfg(feature = "planted-bugs")]
 thread_local! {
     static TOTALS: [std::cell::Cell<u64>; 10] = const { [const { std::cell::Cell::new(0) }; 10] };
 }
@@ -37,15 +36,14 @@ impl Tally {
     /// Adds to this thread's total, which wraps around.
     #[inline(always)]
     pub fn add(self, amount: u64) {
-        #[cfg(feature = "planted-bugs")]
-        TOTALS.with(|totals| totals[self as usize].update(|total| total.wrapping_add(amount)));
-        #[cfg(not(feature = "planted-bugs"))]
-        let _ = amount;
+        if crate::IS_ENABLED {
+            TOTALS.with(|totals| totals[self as usize].update(|total| total.wrapping_add(amount)));
+        }
     }
 
     /// Returns this thread's totals in the order of the variants, and resets them.
-    #[cfg(feature = "planted-bugs")]
     pub fn take_totals() -> [u64; 10] {
+        crate::require_enabled();
         TOTALS.with(|totals| totals.each_ref().map(std::cell::Cell::take))
     }
 }

@@ -256,7 +256,6 @@ fn repeated_crashes_keep_all_synced_saves() {
     }
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 #[should_panic(expected = "torn_tail: Some")]
 fn the_crashes_find_a_write_beyond_the_limit_of_the_summary() {

@@ -147,7 +147,6 @@ fn damage_below_the_synced_offset_stops_with_file_and_offset() {
     assert!(error.contains(&format!("byte {}", starts[0])) && error.contains("move"), "{error}");
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
 fn the_planted_bug_skips_damage_below_the_synced_offset() {
     let (disk, starts) = four_records();

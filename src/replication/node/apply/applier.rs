@@ -565,7 +565,6 @@ fn wanted(waiters: &[Waiter]) -> Replies {
     }
 }
 
-#[cfg(feature = "planted-bugs")]
 #[cfg(test)]
 mod tests {
     use bytes::{Bytes, BytesMut};

@@ -1,4 +1,4 @@
-//! A command that exists only in tests.
+//! A command that exists only in builds with planted faults.
 
 use resp::Reply;
 

@@ -18,7 +18,6 @@
 //! client's session handles them.
 
 mod client;
-#[cfg(any(test, feature = "planted-bugs"))]
 mod faulty;
 pub mod out_of_memory;
 mod script;
@@ -200,8 +199,7 @@ impl<'a> Resolved<'a> {
     /// Looks up the command of a request, without any check.
     pub(super) fn find(args: &'a [Bytes]) -> Option<Resolved<'a>> {
         let name = args.first()?;
-        #[cfg(any(test, feature = "planted-bugs"))]
-        if name == faulty::FAILED_AFTER_CHANGE.name {
+        if (cfg!(test) || crate::planted::IS_ENABLED) && name == faulty::FAILED_AFTER_CHANGE.name {
             return Some(Resolved { spec: &faulty::FAILED_AFTER_CHANGE, table_index: 0, args });
         }
         let (table_index, command) = table::find_with_index(name)?;

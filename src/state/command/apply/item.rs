@@ -95,7 +95,6 @@ impl Applying<'_> {
         self.observer.progress.running.set(Some(self.position));
         self.trace(Boundary::Start);
         let ending = match item {
-            #[cfg(feature = "planted-bugs")]
             _ if self.postpones_read(next) => Ending::Applied(Reply::Null),
             Item::Command(call) if !has_budgets => self.command_v1(call)?,
             Item::Transaction { watches, calls } if !has_budgets => {

@@ -16,7 +16,6 @@ mod item_outcome;
 mod legacy;
 mod memory;
 mod once;
-#[cfg(feature = "planted-bugs")]
 mod planted;
 mod rights;
 mod rounds;
@@ -335,7 +334,6 @@ struct Applying<'a> {
     subscriptions: Vec<Update>,
     stopwatch: Option<Stopwatch>,
     /// The reads that a planted fault has postponed, with their positions.
-    #[cfg(feature = "planted-bugs")]
     late_reads: Vec<(usize, Item)>,
     /// The limits that all commands of the entry share. Used only below cluster version 2.
     shared: SharedLimits,
@@ -369,7 +367,6 @@ impl<'a> Applying<'a> {
             tentative: Tentative::default(),
             subscriptions: Vec::new(),
             stopwatch: observer.progress.is_timed.then(Stopwatch::start),
-            #[cfg(feature = "planted-bugs")]
             late_reads: Vec::new(),
             shared: SharedLimits::new(mode.undo_each_command),
         }
@@ -411,8 +408,9 @@ impl<'a> Applying<'a> {
             }
         }
         self.stopwatch.iter_mut().for_each(|it| it.stop(&mut outcomes));
-        #[cfg(feature = "planted-bugs")]
-        self.run_late_reads(&mut outcomes)?;
+        if crate::planted::IS_ENABLED {
+            self.run_late_reads(&mut outcomes)?;
+        }
         Ok(outcomes)
     }
 

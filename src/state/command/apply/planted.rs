@@ -11,6 +11,7 @@ use crate::store::StoreError;
 
 impl Applying<'_> {
     /// Keeps a tentative read for the end of the entry, if [`Bug::TentativeReadRunsLast`] is planted.
+    #[inline]
     pub(super) fn postpones_read(&mut self, next: &NextItem) -> bool {
         let postpones = plants(Bug::TentativeReadRunsLast)
             && next.following.is_some()

@@ -94,9 +94,8 @@ impl Applying<'_> {
         if let Some(reply) = old_record.as_ref().or(ending.reply()).filter(|it| !keeps_waiting(it))
         {
             let is_complete = self.details.pending_counts.is_empty();
-            #[cfg(feature = "planted-bugs")]
-            let reply =
-                &super::planted::read_as_record(&next.item).unwrap_or_else(|| reply.clone());
+            let planted = super::planted::read_as_record(&next.item);
+            let reply = planted.as_ref().unwrap_or(reply);
             let kept =
                 Some(reply).filter(|it| is_complete && it.memory_bytes() <= REPLY_MEMORY_MAX);
             let clock = self.keyspace.clock();
@@ -117,7 +116,6 @@ impl Applying<'_> {
             return Ok(Reply::Null);
         };
         self.held_bytes += records.len() as u64;
-        #[cfg(feature = "planted-bugs")]
         let records = self.run_recorded_reads(records)?;
         Ok(self.if_wanted(Reply::Bulk(records)))
     }
