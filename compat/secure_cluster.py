@@ -1,15 +1,14 @@
 """A cluster that requires a password and, optionally, TLS. It has the restricted user of docs/operate/security.md."""
 
-import os
 import secrets
 import socket
 import ssl
 import subprocess
 import time
 from pathlib import Path
-from typing import Any
 
-from cluster import PROJECT, Cluster, ask, free_ports
+from cluster import PROJECT, ask
+from launcher import DEFAULT_ENGINE, Cluster, Process, arakoon_command, free_addresses
 
 USER = "app"
 MANUAL = PROJECT / "docs" / "operate" / "security.md"
@@ -27,8 +26,6 @@ def documented_rules() -> list[str]:
 class SecureCluster(Cluster):
     """Three nodes whose `default` user has a password. With `tls`, clients and peers must use TLS."""
 
-    processes: list[Any]
-
     def __init__(
         self,
         program: Path,
@@ -36,7 +33,7 @@ class SecureCluster(Cluster):
         tls: bool,
         parent: Path | None = None,
         lease: str = "1s",
-        engine: str = "sled",
+        engine: str = DEFAULT_ENGINE,
         cache: str = "64MiB",
     ) -> None:
         self.tls = tls
@@ -54,13 +51,13 @@ class SecureCluster(Cluster):
 
     def start(self, seat: int) -> None:
         if self.tls and not self.authority.exists():
-            command = [self.program, "tls", "init", "--config", self.config(seat)]
+            command: list[str | Path] = [self.program, "tls", "init", "--config", self.config(seat)]
             subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
         super().start(seat)
 
     def replace(self, seat: int) -> None:
         """Replaces a node by a fourth one, with the commands of the manual. The cluster must use TLS."""
-        client, peer = (f"127.0.0.1:{port}" for port in free_ports(2))
+        client, peer = free_addresses(2)
         master = self.nodes[self.master()]
         password = Path(self.directory.name) / "password.txt"
         password.write_text(self.admin_password)
@@ -73,9 +70,7 @@ class SecureCluster(Cluster):
         for command in commands:
             subprocess.run([self.program, *command], check=True, stdout=subprocess.DEVNULL)
         serve = ["serve", "--join", master, "--node", "n4", "--dir", self.data(3), "--tls-dir", self.authority.parent]
-        with (Path(self.directory.name) / "n4.log").open("wb") as log:
-            command = [self.program, *serve, *access, "--exit-with-parent", str(os.getpid())]
-            self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log))
+        self.processes.append(Process(arakoon_command(self.program, *serve, *access), self.data(3).with_suffix(".log")))
         self.nodes.append(client)
 
     def ask(self, address: str, *words: str) -> str | None:

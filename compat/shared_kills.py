@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from cluster import Cluster
+from launcher import Cluster
 
 KILLS = 10
 # How long the replicas are stopped while the master waits for a message. It is far below the lease.

@@ -8,8 +8,8 @@ import struct
 import subprocess
 from pathlib import Path
 
+from launcher import Server
 from speed.processes import install
-from speed.standalone import Server
 
 # From linux/prctl.h, linux/seccomp.h and linux/filter.h.
 PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, PR_GET_AUXV = 22, 38, 0x41555856

@@ -1,14 +1,14 @@
-"""Measures what small writes cost on more data than the memtables hold, with both engines."""
+"""Measures what small writes cost on more data than the memtables hold."""
 
 import random
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+from launcher import Node
 from speed.experiments import Setting, say
 from speed.pipelined import Command
 from speed.processes import cpu_seconds, settle, written_bytes
-from speed.standalone import Node
 
 MEMORY = "1GiB"
 HASHES, FIELDS, WRITES = 12_000, 500, 300_000
@@ -29,7 +29,7 @@ def cost(node: Node, name: str, count: int, pipelines: Iterable[list[Command]]) 
     settle(pids, SETTLE_SECONDS_MAX)
     peak_kib = int((process / "status").read_text().partition("VmHWM:")[2].split()[0])
     figures = [(written_bytes(pids) - written) / count, 1e6 * (cpu_seconds(pids) - seconds) / count, peak_kib / 1024]
-    row = [node.engine, name, *(f"{figure:,.0f}" for figure in [count, *figures])]
+    row = [name, *(f"{figure:,.0f}" for figure in [count, *figures])]
     say("; ".join(row))
     return row
 
@@ -66,18 +66,15 @@ def bloom(node: Node, scale: float) -> Iterator[list[str]]:
 
 
 def measure(setting: Setting, scale: float, only: str) -> dict[str, Any]:
-    """Returns a table for `report.py`. `only` selects by names such as "hashes" and "sled filter"."""
+    """Returns a table for `report.py`. `only` selects by names such as "hashes" and "filter"."""
     rows: list[list[str]] = []
-    for engine in "sled", "fjall":
-        for part in "ordered hashes", "other hashes", "filter":
-            if only in f"{engine} {part}":
-                node = Node("Arakoon", setting.directory, setting.program, engine)
-                node.memory = setting.memory or MEMORY
-                with node:
-                    rows += bloom(node, scale) if part == "filter" else hashes(node, scale, part == "ordered hashes")
+    for part in "ordered hashes", "other hashes", "filter":
+        if only in part:
+            with Node("Arakoon", setting.directory, setting.program, setting.engine, setting.memory or MEMORY) as node:
+                rows += bloom(node, scale) if part == "filter" else hashes(node, scale, part == "ordered hashes")
     return {
-        "title": "Small writes on cold data",
-        "headings": ["Engine", "Operation", "Count", "Bytes written", "Processor time, µs", "Peak memory, MiB"],
+        "title": f"Small writes on cold data ({setting.engine})",
+        "headings": ["Operation", "Count", "Bytes written", "Processor time, µs", "Peak memory, MiB"],
         "rows": rows,
         "notes": f"One node with {setting.memory or MEMORY}, and {HASHES * scale:,.0f} hashes or a filter for "
         f"{CAPACITY * scale:,.0f} items. Bytes and times are for one operation, with the log, merges and snapshots. "

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from launcher import Node
 from speed.cliffs import LIMITING, WHOLE_KEY_MICROSECONDS, Case, Data, Progress, Sweep, Timing
 from speed.experiments import Setting
-from speed.standalone import Node
 from speed.threads import wait_until_quiet
 
 # A call is repeated as long as the ratio of its lowest times is above this. It is listed if that lasts for all runs.

@@ -1,4 +1,4 @@
-"""The loads of the other experiments, in the form that `comparison.py` runs."""
+"""The loads that `comparison.py` runs."""
 
 import contextlib
 import hashlib
@@ -10,12 +10,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from proxy import Proxy
+from launcher import Cluster
 from secure_cluster import USER, SecureCluster
-from speed import by_type, documents, features, pipelines, queries, security, sustained, texts, wire
-from speed.comparison import Group, Load, Side, Work, process_work, repeated_work
+from speed import by_type, documents, pipelines, queries, texts, wire
+from speed.comparison import TURN_SECONDS, Group, Load, Side, Work, process_work, repeated_work
 from speed.experiments import KEYS, Setting
-from speed.load import VALUE_BYTES, WORKLOADS, RedisBenchmark, Workload
+from speed.load import BASIC_WORKLOADS, VALUE_BYTES, WORKLOADS, ArakoonBench, Workload
 from speed.pipelined import Client, Command, in_chunks
 
 SCRIPTS = [by_type.TWO_CALLS, by_type.TWO_READS]
@@ -32,6 +32,11 @@ NEW_KEYS = 2**31 - 1
 REQUESTS_MIN, TLS_REQUESTS = 30, 200
 # A turn must last much longer than a request, because the work on requests in flight at its end is not timed.
 TURN_SECONDS_PER_CLIENT = 0.0005
+BENCHMARK_TESTS = {"set": "set", "get": "get", "mset10": "mset"}
+SET = ("SET", documents.KEY, "v" * VALUE_BYTES)
+# redis-benchmark replaces each placeholder with a number of its own, so three of them make an id unique.
+SET_ONCE = ("AK.ONCE", documents.RANDOM * 3, *SET)
+FEED_LENGTH = 100_000
 WORDS = texts.make_vocabulary()
 
 
@@ -42,16 +47,16 @@ def benchmark(workload: Workload, suffix: str = "", keys: int = KEYS, requests_m
         host, port = side.address.rsplit(":", 1)
         options = {"h": host, "p": port, "n": count, "r": keys, "d": VALUE_BYTES}
         options |= {"c": workload.clients, "P": workload.pipeline}
-        words = workload.words or ["-t", RedisBenchmark.tests[workload.command]]
+        words = workload.words or ["-t", BENCHMARK_TESTS[workload.command]]
         flags = [word for name, value in options.items() for word in (f"-{name}", str(value))]
-        turn_seconds = max(security.TURN_SECONDS, workload.clients * TURN_SECONDS_PER_CLIENT)
+        turn_seconds = max(TURN_SECONDS, workload.clients * TURN_SECONDS_PER_CLIENT)
         return process_work(["redis-benchmark", "--csv", *flags, *side.options, *words], turn_seconds)
 
     return Load(workload.name + suffix, work, max(200, requests_min * workload.clients * workload.pipeline))
 
 
 def in_each_pipeline(name: str, words: Sequence[str], keys: int = KEYS) -> list[Load]:
-    return [benchmark(by_type.workload(name, words, None, pipeline), keys=keys) for pipeline in PIPELINES]
+    return [benchmark(by_type.workload(name, words, pipeline), keys=keys) for pipeline in PIPELINES]
 
 
 def long_pipeline(load: pipelines.Load) -> Load:
@@ -92,17 +97,17 @@ def vector_query(number: int) -> Command:
     return ["vectors", f"*=>[KNN {queries.HITS} @vector $query]", "NOCONTENT", "PARAMS", 2, "query", vector(-number)]
 
 
-def side_of(cluster: Any, address: str = "", options: Sequence[str] = ()) -> Side:
-    return Side(address or cluster.nodes[cluster.master()], [it.pid for it in cluster.processes if it], options)
+def side_of(cluster: Cluster, address: str = "", options: Sequence[str] = ()) -> Side:
+    return Side(address or cluster.address(), cluster.pids(), options)
 
 
-def start(setting: Setting, program: Path, cleanup: contextlib.ExitStack, **options: Any) -> Any:
-    cluster = setting.arakoon(program=program, **options)
+def start(setting: Setting, program: Path, cleanup: contextlib.ExitStack, **options: Any) -> Cluster:
+    cluster: Cluster = setting.arakoon(program=program, **options)
     cleanup.callback(cluster.stop)
     return cluster
 
 
-def send(cluster: Any, commands: Sequence[Command]) -> None:
+def send(cluster: Cluster, commands: Sequence[Command]) -> None:
     with contextlib.closing(Client(cluster.address())) as client:
         client.run(commands)
 
@@ -131,7 +136,7 @@ def without_follower(setting: Setting, program: Path, cleanup: contextlib.ExitSt
 def with_proxy(setting: Setting, program: Path, cleanup: contextlib.ExitStack) -> Side:
     cluster = start(setting, program, cleanup)
     send(cluster, strings())
-    proxy = Proxy(cluster)
+    proxy = cluster.start_proxy()
     cleanup.callback(proxy.stop)
     return Side(proxy.address, [*side_of(cluster).pids, proxy.process.pid])
 
@@ -139,9 +144,11 @@ def with_proxy(setting: Setting, program: Path, cleanup: contextlib.ExitStack) -
 def with_tls(setting: Setting, program: Path, cleanup: contextlib.ExitStack) -> Side:
     cluster = SecureCluster(program, tls=True, parent=setting.directory, engine=setting.engine, cache=setting.cache)
     cleanup.callback(cluster.stop)
-    security.prepare(setting, cluster)
-    tls = ["--tls", "--cacert", str(cluster.authority)]
-    return side_of(cluster, options=["--user", USER, "-a", cluster.user_password, *tls])
+    cluster.create_user("~key:*")
+    options = ["--user", USER, "--tls", "--cacert", str(cluster.authority)]
+    filling = [*options, "--pass", cluster.user_password, "--clients", "1"]
+    ArakoonBench(setting.program, 1, 0, KEYS, filling).fill(cluster.address())
+    return side_of(cluster, options=[*options, "-a", cluster.user_password])
 
 
 def with_indexes(setting: Setting, program: Path, cleanup: contextlib.ExitStack) -> Side:
@@ -163,18 +170,18 @@ def groups() -> list[Group]:
     names = [hashlib.sha1(script.encode()).hexdigest() for script in SCRIPTS]
     collections: list[Command] = [*(["SCRIPT", "LOAD", it] for it in SCRIPTS), ["SET", "counter", 1]]
     collections += in_chunks(["RPUSH", "full"], [["x" * VALUE_BYTES]] * LIST_ELEMENTS)
-    feed: Command = ["AK.FEED", "CREATE", "feed", "PREFIX", "key:", "VALUES", "MAXLEN", features.FEED_LENGTH]
-    once, json = features.VARIANTS["with AK.ONCE"], documents.JSON
+    feed: Command = ["AK.FEED", "CREATE", "feed", "PREFIX", "key:", "VALUES", "MAXLEN", FEED_LENGTH]
+    json = documents.JSON
     orders = [["JSON.SET", f"key:{it:012}", *json.write[2:]] for it in range(documents.DOCUMENTS)]
-    new_value = ["SET", documents.KEY, "v" * sustained.VALUE_BYTES]
-    writes = [it for it in security.WORKLOADS if it.command == "set"]
+    new_value = ["SET", documents.KEY, "v" * 1024]
+    writes = [it for it in BASIC_WORKLOADS if it.command == "set"]
     searches = [search(name, partial(order_query, query)) for name, query in queries.QUERIES.items()]
     searches += [search(name, partial(word_query, query)) for name, (query, _) in texts.word_queries(WORDS).items()]
     return [
         Group(prepared(*strings()), [*map(benchmark, WORKLOADS), *map(long_pipeline, pipelines.LOADS)]),
         Group(prepared(*collections, cache="default"), [benchmark(it) for it in by_type.workloads(*names)]),
-        Group(prepared(), in_each_pipeline("SET with AK.ONCE", once)),
-        Group(prepared(feed), in_each_pipeline("SET with a feed", features.SET)),
+        Group(prepared(), in_each_pipeline("SET with AK.ONCE", SET_ONCE)),
+        Group(prepared(feed), in_each_pipeline("SET with a feed", SET)),
         Group(prepared(), in_each_pipeline("SET of new keys with 1 KiB", new_value, NEW_KEYS)),
         Group(
             prepared(*orders),
@@ -183,8 +190,8 @@ def groups() -> list[Group]:
         indexed("HSET", documents.HSET, documents.HASH_INDEX),
         indexed("JSON.SET", documents.JSON_SET, documents.JSON_INDEX),
         Group(with_indexes, [*searches, search("The nearest vectors", vector_query)]),
-        Group(with_proxy, [benchmark(it, ", proxy") for it in security.WORKLOADS]),
-        Group(with_tls, [benchmark(it, ", TLS and a user", requests_min=TLS_REQUESTS) for it in security.WORKLOADS]),
+        Group(with_proxy, [benchmark(it, ", proxy") for it in BASIC_WORKLOADS]),
+        Group(with_tls, [benchmark(it, ", TLS and a user", requests_min=TLS_REQUESTS) for it in BASIC_WORKLOADS]),
         Group(without_follower, [benchmark(it, ", a follower down") for it in writes]),
         Group(prepared(delay_us=ROUND_TRIP_US // 2), [benchmark(it, ", 1 ms between nodes") for it in writes]),
     ]

@@ -1,6 +1,7 @@
 """Gives two programs the same work in short turns, and finds the loads that have become slower."""
 
 import contextlib
+import math
 import os
 import random
 import select
@@ -15,13 +16,15 @@ from typing import Any
 
 from speed.experiments import Setting, say
 from speed.processes import settle
-from speed.security import TURN_SECONDS, median_bounds
 from speed.threads import Stopwatch
 
 REPETITIONS = 9
 SECONDS = 1
 # The longest wait for background work after a load. Its processor time counts for that load.
 SETTLE_SECONDS_MAX = 1
+# The time for which one load runs alone. The speed of a virtual machine can change severalfold from one second to the
+# next, so only short turns give all clusters the same machine.
+TURN_SECONDS = 0.05
 
 # Each step is one turn.
 Work = Generator[None, None, None]
@@ -127,6 +130,14 @@ def measure_group(setting: Setting, baseline: Path, group: Group) -> dict[str, l
                 costs.setdefault(load.name, []).append(pair)
                 say(f"{repetition + 1}: {load.name}: {new.elapsed:,.1f} µs, baseline {old.elapsed:,.1f} µs")
     return costs
+
+
+def median_bounds(values: list[float]) -> tuple[float, float] | None:
+    """Returns the range that holds the true median with a confidence of 95%, whatever the distribution is."""
+    count, ordered = len(values), sorted(values)
+    # The median is below the value at `rank` only if at most `rank` of the values fell below it.
+    ranks = [rank for rank in range(count) if sum(math.comb(count, it) for it in range(rank + 1)) <= 0.025 * 2**count]
+    return (ordered[ranks[-1]], ordered[-1 - ranks[-1]]) if ranks else None
 
 
 def ratio_cells(ratios: list[float]) -> list[str]:

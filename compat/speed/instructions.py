@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from launcher import Node, Redis, Server
 from speed.by_type import TWO_CALLS
 from speed.callgrind import Callgrind
 from speed.documents import HASH_INDEX
@@ -16,7 +17,6 @@ from speed.experiments import Setting, say
 from speed.libraries import BULLMQ
 from speed.load import VALUE_BYTES
 from speed.pipelined import Command, in_chunks
-from speed.standalone import Node, Redis, Server
 
 RECORDED = Path(__file__).resolve().with_name("instructions.txt")
 HEADER = "# Instructions of the apply thread for each command. `compat/bench --instructions --record` writes this file."

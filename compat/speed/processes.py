@@ -1,7 +1,6 @@
 """What the kernel says of processes."""
 
 import os
-import socket
 import subprocess
 import time
 from pathlib import Path
@@ -56,19 +55,6 @@ def settle(pids, seconds_max):
         time.sleep(0.25)
         if cpu_seconds(pids) - cpu <= 0.03 and written_bytes(pids) - written <= 1 << 20:
             return
-
-
-def wait_for(what, probe, process, seconds_max=60):
-    deadline = time.monotonic() + seconds_max
-    while not probe():
-        if process.poll() is not None or time.monotonic() > deadline:
-            raise SystemExit(f"{what} does not start")
-        time.sleep(0.1)
-
-
-def is_open(port):
-    with socket.socket() as probe:
-        return probe.connect_ex(("127.0.0.1", port)) == 0
 
 
 def install(program, package):

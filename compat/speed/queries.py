@@ -13,10 +13,10 @@ from typing import Any, BinaryIO
 
 from clients import PLACE, once
 from cluster import ask
+from launcher import Cluster
 from speed import wire
 from speed.experiments import Setting, say
 from speed.processes import settle
-from speed.servers import Arakoon
 
 INDEX = "index"
 FEW, MANY = 100_000, 1_000_000
@@ -39,7 +39,7 @@ class FillTimeoutError(Exception):
 
 
 @contextlib.contextmanager
-def running_cluster(setting: Setting) -> Iterator[Arakoon]:
+def running_cluster(setting: Setting) -> Iterator[Cluster]:
     cluster = setting.arakoon()
     try:
         yield cluster
@@ -47,8 +47,8 @@ def running_cluster(setting: Setting) -> Iterator[Arakoon]:
         cluster.stop()
 
 
-def wait_for_flushes(setting: Setting, cluster: Arakoon, seconds_max: float) -> None:
-    settle([pid for pids in cluster.parts().values() for pid in pids], min(setting.settle_s, seconds_max))
+def wait_for_flushes(setting: Setting, cluster: Cluster, seconds_max: float) -> None:
+    settle(cluster.pids(), min(setting.settle_s, seconds_max))
 
 
 def create_index(address: str, definition: str) -> None:
@@ -138,7 +138,7 @@ QUERIES = {
 }
 
 
-def fill_orders(cluster: Arakoon, count: int, seconds_max: float) -> float:
+def fill_orders(cluster: Cluster, count: int, seconds_max: float) -> float:
     def write(number: int) -> list[str]:
         order, customer = divmod(number, count // HITS)
         fields = f'"status":"paid","customer":"c{customer}","number":{customer * HITS + order}'

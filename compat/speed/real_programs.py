@@ -9,11 +9,11 @@ from pathlib import Path
 from typing import Any
 
 from clients import python_program
+from launcher import Redis
 from speed.experiments import Setting, say
 from speed.libraries import BULLMQ, Program, pinned
 from speed.pipelined import Client
 from speed.report import mark
-from speed.standalone import Redis
 from speed.threads import Stopwatch, wait_until_quiet
 
 RATIO_MAX = 3
@@ -101,7 +101,7 @@ def new_cluster(setting: Setting, program: Path) -> Iterator[Master]:
         with closing(Client(cluster.nodes[seat])) as client:
             yield Master(
                 cluster.nodes[seat],
-                cluster.processes[seat].pid,
+                cluster.process(seat).pid,
                 lambda: log_bytes(cluster.data(seat) / "log"),
                 lambda: int(client.info("replication", "master_repl_offset")),
             )

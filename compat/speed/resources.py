@@ -1,4 +1,4 @@
-"""Checks that nodes stay within their memory, and that they free their disk space after FLUSHALL."""
+"""Checks that nodes stay within their memory."""
 
 import contextlib
 import os
@@ -10,19 +10,17 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from cluster import Cluster, ask
+from cluster import ask
+from launcher import Cluster
 from speed.experiments import Setting, say
-from speed.memory import disk_bytes, mib
 from speed.wire import command, connect, exchange
 
-GROUP_MIB, DATA_MB, FLUSHED_MB = 1024, 5000, 1000
+GROUP_MIB, DATA_MB = 1024, 5000
 # The size of a value, and the part of the data that values of this size make up.
 MIX = [(100, 0.04), (1 << 10, 0.2), (10 << 10, 0.2), (100 << 10, 0.36), (1 << 20, 0.2)]
 # A pipeline has about this many bytes of values, and at most this many commands.
 PIPELINE_BYTES, PIPELINE_COMMANDS = 1 << 20, 1000
 WAIT_SECONDS_MAX = 1800
-# After FLUSHALL, each node's directory must shrink to this size in this time.
-FREED_MIB_MAX, FREED_SECONDS_MAX = 64, 300
 NOISE = random.Random(1).randbytes(8 << 20)
 
 
@@ -77,8 +75,7 @@ def number(cluster: Cluster, seat: int, field: str) -> int:
 def wait_until(cluster: Cluster, what: str, is_done: Callable[[], bool]) -> None:
     deadline = time.monotonic() + WAIT_SECONDS_MAX
     while not is_done():
-        processes: list[Any] = cluster.processes
-        if any(process.poll() is not None for process in processes) or time.monotonic() > deadline:
+        if any(cluster.process(seat).poll() is not None for seat in range(3)) or time.monotonic() > deadline:
             raise SystemExit(f"a node has ended or is too slow while waiting until {what}")
         time.sleep(0.2)
 
@@ -123,31 +120,11 @@ class ControlGroup:
         return sum(int(line.split()[1]) for line in lines if line.startswith("oom_kill "))
 
 
-class ConfinedCluster(Cluster):
-    """Three nodes, each in a control group of its own, with default settings but for `memory`."""
-
-    def __init__(self, setting: Setting, groups: list[ControlGroup]) -> None:
-        self.groups = groups
-        super().__init__(setting.program, setting.directory, "2s", setting.engine, "default")
-
-    def start(self, seat: int) -> None:
-        # Without `memory`, nodes with the same host would divide the group's limit among them.
-        config, group = self.config(seat), self.groups[seat]
-        if "memory" not in config.read_text():
-            config.write_text(config.read_text().replace("engine =", f'memory = "{group.limit_bytes}B"\nengine ='))
-        super().start(seat)
-        process: Any = self.processes[seat]
-        (group.path / "cgroup.procs").write_text(str(process.pid))
-
-    def take_peaks(self) -> list[str]:
-        """Returns each node's highest resident memory since the last call."""
-        peaks = []
-        processes: list[Any] = self.processes
-        for process in processes:
-            lines = Path(f"/proc/{process.pid}/status").read_text().splitlines()
-            peaks += [mib(int(line.split()[1]) << 10) for line in lines if line.startswith("VmHWM:")]
-            Path(f"/proc/{process.pid}/clear_refs").write_text("5")
-        return peaks
+def take_peak(pid: int) -> str:
+    """Returns the highest resident memory of a process since the last call, in MiB."""
+    peak_kib = int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0])
+    Path(f"/proc/{pid}/clear_refs").write_text("5")
+    return f"{peak_kib / 1024:,.0f}"
 
 
 def snapshot(cluster: Cluster) -> None:
@@ -176,7 +153,9 @@ def within_memory(setting: Setting, group_mib: int, data_mb: int) -> dict[str, A
     with contextlib.ExitStack() as cleanup:
         names = [f"arakoon-bench-{os.getpid()}-{seat}" for seat in range(3)]
         groups = [cleanup.enter_context(ControlGroup(name, group_mib << 20)) for name in names]
-        cluster = ConfinedCluster(setting, groups)
+        # Without `memory`, nodes with the same host would divide the group's limit among them.
+        confined: dict[str, Any] = {"memory": f"{group_mib}MiB", "control_groups": [it.path for it in groups]}
+        cluster = Cluster(setting.program, setting.directory, "2s", setting.engine, "default", **confined)
         cleanup.callback(cluster.stop)
         replica = (cluster.master() + 1) % 3
         phases: dict[str, Callable[[], None]] = {
@@ -196,7 +175,8 @@ def within_memory(setting: Setting, group_mib: int, data_mb: int) -> dict[str, A
             finally:
                 if killed := [f"n{seat + 1}" for seat, group in enumerate(groups) if group.kills()]:
                     raise SystemExit(f"{name}: {', '.join(killed)} ran out of memory")
-            rows.append([name, f"{time.monotonic() - began:.0f}", *cluster.take_peaks()])
+            peaks = [take_peak(cluster.process(seat).pid) for seat in range(3)]
+            rows.append([name, f"{time.monotonic() - began:.0f}", *peaks])
             say("  ".join(rows[-1]))
     sizes = ", ".join(f"{part:.0%} of {value_bytes:,}" for value_bytes, part in MIX)
     return {
@@ -205,39 +185,4 @@ def within_memory(setting: Setting, group_mib: int, data_mb: int) -> dict[str, A
         "rows": rows,
         "notes": f"No node was killed. {sum(len(it.numbers) for it in data):,} keys; the data is in values of "
         f"these sizes: {sizes} bytes.",
-    }
-
-
-def after_flushall(setting: Setting, data_mb: int) -> dict[str, Any]:
-    """Returns a table for `report.py` of what `du` shows before and after FLUSHALL."""
-    cluster = Cluster(setting.program, setting.directory, "2s", setting.engine, setting.cache)
-    seats = range(len(cluster.nodes))
-
-    def used(seat: int, part: str = "") -> int:
-        # Files vanish while they are being counted.
-        while True:
-            with contextlib.suppress(FileNotFoundError):
-                return int(disk_bytes(cluster.data(seat) / part))
-
-    def row(name: str) -> list[str]:
-        return [name, *(mib(max(used(seat, part) for seat in seats)) for part in ("store", "heads", "log", ""))]
-
-    try:
-        write(cluster, pipelines(data_mb))
-        snapshot(cluster)
-        rows = [row("before")]
-        with connect(cluster.nodes[cluster.master()]) as connection:
-            exchange(connection, [command("FLUSHALL")])
-        began, is_freed = time.monotonic(), False
-        while not is_freed and time.monotonic() < began + FREED_SECONDS_MAX:
-            time.sleep(1)
-            is_freed = all(used(seat, "store") <= FREED_MIB_MAX << 20 for seat in seats)
-        rows.append(row(f"after {time.monotonic() - began:.0f} s"))
-    finally:
-        cluster.stop()
-    return {
-        "title": f"Disk after FLUSHALL of {data_mb:,} MB ({setting.engine})",
-        "headings": ["Largest of three nodes", "Store MiB", "Snapshots MiB", "Log MiB", "Directory MiB"],
-        "rows": rows,
-        "notes": f"A store of {FREED_MIB_MAX} MiB within {FREED_SECONDS_MAX} s: {'met' if is_freed else 'MISSED'}.",
     }

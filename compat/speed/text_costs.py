@@ -11,11 +11,11 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from launcher import Node
 from speed.experiments import Setting, say
 from speed.pipelined import Command
 from speed.processes import cpu_seconds
 from speed.queries import INDEX, Searcher, median_times
-from speed.standalone import Node
 from speed.texts import build_index, fts5_timer, start_node, timer
 
 # The texts are pieces of the sources of these manuals, which Debian's packages contain.

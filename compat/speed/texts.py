@@ -12,10 +12,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from launcher import Node
 from speed import wire
 from speed.experiments import Setting, say
 from speed.queries import DIMENSIONS, HITS, INDEX, VECTORS, Searcher, create_index, fill, median_times, read_reply, row
-from speed.standalone import Node
 
 # The numbers of texts and of their words.
 CORPORA = [(100_000, 30), (1_000_000, 30), (100_000, 500)]

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any
 
 from cluster import ask
+from launcher import Redis
 from speed.experiments import Setting, say
 from speed.load import VALUE_BYTES, execute
 from speed.processes import settle
-from speed.servers import Redis
 
 KEYS = 1_000_000
 # The most seconds that a million keys may take.
@@ -20,17 +20,16 @@ IMPORT_TARGET, EXPORT_TARGET = 30, 10
 
 def start_source(setting: Setting, keys: int, cleanup: contextlib.ExitStack) -> Redis:
     """Starts a Redis with `keys` keys of random bytes, which neither an RDB file nor a store can compress."""
-    source = Redis(setting.directory / "source")
-    cleanup.callback(source.stop)
+    source = cleanup.enter_context(Redis(setting.directory))
     for name, value in (("appendonly", "no"), ("repl-diskless-sync-delay", "0")):
-        ask(source.address(), "CONFIG", "SET", name, value)
+        ask(source.address, "CONFIG", "SET", name, value)
     script = (
         "local bytes = {} for key = 1, ARGV[1] do for at = 1, ARGV[2] do bytes[at] = math.random(0, 255) end "
         "redis.call('SET', 'key:' .. key, string.char(unpack(bytes))) end return 0"
     )
-    ask(source.address(), "EVAL", script, "0", str(keys), str(VALUE_BYTES), timeout=3600)
-    ask(source.address(), "SAVE", timeout=600)
-    expect_keys(source.address(), keys)
+    ask(source.address, "EVAL", script, "0", str(keys), str(VALUE_BYTES), timeout=3600)
+    ask(source.address, "SAVE", timeout=600)
+    expect_keys(source.address, keys)
     return source
 
 
@@ -62,7 +61,7 @@ def import_and_export(setting: Setting, program: Path, source: tuple[str, str], 
         connect = ("--connect", cluster.address())
         import_seconds = seconds_of(program, "import", *source, *connect)
         expect_keys(cluster.address(), keys)
-        settle([process.pid for process in cluster.processes], setting.settle_s)
+        settle(cluster.pids(), setting.settle_s)
         export_seconds = seconds_of(program, "export", "--file", str(exported), *connect)
     finally:
         cluster.stop()
@@ -78,7 +77,7 @@ def measure(setting: Setting, keys: int) -> dict[str, Any]:
     times: dict[tuple[str, str], list[float]] = defaultdict(list)
     with contextlib.ExitStack() as cleanup:
         source = start_source(setting, keys, cleanup)
-        inputs = {"--file": str(setting.directory / "source" / "dump.rdb"), "--from": source.address()}
+        inputs = {"--file": str(source.directory / "dump.rdb"), "--from": source.address}
         for repetition in range(setting.repetitions):
             for option, value in inputs.items():
                 for name in sorted(programs, reverse=repetition % 2 == 1):

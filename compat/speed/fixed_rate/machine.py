@@ -2,16 +2,16 @@
 
 import contextlib
 import os
-import signal
 import struct
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from speed.processes import TICKS_PER_SECOND, cpu_seconds, resident_bytes, wait_for, written_bytes
+from launcher import Process
+from speed.processes import TICKS_PER_SECOND, cpu_seconds, resident_bytes, written_bytes
 from speed.resources import ControlGroup
 
 SECTOR_BYTES = 512
@@ -35,23 +35,6 @@ def execute(*words: object) -> str:
     return result.stdout.strip()
 
 
-def spawn(words: Sequence[object], log: Path) -> subprocess.Popen[bytes]:
-    """Starts a process in a group of its own, so that Ctrl-C cannot end a disk before its server.
-
-    It stays in this session, because Linux may schedule each session as a whole and then ignores `nice` between them.
-    """
-    with log.open("ab") as output:
-        command = [str(word) for word in words]
-        return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0)
-
-
-def kill(process: subprocess.Popen[bytes]) -> None:
-    """Ends a process from `spawn` with its children, such as a rewrite of Redis."""
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    process.wait()
-
-
 class Machine:
     """`cleanup` removes the machine. The caller sets `command` before it starts the server."""
 
@@ -61,7 +44,7 @@ class Machine:
         self.name, self.mount, self.data = mount.name, mount, mount / "data"
         self.log = logs / f"{self.name}.log"
         self.command: list[object] = []
-        self.process: subprocess.Popen[bytes] | None = None
+        self.process: Process | None = None
         self.limits, self.image = limits, mount.with_suffix(".img")
         execute("truncate", f"--size={int(limits.disk_gib * 1024)}M", self.image)
         # A lazy initialization would write to the disk during the measurement.
@@ -93,28 +76,24 @@ class Machine:
         speed = limits.disk_mb_per_second, limits.disk_operations_per_second, limits.disk_latency_ms
         usage = self.mount.with_suffix(".usage")
         usage.write_bytes(USAGE.pack(0, 0))
-        disk = spawn([program, self.image, limited, *speed, usage], self.log)
-        self.attached.callback(disk.wait)
-        self.attached.callback(disk.terminate)
-        wait_for(f"the disk of {self.name}", lambda: limited.stat().st_size, disk)
+        disk = Process([program, self.image, limited, *speed, usage], self.log, own_group=True)
+        self.attached.callback(disk.stop_cleanly)
+        disk.wait_until(f"The disk of {self.name}", lambda: limited.stat().st_size)
         return limited
 
     def start(self) -> None:
         self.data.mkdir(exist_ok=True)
-        # The process joins the group first, because memory stays with the group that allocated it.
-        joining = ["sh", "-c", 'echo $$ >"$0" && exec "$@"', self.group.path / "cgroup.procs"]
-        self.process = spawn([*joining, *self.command], self.log)
+        self.process = Process(self.command, self.log, own_group=True, control_group=self.group.path)
 
     def stop(self) -> None:
         if self.process:
-            kill(self.process)
+            self.process.stop()
             self.process = None
             poll(f"{self.name} has ended", lambda: not (self.group.path / "cgroup.procs").read_text())
 
     def stop_cleanly(self) -> None:
-        if process := self.process:
-            process.terminate()
-            poll(f"{self.name} has shut down", lambda: process.poll() is not None, 600)
+        if self.process:
+            self.process.stop_cleanly()
             self.stop()
 
     def pid(self) -> int:

@@ -31,6 +31,7 @@ from pathlib import Path
 from typing import Any
 
 from cluster import PROJECT, build, target_directory
+from launcher import DEFAULT_ENGINE, ENGINES
 from speed.fixed_rate.generator import PATTERNS, VALUE_BYTES_MAX, Data
 from speed.fixed_rate.machine import Limits, Machine, execute
 from speed.fixed_rate.phase import FILL, SCENARIOS, Measurement, Phase, say
@@ -77,7 +78,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     )
     add = parser.add_argument
     add("phases", nargs="*", type=phase, default=list(map(phase, PHASES)), help=f"[{' '.join(PHASES)}]")
-    add("--servers", type=lambda text: text.split(","), default=",".join(SYSTEMS), help="[%(default)s]")
+    servers = f"some of {','.join(SYSTEMS)} [%(default)s]"
+    add("--servers", type=lambda text: text.split(","), default=f"{DEFAULT_ENGINE},redis,kvrocks", help=servers)
     add("--keys", type=positive, default=2_000_000, help="the number of values [%(default)s]")
     add("--value-bytes", type=positive, default=300, help="[%(default)s]")
     add("--hashes", action="store_true", help="keep the values in hashes of ten fields")
@@ -110,11 +112,11 @@ def plan(options: argparse.Namespace) -> list[tuple[str, Data, list[Phase]]]:
     runs += [(server, other, phases) for other in others if other != data for server in options.servers]
     # Only these servers are meant for data that is much larger than their memory.
     tenfold = replace(data, values=10 * data.values)
-    return runs + [(server, tenfold, phases) for server in options.servers if server in ("fjall", "kvrocks")]
+    return runs + [(server, tenfold, phases) for server in options.servers if server in (DEFAULT_ENGINE, "kvrocks")]
 
 
 def find_program(server: str) -> Path:
-    if server in ("sled", "fjall"):
+    if server in ENGINES:
         return Path(build("dist")).absolute()
     return Path(execute(PROJECT / ".ci/find-server", "redis-8" if server == "redis" else server))
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import functools
-import os
 import shutil
 import tempfile
 import time
@@ -11,7 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 from cluster import ask, free_ports
-from speed.fixed_rate.machine import Machine, kill, poll, spawn
+from launcher import ENGINES, Process, Proxy, free_addresses, kvrocks_command, node_command, node_section, redis_command
+from speed.fixed_rate.machine import Machine, poll
 
 # Returns whether a background task has finished.
 IsDone = Callable[[], bool]
@@ -53,8 +53,8 @@ class System(ABC):
 
     def run_tool(self, name: str, *words: object) -> IsDone:
         log = self.logs / f"{name}.log"
-        process = spawn(words, log)
-        self.cleanup.callback(lambda: kill(process) if process.poll() is None else None)
+        process = Process(words, log, own_group=True)
+        self.cleanup.callback(process.stop)
 
         def is_done() -> bool:
             if process.poll():
@@ -110,11 +110,16 @@ class Arakoon(System):
     def __init__(self, cleanup: contextlib.ExitStack, name: str, program: Path, machines: list[Machine]) -> None:
         super().__init__(cleanup, name, program, machines)
         self.config, self.proxy = self.logs / "cluster.toml", cleanup.enter_context(contextlib.ExitStack())
-        peers = free_ports(len(self.ports))
         nodes = [
-            f'[[node]]\nname = "{machine.name}"\nclient = "127.0.0.1:{port}"\npeer = "127.0.0.1:{peer}"\n'
-            f'dir = "{machine.data}"\nengine = "{self.name}"\nmemory = "{machine.group.limit_bytes}B"\n'
-            for machine, port, peer in zip(self.machines, self.ports, peers, strict=True)
+            node_section(
+                machine.name,
+                client=f"127.0.0.1:{port}",
+                peer=peer,
+                dir=machine.data,
+                engine=name,
+                memory=f"{machine.group.limit_bytes}B",
+            )
+            for machine, port, peer in zip(machines, self.ports, free_addresses(len(machines)), strict=True)
         ]
         self.config.write_text('[cluster]\nid = "bench"\n' + "".join(nodes))
 
@@ -122,19 +127,16 @@ class Arakoon(System):
         super().start()
         if len(self.machines) == 1:
             return
-        [self.load_port] = free_ports(1)
-        listen, connect = f"127.0.0.1:{self.load_port}", ",".join(f"127.0.0.1:{port}" for port in self.ports)
-        proxy = spawn([self.program, "proxy", "--listen", listen, "--connect", connect], self.logs / "proxy.log")
-        self.proxy.callback(kill, proxy)
-        poll("the proxy serves", lambda: (ask(listen, "DBSIZE") or "").startswith(":"))
+        proxy = Proxy(self.program, [f"127.0.0.1:{port}" for port in self.ports], self.logs / "proxy.log")
+        self.proxy.callback(proxy.stop)
+        self.load_port = int(proxy.address.split(":")[1])
 
     def stop(self) -> None:
         self.proxy.close()
         super().stop()
 
     def command(self, node: int) -> list[object]:
-        name = self.machines[node].name
-        return [self.program, "serve", "--config", self.config, "--node", name, "--exit-with-parent", os.getpid()]
+        return node_command(self.program, self.config, self.machines[node].name)
 
     def master(self) -> int:
         masters: list[int] = []
@@ -174,8 +176,8 @@ class Redis(System):
 
     def command(self, node: int) -> list[object]:
         return [
-            *(self.program, "--bind", "127.0.0.1", "--port", self.ports[node], "--dir", self.machines[node].data),
-            *("--save", "", "--appendonly", "yes", "--appendfsync", "always", "--repl-diskless-sync-delay", 0),
+            *redis_command(self.program, self.ports[node], self.machines[node].data),
+            *("--repl-diskless-sync-delay", 0),
             *(("--replicaof", "127.0.0.1", self.ports[0]) if node else ()),
         ]
 
@@ -196,8 +198,8 @@ class Kvrocks(System):
     def command(self, node: int) -> list[object]:
         machine = self.machines[node]
         return [
-            *(self.program, "--bind", "127.0.0.1", "--port", self.ports[node], "--dir", machine.data),
-            *("--log-dir", "stdout", "--workers", 2),
+            *kvrocks_command(self.program, self.ports[node], machine.data),
+            *("--workers", 2),
             *("--rocksdb.block_cache_size", (machine.group.limit_bytes >> 20) // 4),
             *(("--slaveof", f"127.0.0.1 {self.ports[0]}") if node else ()),
         ]
@@ -225,11 +227,11 @@ class SingleKvrocks(Kvrocks):
     def command(self, node: int) -> list[object]:
         machine = self.machines[node]
         return [
-            *(self.program, "--bind", "127.0.0.1", "--port", self.ports[node], "--dir", machine.data),
-            *("--log-dir", "stdout", "--rocksdb.write_options.sync", "yes" if machine.is_limited else "no"),
+            *kvrocks_command(self.program, self.ports[node], machine.data),
+            *("--rocksdb.write_options.sync", "yes" if machine.is_limited else "no"),
             *("--rocksdb.block_cache_size", machine.limits.memory_mib * 3 // 16),
             *("--rocksdb.write_buffer_size", machine.limits.memory_mib // 32),
         ]
 
 
-SYSTEMS: dict[str, type[System]] = {"sled": Arakoon, "fjall": Arakoon, "redis": Redis, "kvrocks": Kvrocks}
+SYSTEMS: dict[str, type[System]] = {**dict.fromkeys(ENGINES, Arakoon), "redis": Redis, "kvrocks": Kvrocks}

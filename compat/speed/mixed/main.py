@@ -18,6 +18,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from cluster import target_directory
+from launcher import DEFAULT_ENGINE, ENGINES
 from speed.fixed_rate.generator import Connection, exchange
 from speed.fixed_rate.machine import Limits, Machine, execute, poll
 from speed.fixed_rate.main import find_program, positive
@@ -43,7 +44,7 @@ def parse(words: list[str]) -> argparse.Namespace:
     add("--memory-mib", type=positive, default=256, help="for each server and its page cache [%(default)s]")
     add("--seconds", type=positive, default=120, help="of each run, after its warm-up [%(default)s]")
     add("--rate", type=positive, default=2000, help="commands a second [%(default)s]")
-    add("--server", choices=["sled", "fjall", "kvrocks"], default="sled", help="[%(default)s]")
+    add("--server", choices=[*ENGINES, "kvrocks"], default=DEFAULT_ENGINE, help="[%(default)s]")
     add("--nodes", type=int, choices=[1, 3], help="[3, and 1 for Kvrocks]")
     add("--program", type=Path, action="append", help="can be repeated, oldest first [a build of this tree]")
     add("--disk-gib", type=float, help="each disk's size [5, and at least six times the data]")

@@ -1,12 +1,11 @@
 """Runs the load generator in `../resp-load`."""
 
-import functools
 import json
 import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import PROJECT, target_directory
+from cluster import build_crate
 from speed.experiments import KEYS
 from speed.load import VALUE_BYTES
 from speed.overview.sides import THREE_REDIS, Side
@@ -18,14 +17,8 @@ KEY, VALUE = f"key:{RANDOM}", "v" * VALUE_BYTES
 SET: Command = ["SET", KEY, VALUE]
 
 
-@functools.cache
-def build(crate: str = "speed/resp-load") -> Path:
-    """Builds a crate below `compat/`, and returns its program."""
-    project = PROJECT / "compat" / crate
-    target: Path = target_directory() / project.name
-    command = ["cargo", "build", "--release", "--locked", "--quiet", "--target-dir", str(target)]
-    subprocess.run(command, cwd=project, check=True)
-    return target / "release" / project.name
+def build() -> Path:
+    return build_crate("speed/resp-load")
 
 
 @dataclass(frozen=True)

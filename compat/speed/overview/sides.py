@@ -8,13 +8,9 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from cluster import PROJECT
-from proxy import Proxy
-from speed import standalone
+from cluster import PROJECT, ask
+from launcher import Etcd, Redis
 from speed.experiments import Setting
-from speed.pipelines import applied_index
-from speed.processes import wait_for
-from speed.servers import Etcd
 
 ARAKOON, PROXY, ONE_REDIS, THREE_REDIS, ETCD = "Arakoon", "proxy", "one Redis", "three Redis", "etcd"
 
@@ -47,41 +43,44 @@ def etcd_program() -> str:
 
 
 def one_redis(setting: Setting, cleanup: ExitStack) -> Side:
-    redis = cleanup.enter_context(standalone.Redis(setting.directory, redis_program()))
+    redis = cleanup.enter_context(Redis(setting.directory, redis_program()))
     return Side(ONE_REDIS, redis.address, [redis.process.pid], redis.client.info("server", "redis_version"))
 
 
 def three_redis(setting: Setting, cleanup: ExitStack) -> Side:
     """Starts a master and two replicas, and returns once all three sync the master's writes."""
-    servers = [cleanup.enter_context(standalone.Redis(setting.directory, redis_program())) for _ in range(3)]
+    servers = [cleanup.enter_context(Redis(setting.directory, redis_program())) for _ in range(3)]
     master, *replicas = servers
     master.client.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
     for replica in replicas:
         replica.client.call("REPLICAOF", "127.0.0.1", master.port)
     probe = [["SET", "replicated", "yes"], ["WAITAOF", "1", "2", "100"], ["WAITAOF", "1", "2", "100"]]
-    wait_for("Redis' replication", lambda: master.client.run(probe)[-1] == [1, 2], master.process)
+    master.process.wait_until("Redis' replication", lambda: master.client.run(probe)[-1] == [1, 2])
     pids = [server.process.pid for server in servers]
     return Side(THREE_REDIS, master.address, pids, master.client.info("server", "redis_version"))
 
 
 def three_etcd(setting: Setting, cleanup: ExitStack) -> Side:
-    etcd = Etcd(Path(setting.directory, "etcd"), etcd_program())
-    cleanup.callback(etcd.stop)
-    # A graceful stop waits for seconds to transfer the leadership.
-    for process in etcd.processes:
-        cleanup.callback(process.kill)
-    return Side(ETCD, etcd.address(), [pid for pids in etcd.parts().values() for pid in pids], etcd.version())
+    etcd = Etcd(cleanup, etcd_program(), Path(setting.directory, "etcd"))
+    leader = etcd.leaders()[0]
+    pids = [etcd.processes[(leader + step) % 3].pid for step in range(3)]
+    return Side(ETCD, etcd.clients[leader], pids, etcd.status(leader)["version"])
+
+
+def applied_index(address: str) -> int:
+    lines = ask(address, "INFO", "arakoon").splitlines()
+    return next(int(line.split(":")[1]) for line in lines if line.startswith("applied_index:"))
 
 
 def three_nodes(setting: Setting, cleanup: ExitStack, with_proxy: bool = False, round_trip_ms: int = 0) -> list[Side]:
     """Returns the master's port, and then a proxy if one is wanted."""
     cluster = setting.arakoon(round_trip_ms * 500, cache="default")
     cleanup.callback(cluster.stop)
-    master, pids = cluster.address(), [pid for pids in cluster.parts().values() for pid in pids]
+    master, pids = cluster.address(), cluster.pids()
     distance = f", {round_trip_ms} ms" if round_trip_ms else ""
     direct = Side(ARAKOON + distance, master, pids, log_entries=lambda: applied_index(master))
     if not with_proxy:
         return [direct]
-    proxy = Proxy(cluster)
+    proxy = cluster.start_proxy()
     cleanup.callback(proxy.stop)
     return [direct, replace(direct, name=PROXY + distance, address=proxy.address, pids=[*pids, proxy.process.pid])]

@@ -6,11 +6,12 @@ from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
 
+from cluster import build_crate
 from speed.by_type import TWO_CALLS
 from speed.experiments import KEYS, Setting
 from speed.load import VALUE_BYTES, execute
 from speed.overview import sides
-from speed.overview.generator import KEY, RANDOM, SET, VALUE, Load, build
+from speed.overview.generator import KEY, RANDOM, SET, VALUE, Load
 from speed.overview.sides import ARAKOON, ETCD, ONE_REDIS, THREE_REDIS, Side
 from speed.overview.turns import Findings, Schedule, Series, in_turns, rounded
 from speed.pipelined import Client, Command, in_chunks
@@ -89,7 +90,7 @@ def beside_redis(setting: Setting, schedule: Schedule, cleanup: ExitStack) -> Fi
 
 def etcd_load(etcd: Side, work: str, clients: int, seconds: int) -> int:
     """Returns the number of completed requests."""
-    command = [build("etcd-load"), etcd.address, work, clients, ETCD_KEYS, VALUE_BYTES, seconds, 0]
+    command = [build_crate("etcd-load"), etcd.address, work, clients, ETCD_KEYS, VALUE_BYTES, seconds, 0]
     return int(json.loads(execute([str(word) for word in command]))["count"])
 
 

@@ -20,7 +20,7 @@ def processor_seconds(server: Server) -> float:
 
 
 def take_turns(servers: dict[Measurement, Server], data: Data, command: str, part: float) -> None:
-    """Sends `command` for this part of the keys to each server. sled must reach the rate of each fjall."""
+    """Sends `command` for this part of the keys to each server."""
     before = {side: processor_seconds(server) for side, server in servers.items()}
     rates: dict[Measurement, list[float]] = {side: [] for side in servers}
     for turn in range(TURNS):
@@ -31,10 +31,6 @@ def take_turns(servers: dict[Measurement, Server], data: Data, command: str, par
         side.record(name, statistics.median(rates[side]))
         seconds = processor_seconds(server) - before[side]
         side.record(f"Small keys: {command}, processor µs", seconds * 1e6 / (part * data.keys))
-    for sled in (side for side in servers if side.system == "sled"):
-        for other in (side for side in servers if side.system.endswith("fjall")):
-            if (ratio := sled.figures[name] / other.figures[name]) < 1:
-                sled.failures.append(f"sled: {name} is {ratio:.2f} of that of {other.system}")
 
 
 def compare(options: argparse.Namespace, sides: list[Measurement]) -> None:

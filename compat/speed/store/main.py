@@ -1,10 +1,10 @@
-"""Measures the starts, the space and the growth of one server, and fails if sled or fjall misses a limit.
+"""Measures the starts, the space and the growth of one server, and fails if the default engine misses a limit.
 
     fill      bytes written, memory and space after writing the data once; the next three parts include it
     starts    time and bytes read after a clean stop, a kill and a power cut, on a disk with limited speed
     space     space under lasting overwrites, at rest, and after deletions
     growth    the filling with ten times the data
-    keys      SET and GET on many small keys; sled must reach fjall's rates
+    keys      SET and GET on many small keys
     volumes   a new node on 128 MiB, and a cache of 200 MB on 1 GiB
 
 Space is a multiple of the keys and values. This needs root and Debian's libfuse3-dev.
@@ -18,8 +18,9 @@ import sys
 from pathlib import Path
 
 from cluster import build, target_directory
+from launcher import DEFAULT_ENGINE, ENGINES
 from speed.store import keys
-from speed.store.parts import CHECKED_MB_MIN, ENGINES, Measurement
+from speed.store.parts import CHECKED_MB_MIN, Measurement
 
 PARTS = ["fill", "starts", "space", "growth", "keys", "volumes"]
 
@@ -30,7 +31,7 @@ def parse(words: list[str]) -> tuple[argparse.Namespace, dict[str, Path]]:
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     add = parser.add_argument
     add("parts", nargs="*", default=PARTS, metavar="PART", help="[all]")
-    add("--servers", help="some of sled,fjall,kvrocks,baseline-sled,baseline-fjall [all that have a program]")
+    add("--servers", help="some of sled,sled-rows,kvrocks,baseline-sled [all that have a program, but sled-rows]")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
     add("--kvrocks", type=Path, metavar="PROGRAM", help="it does not sync its writes")
     add("--baseline", type=Path, metavar="PROGRAM", help="an earlier program, whose figures are not checked")
@@ -50,10 +51,10 @@ def parse(words: list[str]) -> tuple[argparse.Namespace, dict[str, Path]]:
         parser.error("all numbers must be positive")
     if options.value_bytes > 16 << 20:
         parser.error("a value has at most 16 MiB")
-    others = {"kvrocks": options.kvrocks} | {f"baseline-{engine}": options.baseline for engine in ENGINES}
-    known = [*ENGINES, *(system for system, program in others.items() if program)]
-    systems = options.servers.split(",") if options.servers else known
-    if unknown := set(systems) - set(known):
+    others = {"kvrocks": options.kvrocks, f"baseline-{DEFAULT_ENGINE}": options.baseline}
+    given = [system for system, program in others.items() if program]
+    systems = options.servers.split(",") if options.servers else [DEFAULT_ENGINE, *given]
+    if unknown := set(systems) - {*ENGINES, *given}:
         parser.error(f"no program for {', '.join(unknown)}; see --servers, --kvrocks and --baseline")
     if os.geteuid() != 0 or not Path("/usr/include/fuse3").exists():
         sys.exit("Install Debian's libfuse3-dev, and run this as root.")

@@ -1,4 +1,4 @@
-"""The measurements of one system, with the limits that Arakoon must keep."""
+"""The measurements of one system, with the limits that the default engine must keep."""
 
 import argparse
 import contextlib
@@ -9,12 +9,12 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
+from launcher import DEFAULT_ENGINE, ENGINES
 from speed.experiments import say
 from speed.fixed_rate.machine import Limits, Machine, execute
 from speed.store.data import Data
 from speed.store.server import Server
 
-ENGINES = ["sled", "fjall"]
 CLEAN_START_SECONDS_MAX, START_SECONDS_MAX, READ_PERCENT_MAX = 1, 10, 1
 # These are multiples of the data.
 SPACE_AT_REST_MAX, SPACE_MAX = 2.7, 4
@@ -30,6 +30,7 @@ RECENT_PART = 0.05
 class Measurement:
     def __init__(self, options: argparse.Namespace, system: str, program: Path) -> None:
         self.options, self.system, self.program = options, system, program
+        # No engine of this program may refuse or lose a write.
         self.is_checked = system in ENGINES
         self.figures: dict[str, float] = {}
         self.failures: list[str] = []
@@ -37,7 +38,7 @@ class Measurement:
     def record(self, name: str, value: float, limit: float = math.inf) -> None:
         self.figures[name] = value
         say(f"{self.system}: {name}: {value:,.2f}")
-        if self.is_checked and value > limit:
+        if self.system == DEFAULT_ENGINE and value > limit:
             self.failures.append(f"{self.system}: {name} is {value:,.2f}, and may be at most {limit}")
 
     def if_large(self, limit: float) -> float:

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from cluster import ask, free_ports
+from launcher import kvrocks_command, node_command, node_section
 from speed.fixed_rate.machine import Machine
 
 START_SECONDS_MAX = 600
@@ -21,7 +22,7 @@ EXT4_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 
 
 class Server:
-    """`engine` is "sled", "fjall" or "kvrocks". With `directives`, the program runs in the place of redis-server."""
+    """`engine` may also be "kvrocks". With `directives`, the program runs in the place of redis-server."""
 
     def __init__(self, machine: Machine, program: Path, engine: str, directives: str = "") -> None:
         self.machine, self.empty_bytes = machine, machine.used_bytes()
@@ -29,20 +30,20 @@ class Server:
         self.boot_id, config = machine.mount.with_suffix(".boot"), machine.mount.with_suffix(".toml")
         self.boot_id.write_text(f"{uuid.uuid4()}\n")
         memory_mib = machine.group.limit_bytes >> 20
-        options: list[object] = ["--bind", "127.0.0.1", "--port", self.port, "--dir", machine.data]
         if engine == "kvrocks":
-            options += ["--log-dir", "stdout", "--workers", 2, "--rocksdb.block_cache_size", memory_mib * 3 // 16]
-            options += ["--rocksdb.write_buffer_size", memory_mib // 32]
+            command = [*kvrocks_command(program, self.port, machine.data), "--workers", 2]
+            command += ["--rocksdb.block_cache_size", memory_mib * 3 // 16]
+            command += ["--rocksdb.write_buffer_size", memory_mib // 32]
         elif directives:
-            options = ["redis-server", *options, "--arakoon-engine", engine, *directives.split()]
+            command = [program, "redis-server", "--bind", "127.0.0.1", "--port", self.port, "--dir", machine.data]
+            command += ["--arakoon-engine", engine, *directives.split()]
         else:
-            config.write_text(
-                f'[cluster]\nid = "store"\n[[node]]\nname = "n"\nclient = "127.0.0.1:{self.port}"\n'
-                f'peer = "127.0.0.1:{peer}"\ndir = "{machine.data}"\nengine = "{engine}"\nmemory = "{memory_mib}MiB"\n'
-            )
-            options = ["serve", "--config", config, "--node", "n", "--exit-with-parent", os.getpid()]
+            addresses = {"client": f"127.0.0.1:{self.port}", "peer": f"127.0.0.1:{peer}"}
+            node = node_section("n", **addresses, dir=machine.data, engine=engine, memory=f"{memory_mib}MiB")
+            config.write_text(f'[cluster]\nid = "store"\n{node}')
+            command = node_command(program, config, "n")
         booted = 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"'
-        machine.command = ["unshare", "-m", "--propagation=slave", "sh", "-c", booted, self.boot_id, program, *options]
+        machine.command = ["unshare", "-m", "--propagation=slave", "sh", "-c", booted, self.boot_id, *command]
 
     def ask(self, *words: str) -> str:
         return ask(f"127.0.0.1:{self.port}", *words, timeout=START_SECONDS_MAX) or ""
