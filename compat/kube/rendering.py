@@ -28,6 +28,7 @@ EVERYTHING = [
     *ZONES,
     *(f"{it}.enabled=true" for it in ["tls", "tls.certManager", "tools"]),
     *MONITORED,
+    # Released values files may have this name of the default engine.
     "engine=fjall",
     "settings.redis_cluster=false",
     "backup.to=s3://backups/new",

@@ -209,7 +209,7 @@ def test_lifecycle(operator: Operator) -> None:
         operator.sh(f"kubectl wait --for=delete pod {' '.join(before)}; kubectl rollout status statefulset/arakoon")
         expect(counters.reconnections or counters.problem, "the client has outlived its proxy")
         operator.settle(3)
-        operator.passed("changed the image, the engine and the size", counters)
+        operator.passed("changed the image, the engine's name and the size", counters)
     test_sidecar(operator, target)
     operator.sh(f"helm uninstall arakoon --wait --cascade foreground; {install.strip()} {QUICK}")
     expect(operator.target().call("GET steady") == str(counters.counts["steady"]), "the data is gone")

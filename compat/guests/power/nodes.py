@@ -14,7 +14,7 @@ HOST_ADDRESS, GUEST_ADDRESS = "10.0.2.2", "10.0.2.15"
 # Only n1 loses power. The host takes over its address while no guest runs.
 NODES = {"n1": (GUEST_ADDRESS, 4001), "n2": (HOST_ADDRESS, 4002), "n3": (HOST_ADDRESS, 4003)}
 # The store reports its flushes and merges only in the log.
-LOG_FILTER = "info,sled=warn,fjall=warn,lsm_tree=warn,arakoon_state::store=debug"
+LOG_FILTER = "info,sled=warn,arakoon_state::store=debug"
 # How long each step may take, also in a guest on a busy host.
 STEP_SECONDS_MAX = 300
 
@@ -54,8 +54,8 @@ def options_of(name: str) -> list[str]:
 class Cluster:
     """The processes on the host. In `directory`, `data/` is the disk of n1 and `peers/` has the other nodes."""
 
-    def __init__(self, directory: Path, program: Path, engine: str, names: Sequence[str]) -> None:
-        self.directory, self.program, self.engine, self.names = directory, program, engine, names
+    def __init__(self, directory: Path, program: Path, names: Sequence[str]) -> None:
+        self.directory, self.program, self.names = directory, program, names
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         # Fails if the guest or its node has ended.
         self.watch_guest: Callable[[], None] = lambda: None
@@ -71,7 +71,7 @@ class Cluster:
             host, port = NODES[name]
             text += (
                 f'[[node]]\nname = "{name}"\nclient = "{host}:{port}"\npeer = "{host}:{port + 500}"\n'
-                f'dir = "{"data" if name == "n1" else "peers"}/{name}"\nengine = "{self.engine}"\nmemory = "256MiB"\n'
+                f'dir = "{"data" if name == "n1" else "peers"}/{name}"\nmemory = "256MiB"\n'
             )
         (self.directory / "cluster.toml").write_text(text)
 

@@ -30,7 +30,6 @@ class Settings:
     released: Path | None
     initrd: Path
     file_system: str
-    engine: str
     cuts: int
     kills: int
     ignores_flushes: bool
@@ -56,7 +55,7 @@ class Scenario(ABC):
         self.data, self.peers, self.image = directory / "data", directory / "peers", directory / "base.img"
         self.data.mkdir(parents=True)
         self.peers.mkdir()
-        self.cluster = Cluster(directory, settings.program, settings.engine, self.names)
+        self.cluster = Cluster(directory, settings.program, self.names)
         self.ledger = Ledger(self.cluster, random)
 
     @abstractmethod
