@@ -366,3 +366,37 @@ fn small_batches_do_not_pile_up_beside_a_large_run_or_an_idle_snapshot() {
         assert!(writer.current.runs().len() <= 30, "{} at {step}", writer.current.runs().len());
     }
 }
+
+/// Returns the most space in use during `batches` of overwrites. `between` runs before each.
+fn peak_bytes(
+    machine: &Machine,
+    writer: &mut Writer,
+    batches: usize,
+    mut between: impl FnMut(&Writer),
+) -> u64 {
+    let mut random = Rng::with_seed(1);
+    let step = |_| {
+        between(writer);
+        overwrite(writer, &mut random);
+        machine.used_bytes()
+    };
+    (0..batches).map(step).max().unwrap()
+}
+
+#[test]
+fn a_long_view_costs_only_the_tables_that_it_holds() {
+    // A scan that has stalled halfway holds half of the tables.
+    for (passed_rows, has_short_views) in [(0, false), (0, true), (ROWS / 2, false)] {
+        let (machine, mut writer, bytes) = filled();
+        let view = writer.current.snapshot();
+        view.release_below(&numbered(passed_rows).0);
+        let held_bytes = tables_of(&view.runs()).map(|table| table.file_bytes()).sum::<u64>();
+        let peak = peak_bytes(&machine, &mut writer, 400, |writer| {
+            drop(has_short_views.then(|| writer.current.snapshot()));
+        });
+        let case = format!("{passed_rows} rows passed, short views: {has_short_views}");
+        assert!(peak < held_bytes + bytes * 14 / 10, "{case}: {peak} bytes for {bytes}");
+        let left = scan(&view, &numbered(passed_rows).0, None, false).unwrap();
+        assert_eq!(left.len(), usize::from(ROWS - passed_rows));
+    }
+}
