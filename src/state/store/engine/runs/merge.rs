@@ -26,11 +26,13 @@ pub(super) struct Merge {
     /// The rows below this one are merged.
     pub done_below: Bytes,
     pub output: Option<Output>,
+    /// Whether the merge may wait for the snapshots that hold its tables.
+    pub may_wait: bool,
 }
 
 impl Merge {
     pub fn new(inputs: Range<usize>) -> Merge {
-        Merge { inputs, done_below: Bytes::new(), output: None }
+        Merge { inputs, done_below: Bytes::new(), output: None, may_wait: true }
     }
 
     /// Returns the lower bound of the next table, or `None` if the merge is complete.

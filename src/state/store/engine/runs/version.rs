@@ -1,10 +1,11 @@
 //! The runs of one moment, through which all reads go.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 
 use super::cursor::Cursor;
 use super::format::Probe;
@@ -17,19 +18,21 @@ use crate::store::rows::StoreError;
 /// Each further run that a scan must open counts as this many skipped tombstones.
 const SKIPS_PER_RUN: u64 = 16;
 
+/// Oldest first. The lock is never held during a read from the disk.
+type RunList = RwLock<Arc<[Run]>>;
+
 /// What the readers of an engine and of its snapshots tell the writer.
 #[derive(Default)]
 pub(super) struct Readers {
     /// How often scans have skipped a tombstone.
     pub skips: AtomicU64,
-    /// The highest number of a table that any snapshot has had.
-    snapshot_table_max: AtomicU64,
+    /// The runs of each snapshot. The next snapshot removes the entries of those that have ended.
+    snapshots: Mutex<Vec<Weak<RunList>>>,
 }
 
 /// The rows of the engine, or of a snapshot of it.
 pub struct Version {
-    /// Oldest first. The lock is never held during a read from the disk.
-    runs: RwLock<Arc<[Run]>>,
+    runs: Arc<RunList>,
     /// How often `runs` has been replaced.
     replacements: AtomicU64,
     pub(super) readers: Arc<Readers>,
@@ -38,7 +41,7 @@ pub struct Version {
 impl Version {
     pub(super) fn new(runs: Arc<[Run]>) -> Version {
         let (replacements, readers) = Default::default();
-        Version { runs: RwLock::new(runs), replacements, readers }
+        Version { runs: Arc::new(RwLock::new(runs)), replacements, readers }
     }
 
     pub(super) fn runs(&self) -> Arc<[Run]> {
@@ -51,16 +54,23 @@ impl Version {
     }
 
     pub fn snapshot(&self) -> Version {
-        let runs = self.runs();
-        let newest = tables_of(&runs).map(|table| table.info.number).max();
-        self.readers.snapshot_table_max.fetch_max(newest.unwrap_or(0), Relaxed);
-        Version { readers: self.readers.clone(), ..Version::new(runs) }
+        let snapshot = Version { readers: self.readers.clone(), ..Version::new(self.runs()) };
+        let mut snapshots = self.readers.snapshots.lock();
+        snapshots.retain(|runs| runs.strong_count() > 0);
+        snapshots.push(Arc::downgrade(&snapshot.runs));
+        snapshot
     }
 
-    /// Returns whether a snapshot may keep any table of these runs from being removed.
-    pub(super) fn may_be_in_snapshot(&self, runs: &[Run]) -> bool {
-        let newest = self.readers.snapshot_table_max.load(Relaxed);
-        tables_of(runs).any(|table| table.info.number <= newest)
+    /// Returns the size of the tables in `runs` that a snapshot keeps from being removed.
+    pub(super) fn held_bytes(&self, runs: &[Run]) -> u64 {
+        let snapshots: Vec<_> =
+            self.readers.snapshots.lock().iter().filter_map(Weak::upgrade).collect();
+        let mut numbers = BTreeSet::new();
+        for snapshot in snapshots {
+            numbers.extend(tables_of(&snapshot.read()).map(|table| table.info.number));
+        }
+        let held = tables_of(runs).filter(|table| numbers.contains(&table.info.number));
+        held.map(|table| table.file_bytes()).sum()
     }
 }
 

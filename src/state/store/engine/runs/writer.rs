@@ -4,6 +4,7 @@
 //! - A table is durable before the manifest lists it, and is removed only after a durable manifest
 //!   has dropped it and its last reader has ended.
 //! - Each merge takes only runs that are newer than those of all earlier unfinished merges.
+//! - A merge waits for snapshots only while that takes less space than the tables that they hold.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -214,6 +215,11 @@ impl Writer {
         self.files.table_bytes_min / STEP_DIVISOR
     }
 
+    /// See [`Backlog::small_bytes`].
+    fn small_bytes(&self) -> u64 {
+        self.files.table_bytes_min / 2
+    }
+
     /// Returns a share of the store's size, within the free space.
     fn slack_bytes(&self, divisor: u64) -> u64 {
         let share = self.totals.lock().space.files_bytes / divisor;
@@ -241,16 +247,20 @@ impl Writer {
         self.files.budget.set_engine_urgency(1.1 * share);
     }
 
+    /// Returns how far the obsolete rows in `runs` exceed their limit.
+    fn excess_garbage_bytes(&self, runs: &[Run]) -> u64 {
+        let stored_bytes = tables_of(runs).map(|table| table.info.changes_bytes).sum::<u64>();
+        let garbage_bytes = stored_bytes.saturating_sub(self.limit.rows_bytes);
+        garbage_bytes.saturating_sub(self.limit.garbage_bytes_max.max(self.small_bytes()))
+    }
+
     fn plan_merge(&mut self) {
         let runs = self.current.runs();
-        let stored_bytes = tables_of(&runs).map(|table| table.info.changes_bytes).sum::<u64>();
-        let garbage_bytes = stored_bytes.saturating_sub(self.limit.rows_bytes);
-        let small_bytes = self.files.table_bytes_min / 2;
         let backlog = Backlog {
             run_bytes: runs.iter().map(Run::file_bytes).collect(),
             first_free: self.merges.last().map_or(0, |merge| merge.inputs.end),
-            small_bytes,
-            has_excess_garbage: garbage_bytes > self.limit.garbage_bytes_max.max(small_bytes),
+            small_bytes: self.small_bytes(),
+            has_excess_garbage: self.excess_garbage_bytes(&runs) > 0,
             skips: self.current.readers.skips.load(Relaxed),
             tombstones: tables_of(&runs[runs.len().min(1)..])
                 .map(|table| table.info.tombstones)
@@ -292,14 +302,10 @@ impl Writer {
                     self.end_merge();
                     return Ok(true);
                 };
-                let input_bytes = runs[inputs.clone()].iter().map(Run::file_bytes).sum::<u64>();
-                if self.unlisted_bytes().min(input_bytes) > self.slack_bytes(HELD_DIVISOR)
-                    && self.current.may_be_in_snapshot(&runs[inputs.clone()])
-                {
-                    // Making up for this wait would take the whole disk afterwards.
-                    self.set_debt(0);
-                    return Ok(false);
+                if merge.may_wait && self.would_copy_held_tables(&runs[inputs.clone()]) {
+                    return self.wait_for_snapshots(&runs);
                 }
+                let input_bytes = runs[inputs.clone()].iter().map(Run::file_bytes).sum::<u64>();
                 let free_bytes = self.files.disk.bytes_free(&self.files.directory)?;
                 let bytes = self
                     .files
@@ -327,6 +333,26 @@ impl Writer {
             }
         }
         Ok(true)
+    }
+
+    /// Returns whether readers keep many replaced tables, and merging `inputs` would add many more.
+    fn would_copy_held_tables(&self, inputs: &[Run]) -> bool {
+        let slack_bytes = self.slack_bytes(HELD_DIVISOR);
+        self.unlisted_bytes() > slack_bytes && self.current.held_bytes(inputs) > slack_bytes
+    }
+
+    /// Lets the last merge wait, unless the obsolete rows have outgrown the tables that snapshots
+    /// hold. A merge of all runs then replaces it, because most of those rows are in newer runs.
+    fn wait_for_snapshots(&mut self, runs: &[Run]) -> Result<bool, StoreError> {
+        if self.excess_garbage_bytes(runs) < self.current.held_bytes(runs) {
+            // Making up for this wait would take the whole disk afterwards.
+            self.set_debt(0);
+            return Ok(false);
+        }
+        self.abandon_merges();
+        let all = Merge::new(0..self.current.runs().len());
+        self.merges.push(Merge { may_wait: false, ..all });
+        self.advance_merge()
     }
 
     /// Drops the runs that the last merge has emptied.
