@@ -79,6 +79,19 @@ fn a_truncated_segment_is_not_reused() {
 }
 
 #[test]
+fn a_segment_that_is_deleted_under_an_open_log_counts_as_damaged() {
+    let disk = closed_log(80);
+    let (mut log, _) = try_resume(&disk).unwrap();
+    disk.remove(&segment(1)).unwrap();
+    check_all(&log.reader());
+    let last = log.reader().damage().expect("the check has missed the loss").last;
+    assert!(matches!(log.reader().read(last, last, 1), Err(LogError::Damaged { .. })));
+    log.compact(last.next()).unwrap();
+    assert!(log.reader().damage().is_none());
+    assert_eq!(read_all(&log).len() as u64, 80 - last.0);
+}
+
+#[test]
 fn a_damaged_summary_loses_nothing_and_hides_no_damage() {
     for damaged in [&summaries()[..1], &summaries()[1..], &summaries()[..]] {
         let disk = closed_log(70);

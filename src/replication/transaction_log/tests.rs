@@ -557,3 +557,26 @@ fn a_cluster_version_begins_a_segment_whose_format_all_later_ones_keep() {
     drop(log);
     assert!(matches!(try_open(&disk), Err(LogError::Version { found: 15, known: 14, .. })));
 }
+
+#[test]
+fn the_open_files_do_not_grow_with_the_log() {
+    let directory = tempfile::tempdir().unwrap();
+    let (disk, path) = (Arc::new(RealDisk), directory.path().canonicalize().unwrap());
+    let check = |log: TransactionLog, case| {
+        assert_eq!(read_all(&log).len(), 100);
+        let descriptors = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
+        let files = descriptors.filter_map(|it| std::fs::read_link(it.path()).ok());
+        let count = files.filter(|file| file.starts_with(&path)).count();
+        // The active segment has two descriptors, and each summary one.
+        assert!((1..=4).contains(&count), "{count} descriptors {case}");
+    };
+    let mut log = TransactionLog::create(disk.clone(), &path, &options(), identity()).unwrap();
+    (1..=100).for_each(|index| log.append(&save(index, index, 1, 2000)).unwrap());
+    log.record_end().unwrap();
+    assert!(segment_ids(&*disk, &path).unwrap().len() > 10);
+    check(log, "after the writes");
+    let resumed = TransactionLog::resume(disk.clone(), &path, &options(), ("demo", "n1"));
+    check(resumed.unwrap().0, "after a start from the summary");
+    let opened = TransactionLog::open(disk, &path, &options(), "demo", "n1");
+    check(opened.unwrap().0, "after a start without it");
+}

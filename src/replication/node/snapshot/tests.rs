@@ -179,6 +179,34 @@ fn the_sender_finds_damage_anywhere_in_a_snapshot() {
             _ => assert!(disk.flip_bit(&path, offset, 0)),
         }
         assert_eq!(fetch(&snapshots, || ()), Err(DamagedSnapshot(info.name)), "byte {offset}");
-        assert!(snapshots.list().is_empty() && disk.contents(&path).is_none());
+        assert!(snapshots.list().is_empty(), "byte {offset}");
+    }
+}
+
+#[test]
+fn a_damaged_snapshot_stays_until_another_has_replaced_it() {
+    // The replacement on an idle node has the same index, and therefore the same file name.
+    for index in [1, 2].map(Index) {
+        let disk = SimulatedDisk::new(1);
+        let first = open(&disk).write(&frozen(), |_| Ok(())).unwrap();
+        let path = open(&disk).path(first.name.index);
+        assert!(disk.flip_bit(&path, 20, 0));
+        let damaged = disk.contents(&path);
+        let next = FrozenState { position: Position { index, ..first.position }, ..frozen() };
+        let fail_to_replace = || {
+            let snapshots = open(&disk);
+            assert_eq!(fetch(&snapshots, || ()), Err(DamagedSnapshot(first.name)));
+            assert!(snapshots.write(&next, |_| Err(SnapshotFileError::DiskFull)).is_err());
+            snapshots.remove_unreadable();
+            assert!(disk.contents(&path) == damaged, "the damaged file is gone");
+            snapshots
+        };
+        fail_to_replace();
+        disk.crash(true);
+        let snapshots = fail_to_replace();
+        let second = snapshots.write(&next, |_| Ok(())).unwrap();
+        snapshots.remove_unreadable();
+        assert_eq!(disk.list(Path::new(DIRECTORY)).unwrap().len(), 1);
+        snapshots.verify(second.name).unwrap();
     }
 }
