@@ -61,6 +61,9 @@ impl Reader {
         let start = if is_begun { position.offset } else { 0 };
         let verified = verify(&segment, id, start, start + bytes_max as u64);
         let following = CheckPosition { segment: id + 1, seed, offset: 0, last_segment };
+        if self.has_dropped(id) {
+            return Ok((0, Some(following)));
+        }
         match verified.map_err(|error| self.note_failure(id, Index(0), error)) {
             Ok(offset) => {
                 let within = CheckPosition { segment: id, offset, ..following };
@@ -89,13 +92,17 @@ impl Reader {
         self.findings.lock().segments.len() as u64
     }
 
-    /// Remembers a failed read of the segment `id` if it shows damage, as an unreadable sector does.
+    /// Remembers a failed read of the segment `id` if it shows damage, as an unreadable sector or
+    /// a missing file does.
     pub(super) fn note_failure(&self, id: u64, missed: Index, error: LogError) -> LogError {
         let error = match error {
             LogError::Io { path, source, .. }
                 if source.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error()) =>
             {
                 LogError::damaged(&path, 0, format!("a part cannot be read: {source}"))
+            }
+            LogError::Io { path, source, .. } if source.kind() == std::io::ErrorKind::NotFound => {
+                LogError::damaged(&path, 0, "this segment is missing")
             }
             other => other,
         };

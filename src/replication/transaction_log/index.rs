@@ -256,8 +256,8 @@ impl LogIndex {
         self.segments.range(..keep_from.min(newest)).map(|(id, _)| *id).collect()
     }
 
-    /// Removes the oldest segment and its entries from the index. Reads in progress keep the file
-    /// open.
+    /// Removes the oldest segment and its entries from the index. Its file may go only afterwards, so
+    /// that a read in progress can tell a compaction from damage.
     pub fn drop_oldest(&mut self, id: u64) -> Segment {
         let oldest = self.segments.keys().next().copied();
         assert!(oldest == Some(id), "cannot drop segment {id}; the oldest is {oldest:?}");

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::blocks::BlockBuffer;
+use super::closed::closed_file;
 use super::encoding::{
     Checkpoint, RECORD_HEADER_BYTES, RecordKind, RecordLocation, encode_checkpoint, encode_save,
     seal_record,
@@ -171,7 +172,7 @@ impl TransactionLog {
             });
         }
         remove_unfinished(&*disk, directory)?;
-        let found = recovery::recover(&*disk, directory, &identity, summary)?;
+        let found = recovery::recover(&disk, directory, &identity, summary)?;
         let Found { index, active, state, chosen, torn_tail, has_used_summary } = found;
         if !has_used_summary {
             summaries.remove(&*disk, directory)?;
@@ -317,7 +318,7 @@ impl TransactionLog {
                     remove_durably(&*log.disk, &log.directory, id)?;
                     tracing::warn!(file = %segment.path.display(), "removed a damaged log segment, which a snapshot has replaced");
                 } else {
-                    log.preparer.retire(id, segment)?;
+                    log.preparer.retire(&segment)?;
                 }
             }
             Ok(())
@@ -569,7 +570,11 @@ impl TransactionLog {
             )
         })?;
         self.preparer.note_active(self.active.end, self.active.segment.length_bytes);
-        self.reader.index.write().segments.insert(self.active.id, self.active.segment.clone());
+        let segments = &mut self.reader.index.write().segments;
+        if let Some(finished) = segments.values_mut().next_back() {
+            finished.file = closed_file(&self.disk, &finished.path);
+        }
+        segments.insert(self.active.id, self.active.segment.clone());
         Ok(())
     }
 }
@@ -618,7 +623,11 @@ fn start_segment(
 /// segments.
 fn remove_durably(disk: &dyn Disk, directory: &Path, id: u64) -> Result<(), LogError> {
     let path = segment_path(directory, id);
-    disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;
+    match disk.remove(&path) {
+        // Someone has deleted the file, which is no longer needed.
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+        removed => removed.map_err(|e| LogError::io("remove", &path, e))?,
+    }
     disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
 }
 

@@ -21,11 +21,13 @@
 //! - After a failed write or sync, all further calls fail. A failed sync is never retried.
 //! - Truncation is logical and written bytes never change, so readers hold no lock during I/O. The
 //!   last partial block is rewritten with identical contents when more records are appended.
+//! - Only the last segment is kept open.
 //!
 //! This module starts no threads; the caller runs the [`SegmentPreparer`], which preallocates
 //! files. The caller also manages the reserve of disk space and decides how far to compact.
 
 mod blocks;
+mod closed;
 mod damage;
 mod encoding;
 mod error;

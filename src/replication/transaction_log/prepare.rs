@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 
 use super::LogError;
 use super::index::Segment;
-use super::segment::{PREPARING_NAME, segment_path, spare_path};
+use super::segment::{PREPARING_NAME, spare_path};
 use crate::disk::{BLOCK_BYTES, Disk, DiskFile, Open};
 
 const SLICE_BYTES: u64 = 256 << 10;
@@ -212,23 +212,13 @@ impl SegmentPreparer {
 
     /// Recycles or deletes the oldest segment's file. The directory is synced each time, so that a
     /// power failure cannot leave a gap between segments.
-    pub(super) fn retire(&self, id: u64, segment: Segment) -> Result<(), LogError> {
+    pub(super) fn retire(&self, segment: &Segment) -> Result<(), LogError> {
         let Shared { disk, directory, segment_bytes, spares, .. } = &*self.shared;
-        let path = segment_path(directory, id);
-        // A file that is still being read cannot be recycled, because the reader would see new
-        // records.
-        let is_read = Arc::strong_count(&segment.file) > 1;
-        let mut spares = spares.lock();
-        let is_unwanted = segment.length_bytes != *segment_bytes || spares.all.len() >= SPARES_MAX;
-        let retired = if is_read || is_unwanted {
-            disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))
+        let (path, mut spares) = (&segment.path, spares.lock());
+        if segment.length_bytes != *segment_bytes || spares.all.len() >= SPARES_MAX {
+            disk.remove(path).map_err(|e| LogError::io("remove", path, e))?;
         } else {
-            self.add_spare(&mut spares, &path, false)
-        };
-        match retired {
-            // Someone has deleted the file, which is no longer needed.
-            Err(LogError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
-            retired => retired?,
+            self.add_spare(&mut spares, path, false)?;
         }
         disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
     }

@@ -108,13 +108,20 @@ impl Reader {
         let mut collected =
             Collected { entries: Vec::new(), next: from, bytes_left: bytes_max, is_full: false };
         for (span, last, segment) in spans {
-            self.read_span(&segment, span, last, to, &mut collected)
-                .map_err(|error| self.note_failure(span.segment, collected.next, error))?;
-            if collected.is_full {
-                break;
+            match self.read_span(&segment, span, last, to, &mut collected) {
+                Ok(()) if collected.is_full => break,
+                Ok(()) => {}
+                Err(_) if self.has_dropped(span.segment) => return self.read(from, to, bytes_max),
+                Err(error) => return Err(self.note_failure(span.segment, collected.next, error)),
             }
         }
         Ok(collected.entries)
+    }
+
+    /// Returns whether a compaction has dropped the segment `id`. A read of it may then have failed
+    /// because its file was removed or reused. No other segment's record has a valid checksum in it.
+    pub(super) fn has_dropped(&self, id: u64) -> bool {
+        !self.index.read().segments.contains_key(&id)
     }
 
     /// Collects the entries up to `to` from a span that ends with the entry `last`.

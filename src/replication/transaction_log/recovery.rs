@@ -10,7 +10,9 @@
 
 use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
 
+use super::closed::closed_file;
 use super::encoding::{
     RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordHeader, RecordKind, RecordLocation,
     decode_checkpoint, decode_save,
@@ -74,9 +76,9 @@ struct Unread {
 }
 
 /// Returns the state that `summary` describes and where it ends, unless it does not belong to the
-/// segments `ids`. The segments before its last one are opened but not read.
+/// segments `ids`. The segments before its last one are not read.
 fn resume(
-    disk: &dyn Disk,
+    disk: &Arc<dyn Disk>,
     directory: &Path,
     ids: &[u64],
     summary: Summary,
@@ -90,14 +92,14 @@ fn resume(
     if !ids.contains(&newest) {
         return Err(missing_segment(directory, newest));
     }
-    if read_header(disk, directory, newest)?.1 != seed {
+    if read_header(&**disk, directory, newest)?.1 != seed {
         return Ok(None);
     }
     let mut index = summary.index;
     index.forget_through(oldest - 1);
     for (&id, &(seed, length_bytes, end)) in summary.segments.range(oldest..newest) {
         let path = segment_path(directory, id);
-        let file = disk.open(&path, Open::Read).map_err(|e| LogError::io("open", &path, e))?;
+        let file = closed_file(disk, &path);
         index.segments.insert(id, Segment { file, path, seed, length_bytes, end });
     }
     let replay =
@@ -107,14 +109,14 @@ fn resume(
 
 /// Recovers the log in `directory`, which must contain at least one segment.
 pub(super) fn recover(
-    disk: &dyn Disk,
+    disk: &Arc<dyn Disk>,
     directory: &Path,
     identity: &Identity,
     summary: Option<Summary>,
 ) -> Result<Found, LogError> {
     // The previous run may have renamed a segment without syncing the directory.
     disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))?;
-    let ids = segment_ids(disk, directory)?;
+    let ids = segment_ids(&**disk, directory)?;
     if let Some(pair) = ids.windows(2).find(|pair| pair[0] + 1 != pair[1]) {
         return Err(missing_segment(directory, pair[0] + 1));
     }
@@ -173,6 +175,8 @@ pub(super) fn recover(
                 synced.clamp(unread.start, end)..tail_end,
                 remainder.damaged_to,
             ));
+        } else {
+            segment.file = closed_file(disk, &segment.path);
         }
         replay.index.segments.insert(id, segment);
     }

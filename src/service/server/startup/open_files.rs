@@ -6,7 +6,8 @@ use rustix::io::fcntl_dupfd_cloexec;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 /// File descriptors reserved for everything but clients: the log, snapshots, peers and the store.
-/// The store keeps up to 320 files open, and more during a compaction.
+/// None of them grows with the data. The store keeps up to 256 tables open, and the log only its
+/// newest segment.
 const OTHER_FILES: u64 = 600;
 
 /// Raises the soft limit on open files as far as needed and allowed. Returns how many of the
@@ -64,14 +65,16 @@ pub fn clients_under_limit(open_files_max: u64) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::FjallEngine;
+
+    /// The store's cache of descriptors, and as many for all other files.
+    const LEFT_MIN: usize = 2 * 256;
 
     #[test]
     fn clients_leave_descriptors_for_the_store() {
         for open_files_max in [1024, 4096] {
             let clients = clients_under_limit(open_files_max as u64);
             let left = open_files_max - clients;
-            assert!(left >= 2 * FjallEngine::OPEN_FILES_MAX, "{left} of {open_files_max}");
+            assert!(left >= LEFT_MIN, "{left} of {open_files_max}");
         }
         assert_eq!(clients_under_limit(100), 16);
     }
