@@ -333,7 +333,7 @@ fn a_damaged_snapshot_does_not_replace_the_log() {
     nodes.cluster.stop_all();
     let file = File::options().write(true).open(nodes.disks[0].path().join(name));
     file.and_then(|it| it.write_all_at(&[0; 64], 12 << 20)).expect("damage the snapshot");
-    // The next snapshot must not fit even after the damaged one has been removed.
+    // The next snapshot must not fit.
     nodes.take_space(0, 3);
     nodes.cluster.start_all();
     // A very fast snapshot can end between two measurements of the free space.

@@ -1,4 +1,7 @@
-//! Opens snapshots for verified reads, and removes those that any reader finds damaged.
+//! Opens snapshots for verified reads, and stops using those that any reader finds damaged.
+//!
+//! The file of a damaged snapshot stays until a verified one has replaced it. The store may be damaged
+//! too, and the file then has the only copy of some rows. A read error may also pass.
 
 use std::io;
 use std::path::PathBuf;
@@ -40,50 +43,44 @@ impl SnapshotDirectory {
         Ok(OpenSnapshot { name, path, file })
     }
 
-    /// Handles a failed read of a snapshot. A damaged one is removed, and the background check then
-    /// has it replaced. Returns whether it was removed.
+    /// Handles a failed read of a snapshot. A damaged one is no longer listed, and the background
+    /// check then has it replaced. Returns whether this call has unlisted it.
     pub(in crate::node) fn note_failure(
         &self,
         name: SnapshotId,
         error: &SnapshotFileError,
     ) -> bool {
-        let is_removed = self.remove_if_damaged(name, error);
-        if is_removed {
+        let is_unlisted = self.unlist_if_damaged(name, error);
+        if is_unlisted {
             self.findings.lock().removed.push(name);
         }
-        is_removed
+        is_unlisted
     }
 
     /// Like [`SnapshotDirectory::note_failure`], for a caller that tells the driver itself.
-    pub(super) fn remove_if_damaged(&self, name: SnapshotId, error: &SnapshotFileError) -> bool {
-        // The file of a snapshot that is no longer listed is gone already.
+    pub(super) fn unlist_if_damaged(&self, name: SnapshotId, error: &SnapshotFileError) -> bool {
+        // The file of a snapshot that is no longer listed is replaced, or known to be damaged.
         let unlist = || self.snapshots.lock().extract_if(.., |listed| listed.name == name).count();
         if !shows_damage(error) || unlist() == 0 {
             return false;
         }
-        tracing::error!(%error, "a snapshot is damaged; removing it and writing a new one");
-        self.findings.lock().status.damaged_snapshots += 1;
+        tracing::error!(%error, "a snapshot is damaged; writing a new one to replace it");
+        self.findings.lock().add_unreadable(self.path(name.index));
         self.served.lock().retain(|_, served| served.snapshot.name != name);
-        if matches!(error, SnapshotFileError::Io { .. }) {
-            // A read error may pass, so the only copy stays until another has replaced it.
-            self.findings.lock().unreadable.push(self.path(name.index));
-        } else if let Err(error) = self.remove_if_there(&self.path(name.index)) {
-            tracing::warn!(%error, "cannot remove a damaged snapshot; check the disk and move the file away");
-        }
         true
     }
 
-    /// Removes the files that were unreadable, once a snapshot has replaced them.
+    /// Removes the files that were damaged or unreadable, once a snapshot has replaced them.
     pub(in crate::node) fn remove_unreadable(&self) {
         let Some(newest) = self.newest().map(|newest| self.path(newest.name.index)) else { return };
+        // A replacement at the same index has overwritten the file.
         let replaced: Vec<PathBuf> =
-            self.findings.lock().unreadable.extract_if(.., |path| *path <= newest).collect();
+            self.findings.lock().unreadable.extract_if(.., |path| *path < newest).collect();
         for path in replaced {
-            // The new snapshot may have got the same name.
             if self.list().iter().all(|listed| self.path(listed.name.index) != path)
                 && let Err(error) = self.remove_if_there(&path)
             {
-                tracing::warn!(%error, "cannot remove an unreadable snapshot; move the file away");
+                tracing::warn!(%error, "cannot remove a damaged snapshot; check the disk and move the file away");
             }
         }
     }

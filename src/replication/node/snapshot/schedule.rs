@@ -210,7 +210,7 @@ impl SnapshotSchedule {
         self.newest.map_or(SnapshotSize::default(), |(_, size)| size)
     }
 
-    /// Forgets a snapshot that was damaged and has been removed.
+    /// Forgets a snapshot that was found damaged.
     pub fn remove(&mut self, name: SnapshotId) {
         self.newest.take_if(|(newest, _)| *newest == name);
     }

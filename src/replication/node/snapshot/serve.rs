@@ -15,8 +15,8 @@ use crate::paxos::NodeId;
 /// The maximum number of snapshot bytes in one message.
 pub(super) const CHUNK_BYTES: usize = 512 << 10;
 
-/// Identifies a snapshot that was removed because it could not be read or failed its integrity
-/// checks.
+/// Identifies a snapshot that is no longer used because it could not be read or failed its
+/// integrity checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DamagedSnapshot(pub SnapshotId);
 
@@ -64,7 +64,7 @@ impl SnapshotDirectory {
                 self.served.lock().insert(to, served);
                 Ok(Some(chunk))
             }
-            Err(error) if self.remove_if_damaged(name, &error) => Err(DamagedSnapshot(name)),
+            Err(error) if self.unlist_if_damaged(name, &error) => Err(DamagedSnapshot(name)),
             Err(error) => {
                 tracing::warn!(%error, "cannot serve a snapshot to a lagging node now; that node will retry");
                 Ok(None)
