@@ -13,6 +13,7 @@ use super::job_queue::JobQueue;
 use super::report::{Fatal, measured, timed};
 use crate::node::environment::Input;
 use crate::node::inbox::Inbox;
+use crate::node::snapshot::SnapshotDirectory;
 use crate::node::timings::Timings;
 use crate::paxos::{Index, Save};
 use crate::planted;
@@ -46,6 +47,8 @@ pub(super) struct LogWriter {
     below: AtomicU64,
     /// See [`LogWriter::release_unflushed`].
     released: AtomicU64,
+    /// See [`LogWriter::behind`].
+    snapshots: Option<SnapshotDirectory>,
 }
 
 impl LogWriter {
@@ -71,7 +74,14 @@ impl LogWriter {
             held: AtomicU64::new(u64::MAX),
             below,
             released: AtomicU64::new(0),
+            snapshots: None,
         }
+    }
+
+    /// Lets compaction drop only what the newest of `snapshots` covers at that moment. A request can
+    /// wait for long, and its snapshot may be found damaged meanwhile. A witness has no snapshots.
+    pub fn behind(self, snapshots: Option<SnapshotDirectory>) -> LogWriter {
+        LogWriter { snapshots, ..self }
     }
 
     /// Extends the tail that compaction keeps to the entry `held`, and limits it to `bytes_max`.
@@ -226,6 +236,9 @@ impl LogWriter {
         let before = log.base().index;
         let released = self.released.load(Ordering::SeqCst);
         let below = store.map_or(below, |store| below.min(Index(store.synced().max(released) + 1)));
+        let below = self.snapshots.as_ref().map_or(below, |snapshots| {
+            below.min(snapshots.newest().map_or(Index(0), |newest| newest.name.index.next()))
+        });
         let first = self.first_kept(&log.reader(), below);
         if first > before {
             log.compact(first)?;
@@ -261,7 +274,8 @@ mod tests {
 
     use super::*;
     use crate::disk::SimulatedDisk;
-    use crate::paxos::{Ballot, Entry, Incarnation, SaveId, Value};
+    use crate::node::snapshot::FrozenState;
+    use crate::paxos::{Ballot, Entry, Incarnation, NodeId, Position, SaveId, Value};
     use crate::store::{StoreLocation, StoreOptions};
     use crate::transaction_log::{Identity, Options};
 
@@ -324,6 +338,28 @@ mod tests {
             writer.first_kept(&reader, Index(90)).0
         });
         assert_eq!(kept, [30, 60, 90]);
+    }
+
+    #[test]
+    fn a_requested_compaction_waits_if_its_snapshot_is_found_damaged() {
+        let (disk, heads) = (SimulatedDisk::new(1), Path::new("heads"));
+        let snapshots = SnapshotDirectory::open(Arc::new(disk.clone()), heads, "demo").unwrap();
+        let (store, _) = Store::open(StoreOptions::default(), StoreLocation::in_memory()).unwrap();
+        let position = Position { index: Index(80), ballot: Ballot::ZERO };
+        let frozen = FrozenState { position, stamp_ms: 0, changes: 0, view: store.freeze() };
+        let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
+        let writer = LogWriter::new(log(), Arc::default(), fatal, Arc::new(drop), 0)
+            .behind(Some(snapshots.clone()));
+        let base = || {
+            writer.work([Job::Compact(Index(81))].into_iter(), None).unwrap();
+            writer.log.lock().base().index.0
+        };
+        snapshots.write(&frozen, |_| Ok(())).unwrap();
+        assert!(disk.flip_bit(&heads.join("0000000000000050.head"), 0, 0));
+        snapshots.serve(NodeId(1), None, 0).unwrap_err();
+        assert_eq!(base(), 0);
+        snapshots.write(&frozen, |_| Ok(())).unwrap();
+        assert!((60..=80).contains(&base()));
     }
 
     #[test]

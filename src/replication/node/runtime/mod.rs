@@ -173,7 +173,8 @@ impl Node {
         let keep_bytes = dependencies.log_keep_bytes;
         let has_store = !start.membership.own().is_witness();
         let on_sync = dependencies.on_log_sync.clone();
-        let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), on_sync, keep_bytes);
+        let log_writer = LogWriter::new(log, inbox.clone(), fatal.clone(), on_sync, keep_bytes)
+            .behind(has_store.then(|| snapshots.clone()));
         let applying_us = Arc::<AtomicU64>::default();
         let loader = LoadAhead::new(store.clone(), counts.eviction.clone(), applying_us.clone());
         let context = ThreadContext {
