@@ -73,6 +73,11 @@ impl Machine {
         Ok(process.store.freeze().export_rows(&[], &mut |_, _| true)?)
     }
 
+    fn has_snapshot_file(&self) -> bool {
+        let names = self.disk.list(&directory().join("heads")).expect("a simulated disk lists");
+        names.iter().any(|name| name.ends_with(".head"))
+    }
+
     fn lacks_snapshot(&self) -> bool {
         self.process.as_ref().is_some_and(|process| {
             let saved = process.snapshots.newest().map(|newest| newest.name.index);
@@ -139,6 +144,9 @@ impl World {
             quiet_passes = self.step_check(node).map_or(0, |passes| quiet_passes + passes);
             if part == "log" && self.machines[node].lacks_snapshot() {
                 self.violate("repair", format!("n{} has dropped its log too early", node + 1));
+            }
+            if part == "heads" && !self.machines[node].has_snapshot_file() {
+                self.violate("repair", format!("n{} has removed its snapshot too early", node + 1));
             }
             if self.now_us > deadline_us {
                 self.violate("repair", format!("{part} of n{} stays damaged", node + 1));
