@@ -588,14 +588,14 @@ pub mod search {
 
 #[doc(hidden)]
 pub mod store {
+    pub use arakoon_state::frozen::{EngineChoice, FjallEngine, SledEngine, StoreLocation};
     pub use arakoon_state::store::{
-        BULK_TAG, COPIED_BYTES_MAX, CacheShortage, Change, Engine, EngineChoice, EngineRows,
-        EntryRows, FjallEngine, FlushLimits, FlushProgress, FrozenView, IdIndex, Ingest,
-        LOCAL_SPACE, Loads, MemoryEngine, MemoryFile, MemtableUsage, Missed, Opened, Outgrown,
-        Overlay, Pace, PacedRows, ReadView, RealFile, Rebuild, RebuildReason, RowList, Rows,
-        RowsMut, SLED_KEYS_PER_GIB, SharedIdIndex, SledEngine, SmallFile, Store, StoreError,
-        StoreLocation, StoreOptions, UNSCANNED_TAG, boot_clock_ms, boot_id, engine_panic_is_caught,
-        record_engine_thread_panic,
+        BULK_TAG, COPIED_BYTES_MAX, CacheShortage, Change, Engine, EngineRows, EntryRows,
+        FlushLimits, FlushProgress, FrozenView, IdIndex, Ingest, LOCAL_SPACE, Loads, MemoryEngine,
+        MemoryFile, MemtableUsage, Missed, Opened, Outgrown, Overlay, Pace, PacedRows, ReadView,
+        RealFile, Rebuild, RebuildReason, RowList, Rows, RowsMut, SLED_KEYS_PER_GIB, SharedIdIndex,
+        SmallFile, Store, StoreError, StoreOptions, UNSCANNED_TAG, boot_clock_ms, boot_id,
+        engine_panic_is_caught, record_engine_thread_panic,
     };
 
     pub use crate::forwarding::store::*;

@@ -8,7 +8,9 @@ pub mod check {
 
 #[doc(hidden)]
 pub mod cli {
-    pub use arakoon_subcommands::cli::{ServeArgs, main};
+    pub use arakoon_subcommands::cli::main;
+    /// Arguments of `arakoon serve`.
+    pub type ServeArgs = arakoon_subcommands::cli::ServeArgs<crate::config::EngineKind>;
 
     pub use crate::forwarding::cli::*;
 }

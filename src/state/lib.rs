@@ -6,6 +6,8 @@ pub use arakoon_planted as planted;
 pub mod command;
 pub mod disk;
 pub mod export;
+#[doc(hidden)]
+pub mod frozen;
 pub mod json;
 pub mod keyspace;
 pub mod lua;

@@ -56,8 +56,9 @@ pub struct Arguments {
     /// Further clients read from replicas with `replica_reads = "consistent"`.
     #[arg(long)]
     pub zones: bool,
-    /// The storage engine. With `both`, every second node has fjall.
-    #[arg(long, default_value = "both", value_parser = ["sled", "fjall", "both"])]
+    /// The storage engine. With `both`, the second node has sled-rows, as a control for the others' tables.
+    /// If the run begins with an earlier release, it has that release's fjall instead.
+    #[arg(long, default_value = "both", value_parser = ["sled", "sled-rows", "both"])]
     pub engine: String,
     /// The number of clients that read and write on the master. In addition, N/4 clients read in
     /// READONLY mode, and N/4 use client-side caching.
@@ -184,8 +185,9 @@ impl Arguments {
 
     /// Returns the storage engine of a node.
     pub fn engine_of(&self, member_id: usize) -> &'static str {
-        match (&*self.engine, member_id % 2) {
-            ("fjall", _) | ("both", 1) => "fjall",
+        match (&*self.engine, member_id) {
+            ("both", 1) if test_support::released_program().is_some() => "fjall",
+            ("sled-rows", _) | ("both", 1) => "sled-rows",
             _ => "sled",
         }
     }

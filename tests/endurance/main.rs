@@ -32,7 +32,7 @@ struct Arguments {
     #[arg(long, default_value_t = 60)]
     seconds: u64,
     /// The storage engine of all nodes.
-    #[arg(long, default_value = "sled", value_parser = ["sled", "fjall"])]
+    #[arg(long, default_value = "sled", value_parser = ["sled", "sled-rows"])]
     engine: String,
     /// Each node's `memory`, such as 1GiB. Smaller caches fill sooner, which makes a leak easier to see.
     #[arg(long)]
@@ -87,7 +87,7 @@ impl Drop for Backup {
 }
 
 fn start_cluster(arguments: &Arguments) -> Cluster {
-    let engine = if arguments.engine == "sled" { "sled" } else { "fjall" };
+    let engine = if arguments.engine == "sled" { "sled" } else { "sled-rows" };
     let directory = tempfile::tempdir().expect("create a directory");
     let mut cluster = Cluster::start_custom(directory, 3, "", |_| engine, "endurance");
     if let Some(memory) = &arguments.memory {

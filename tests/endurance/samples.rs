@@ -108,7 +108,7 @@ impl Sampler {
             Limits::slack(768.0),
             Some(size_mib(&cluster.file().with_file_name("backup"))),
         );
-        // fjall's block cache fills up to its limit with any amount of data, which can take longer than
+        // The engine's cache fills up to its limit with any amount of data, which can take longer than
         // the run. So that limit is checked for the cache, and the growth for all other memory.
         let caches = [0, 1, 2].map(|node| engine_cache_mib(cluster, node));
         let cache_mib = highest(&|node| caches[node]);

@@ -167,7 +167,7 @@ fn a_long_load_replies_loading_and_ends_at_a_signal() {
 
 #[test]
 fn a_loaded_node_needs_no_rebuild_but_survives_one() {
-    for engine in ["sled", "fjall"] {
+    for engine in ["sled", "sled-rows"] {
         let site = with_append_only_file(
             "SET gone v PXAT 5; SET brief v EX 900; ZADD same 1 a 1 b; ZREMRANGEBYLEX same [a [a; \
              ZADD mixed 1 a 2 b; ZREMRANGEBYLEX mixed [a [a; SELECT 19; RPUSH list a b",

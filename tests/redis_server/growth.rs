@@ -47,7 +47,7 @@ fn the_bundles_have_the_settings_and_only_their_own_secrets() {
     let site = Site::new();
     site.write(
         "redis.conf",
-        "requirepass secret\nmaxclients 77\narakoon-engine fjall\nrename-command CONFIG \"\"",
+        "requirepass secret\nmaxclients 77\narakoon-engine sled-rows\nrename-command CONFIG \"\"",
     );
     site.write("elsewhere/login", "secret\r\n");
     let _node = site.start("");
@@ -58,7 +58,7 @@ fn the_bundles_have_the_settings_and_only_their_own_secrets() {
     assert!(
         config.contains("\nmaxclients = \"77\"\n") && config.contains("\nexpected_backups = 1\n")
     );
-    assert_eq!(config.matches("\nengine = \"fjall\"").count(), 3);
+    assert_eq!(config.matches("\nengine = \"sled-rows\"").count(), 3);
 
     let node = "cluster.toml password.txt tls/ca-peer.crt tls/ca.crt tls/node-n2.crt tls/node-n2.key \
                 tls/peer-n2.crt tls/peer-n2.key";

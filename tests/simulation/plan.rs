@@ -152,7 +152,7 @@ pub struct Plan {
     /// The memory limit for all memtables. Writes stall above it.
     pub memtables_bytes_max: usize,
     pub flush_batch_rows: usize,
-    /// The fewest rows that an engine like fjall ingests.
+    /// The fewest rows that an engine with ingestion takes that way.
     pub ingest_rows_min: usize,
     /// The longest write stall after each log entry with client writes, which simulates a slow
     /// storage engine. 0 disables the stalls.
@@ -174,7 +174,7 @@ pub struct Plan {
     /// Whether log writes stay queued until the sync in progress ends, as in the real log thread.
     /// Killing the process loses the queued writes.
     pub saves_wait: bool,
-    /// Whether every second machine has an engine like fjall, with ingestion and snapshots.
+    /// Whether every second machine has an engine with ingestion and snapshots.
     pub ingests: bool,
     /// How long all nodes must have supported a higher cluster version before the cluster upgrades
     /// to it.

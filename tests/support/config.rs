@@ -48,8 +48,8 @@ impl NodeConfig {
         format!("n{}", member + 1)
     }
 
-    /// Returns the storage engine for a node. The engines alternate, so that tests cover a cluster
-    /// with mixed engines.
+    /// Returns the storage engine for a node. Both names mean the default engine. An earlier release
+    /// has two, so the tests of upgrades also cover the change from fjall's format and back.
     pub fn engine_of(member: usize) -> &'static str {
         if member % 2 == 1 { "fjall" } else { "sled" }
     }

@@ -8,7 +8,7 @@
 //! Every error is reported with the file, the line and a suggested fix. The file is read only at
 //! startup, so a change requires a restart.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -19,6 +19,7 @@ use crate::paxos::{Member, MemberRole, Membership, NodeId};
 
 mod addresses;
 mod auth;
+mod engine;
 mod joined;
 mod output_limits;
 mod reader;
@@ -34,6 +35,7 @@ pub use addresses::{
     check_address, check_name, is_unspecified, parse_address, parse_listening_address,
 };
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
+pub use engine::{Engine, EngineKind};
 pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use reader::parse_memory;
@@ -78,6 +80,9 @@ pub struct Config {
     pub auth: AuthConfig,
     /// How clients and nodes use TLS.
     pub tls: TlsConfig,
+    /// The names of the nodes with [`Engine::SledRows`], which the released [`NodeConfig`] cannot
+    /// express. Use [`Config::engine_of`].
+    pub(crate) sled_rows_nodes: BTreeSet<String>,
 }
 
 /// How long the requests of a node's proxy wait for a master, unless `proxy_timeout` is set.
@@ -217,7 +222,7 @@ pub struct NodeConfig {
     pub memory_bytes: Option<u64>,
     /// The size of the row cache in bytes. `None` derives it from the node's memory.
     pub cache_bytes: Option<u64>,
-    /// The storage engine.
+    /// The name of the default storage engine. A config file can choose `sled-rows` instead.
     pub engine: EngineKind,
     /// The number of I/O threads, including the one that runs consensus. `None` derives the number
     /// from the number of processors.
@@ -268,31 +273,6 @@ impl NodeConfig {
     pub fn further_client_ports(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let ports = [("sentinel", &self.sentinel), ("proxy", &self.proxy)];
         ports.into_iter().filter_map(|(key, address)| Some((key, address.as_deref()?)))
-    }
-}
-
-/// The available storage engines.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EngineKind {
-    /// sled 0.34.
-    Sled,
-    /// fjall 3.
-    Fjall,
-}
-
-impl EngineKind {
-    /// Returns the engine's name in a config file.
-    pub fn name(self) -> &'static str {
-        match self {
-            EngineKind::Sled => "sled",
-            EngineKind::Fjall => "fjall",
-        }
-    }
-
-    /// Parses the name of an engine.
-    pub fn parse(name: &str) -> Result<EngineKind, String> {
-        let found = [EngineKind::Sled, EngineKind::Fjall].into_iter().find(|it| it.name() == name);
-        found.ok_or_else(|| format!("unknown engine \"{name}\"; write \"sled\" or \"fjall\""))
     }
 }
 
@@ -362,6 +342,7 @@ impl Config {
             }],
             auth: AuthConfig::default(),
             tls,
+            sled_rows_nodes: BTreeSet::new(),
         }
     }
 

@@ -264,7 +264,7 @@ fn sizes_engines_names_and_syntax_are_checked() {
     );
     refused(
         ("dir =", "engine = \"rocksdb\"\ndir ="),
-        "etc/demo.toml:9: unknown engine \"rocksdb\"; write \"sled\" or \"fjall\"",
+        "etc/demo.toml:9: unknown engine \"rocksdb\"; write \"sled\" or \"sled-rows\"",
     );
     refused(
         ("dir =", "keep_awake = \"no\"\ndir ="),

@@ -7,7 +7,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::config::{Config, EngineKind, NodeConfig};
+use crate::config::{Config, Engine, NodeConfig};
 use crate::store::StoreOptions;
 
 const MIB: u64 = 1 << 20;
@@ -17,14 +17,11 @@ const FIXED_BYTES: u64 = 128 * MIB;
 /// The memtables and the engine's cache get this much, however little memory is left.
 const MEMTABLES_BYTES_MIN: u64 = 16 * MIB;
 const ENGINE_CACHE_BYTES_MIN: u64 = 4 * MIB;
-/// The size of fjall's write buffers when they are all full.
-const FJALL_WRITE_BUFFERS_BYTES: u64 = 320 * MIB;
+/// The memtables get at most this much with `sled-rows`, which writes few rows in a second.
+const SLED_ROWS_MEMTABLES_BYTES_MAX: usize = 64 << 20;
 /// The engine's cache gets at most this much. It holds the filters and indexes of the tables, which
 /// grow with the rows, and the kernel caches the rows themselves.
 const ENGINE_CACHE_BYTES_MAX: u64 = 512 * MIB;
-/// With fjall, a quarter of the memory is set aside, but at most this much. fjall's short-lived
-/// copies of values lie between cached rows, and the allocator cannot return the gaps.
-const FJALL_RESERVE_BYTES_MAX: u64 = 256 * MIB;
 /// The memory that is assumed if the machine does not report any, in bytes.
 const UNKNOWN_BYTES: u64 = 1 << 30;
 
@@ -35,7 +32,7 @@ pub struct MemoryPlan {
     pub store: StoreOptions,
     /// The size of the storage engine's own cache.
     pub engine_cache_bytes: u64,
-    /// The limit on fjall's write buffers, if its own is too high.
+    /// This is `None`, because no engine has write buffers.
     pub write_buffers_bytes: Option<u64>,
 }
 
@@ -44,43 +41,38 @@ impl MemoryPlan {
     /// control group.
     pub(crate) fn for_node(config: &Config, node: &NodeConfig) -> MemoryPlan {
         let share = || usable_bytes() / config.nodes_on_machine(node).max(1) as u64;
-        MemoryPlan::divide(node.memory_bytes.unwrap_or_else(share), node.cache_bytes, node.engine)
+        let plan = MemoryPlan::for_bytes(node.memory_bytes.unwrap_or_else(share), node.cache_bytes);
+        match config.engine_of(node) {
+            Engine::Tables(_) => plan,
+            Engine::SledRows => MemoryPlan {
+                store: plan.store.with_memtables_at_most(SLED_ROWS_MEMTABLES_BYTES_MAX),
+                ..plan
+            },
+        }
     }
 
     /// Returns the plan for `total_bytes`, of which the row cache gets `cache_bytes` if that is set.
-    pub fn divide(total_bytes: u64, cache_bytes: Option<u64>, engine: EngineKind) -> MemoryPlan {
-        let shared_bytes = match engine {
-            EngineKind::Sled => total_bytes,
-            EngineKind::Fjall => total_bytes - (total_bytes / 4).min(FJALL_RESERVE_BYTES_MAX),
-        };
-        let free_bytes = shared_bytes.saturating_sub(FIXED_BYTES);
+    pub(crate) fn for_bytes(total_bytes: u64, cache_bytes: Option<u64>) -> MemoryPlan {
+        let free_bytes = total_bytes.saturating_sub(FIXED_BYTES);
         // The row cache gets nearly a third of a large memory, and less of a small one.
-        let default_bytes = (shared_bytes.saturating_sub(512 * MIB) / 3).max(free_bytes / 6);
+        let default_bytes = (total_bytes.saturating_sub(512 * MIB) / 3).max(free_bytes / 6);
         let rows_bytes = cache_bytes.unwrap_or(default_bytes.max(MIB));
         // The allocator needs a quarter more than the row cache counts.
         let left_bytes = free_bytes.saturating_sub(rows_bytes + rows_bytes / 4);
-        let store = match engine {
-            // sled's runs collect the changes of several flushes, so the memtables need not grow.
-            EngineKind::Sled => StoreOptions { cache_bytes: rows_bytes, ..StoreOptions::default() },
-            EngineKind::Fjall => StoreOptions::with_cache(rows_bytes),
-        };
         // A configured cache may take most of the memory, but must not starve the other parts.
         let configured_bytes = cache_bytes.unwrap_or(0);
         let memtables_bytes = (left_bytes / 5).max(configured_bytes / 4).max(MEMTABLES_BYTES_MIN);
-        // Each flush gives fjall another table to search and to compact, so few large ones are best.
-        let more_bytes = match engine {
-            EngineKind::Sled => 0,
-            EngineKind::Fjall => (left_bytes / 5).min(128 * MIB),
-        };
         let engine_cache_bytes = (left_bytes / 6).max(configured_bytes / 32);
+        let store = StoreOptions {
+            memory_bytes: total_bytes,
+            cache_bytes: rows_bytes,
+            ..Default::default()
+        };
         MemoryPlan {
-            store: StoreOptions { memory_bytes: total_bytes, ..store }.with_memtables_at_most(
-                (memtables_bytes + more_bytes).try_into().unwrap_or(usize::MAX),
-            ),
+            store: store.with_memtables_at_most(memtables_bytes.try_into().unwrap_or(usize::MAX)),
             engine_cache_bytes: engine_cache_bytes
                 .clamp(ENGINE_CACHE_BYTES_MIN, ENGINE_CACHE_BYTES_MAX),
-            write_buffers_bytes: Some(memtables_bytes / 2)
-                .filter(|bytes| *bytes < FJALL_WRITE_BUFFERS_BYTES),
+            write_buffers_bytes: None,
         }
     }
 
@@ -151,29 +143,25 @@ mod tests {
     use super::*;
 
     /// Returns the row cache, the memtables and the engine's cache, in MiB.
-    fn parts(total_mib: u64, cache_mib: Option<u64>, engine: EngineKind) -> [u64; 3] {
-        let plan = MemoryPlan::divide(total_mib * MIB, cache_mib.map(|mib| mib * MIB), engine);
+    fn parts(total_mib: u64, cache_mib: Option<u64>) -> [u64; 3] {
+        let plan = MemoryPlan::for_bytes(total_mib * MIB, cache_mib.map(|mib| mib * MIB));
         [plan.store.cache_bytes, plan.store.memtables_bytes_max as u64, plan.engine_cache_bytes]
             .map(|bytes| bytes / MIB)
     }
 
     #[test]
     fn the_parts_are_those_of_the_manual() {
-        assert_eq!(parts(256, None, EngineKind::Sled), [21, 20, 16]);
-        assert_eq!(parts(1024, None, EngineKind::Sled), [170, 136, 113]);
-        assert_eq!(parts(8192, None, EngineKind::Sled), [2560, 512, 512]);
-        assert_eq!(parts(512, None, EngineKind::Fjall), [42, 81, 33]);
-        assert_eq!(parts(1024, None, EngineKind::Fjall), [106, 202, 84]);
-        assert_eq!(parts(8192, None, EngineKind::Fjall), [2474, 1070, 512]);
+        assert_eq!(parts(256, None), [21, 20, 16]);
+        assert_eq!(parts(1024, None), [170, 136, 113]);
+        assert_eq!(parts(8192, None), [2560, 512, 512]);
     }
 
     #[test]
     fn a_configured_cache_is_kept_and_the_other_parts_get_the_rest() {
-        assert_eq!(parts(8192, Some(32), EngineKind::Sled), [32, 512, 512]);
-        assert_eq!(parts(8192, Some(1024), EngineKind::Fjall), [1024, 512, 512]);
-        assert_eq!(parts(1024, Some(512), EngineKind::Sled), [512, 128, 42]);
-        assert_eq!(parts(1024, Some(4096), EngineKind::Sled), [4096, 512, 128]);
-        let warns = |total, cache| MemoryPlan::divide(total, cache, EngineKind::Sled).warning();
+        assert_eq!(parts(8192, Some(32)), [32, 512, 512]);
+        assert_eq!(parts(1024, Some(512)), [512, 128, 42]);
+        assert_eq!(parts(1024, Some(4096)), [4096, 512, 128]);
+        let warns = |total, cache| MemoryPlan::for_bytes(total, cache).warning();
         assert_eq!(warns(1 << 30, Some(1 << 29)), None);
         assert!(warns(1 << 30, Some(1 << 30)).is_some() && warns(0, None).is_some());
     }

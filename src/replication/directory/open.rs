@@ -10,7 +10,7 @@ use super::disk_plan::DiskPlan;
 use super::memory_plan::MemoryPlan;
 pub use super::memory_plan::usable_bytes;
 use super::{ClusterIdentity, data_directory, lost_log};
-use crate::config::{EngineKind, OnZoneLoss, ReplicaReads};
+use crate::config::{Engine, OnZoneLoss, ReplicaReads};
 use crate::directory::ServerOptions;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{CLUSTER_VERSION, Identity};
@@ -63,11 +63,11 @@ pub fn memory_bytes(options: &ServerOptions) -> u64 {
 }
 
 /// Creates a store in `directory` that is never opened again. It divides `memory_bytes` as a node
-/// does. Its engine is fjall, which loads sorted rows fastest.
+/// does, and has the default engine.
 pub fn temporary_store(directory: &Path, memory_bytes: u64) -> anyhow::Result<Store> {
-    let memory = MemoryPlan::divide(memory_bytes, None, EngineKind::Fjall);
+    let memory = MemoryPlan::for_bytes(memory_bytes, None);
     let location = StoreLocation {
-        engine: engine(EngineKind::Fjall, directory, &memory),
+        engine: engine(Engine::DEFAULT, directory, &memory),
         journal: Box::new(RealFile::new(directory.join("store.journal"))),
         // The control file only matters when a store is reopened.
         control_file: Box::new(MemoryFile::new()),
@@ -170,7 +170,7 @@ fn open_on(
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
     let location = || {
         Ok::<_, anyhow::Error>(StoreLocation {
-            engine: engine(node.engine, &node.dir, &memory),
+            engine: engine(options.config.engine_of(node), &node.dir, &memory),
             journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
             control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
             boot_id: boot_id().context("cannot read the machine's boot id")?,
@@ -192,21 +192,16 @@ pub(super) fn store_in(
     control_file: MemoryFile,
 ) -> (StoreOptions, StoreLocation) {
     let memory = MemoryPlan::for_node(&options.config, options.node());
-    let engine = engine(options.node().engine, directory, &memory);
+    let engine = engine(options.config.engine_of(options.node()), directory, &memory);
     let control_file = Box::new(control_file);
     (memory.store, StoreLocation { engine, control_file, ..StoreLocation::in_memory() })
 }
 
-fn engine(kind: EngineKind, directory: &Path, memory: &MemoryPlan) -> EngineChoice {
-    let (directory, cache_capacity_bytes) = (directory.join("store"), memory.engine_cache_bytes);
+fn engine(kind: Engine, directory: &Path, memory: &MemoryPlan) -> EngineChoice {
+    let (directory, cache_bytes) = (directory.join("store"), memory.engine_cache_bytes);
     match kind {
-        EngineKind::Sled => {
-            EngineChoice::Sled { directory, cache_capacity_bytes, flush_every_ms: 500 }
-        }
-        EngineKind::Fjall => {
-            let write_buffers_bytes = memory.write_buffers_bytes;
-            EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes }
-        }
+        Engine::Tables(_) => EngineChoice::Tables { directory, cache_bytes },
+        Engine::SledRows => EngineChoice::SledRows { directory, cache_bytes },
     }
 }
 

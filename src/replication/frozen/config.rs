@@ -1,6 +1,6 @@
 //! The released forms of the config. Programs build them field by field, so they gain no field.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -65,7 +65,7 @@ pub struct ClusterConfig {
     pub expected_backups: u8,
 }
 
-/// The values of the keys of `[cluster]` that [`Config`] has no field for. The default stands for a
+/// The values of the keys that [`Config`] cannot hold. The default stands for a
 /// file without these keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -74,6 +74,8 @@ pub struct Settings {
     /// validates them.
     #[doc(hidden)]
     pub parameters: BTreeMap<String, String>,
+    /// The names of the nodes whose engine is `sled-rows`.
+    sled_rows_nodes: BTreeSet<String>,
 }
 
 /// Everything that a config file says.
@@ -85,8 +87,9 @@ pub struct ConfigFile {
 }
 
 impl From<config::Config> for ConfigFile {
-    fn from(config::Config { cluster, nodes, auth, tls }: config::Config) -> Self {
-        let settings = Settings { parameters: cluster.parameters };
+    fn from(internal: config::Config) -> Self {
+        let config::Config { cluster, nodes, auth, tls, sled_rows_nodes } = internal;
+        let settings = Settings { parameters: cluster.parameters, sled_rows_nodes };
         let cluster = ClusterConfig {
             id: cluster.id,
             lease: cluster.lease,
@@ -121,7 +124,8 @@ impl From<&Config> for config::Config {
 }
 
 /// Returns the internal config that consists of these two parts.
-pub fn with_settings(released: &Config, Settings { parameters }: Settings) -> config::Config {
+pub fn with_settings(released: &Config, settings: Settings) -> config::Config {
+    let Settings { parameters, sled_rows_nodes } = settings;
     let Config { cluster, nodes, auth, tls } = released.clone();
     let cluster = config::ClusterConfig {
         id: cluster.id,
@@ -141,7 +145,7 @@ pub fn with_settings(released: &Config, Settings { parameters }: Settings) -> co
         expected_backups: cluster.expected_backups,
         parameters,
     };
-    config::Config { cluster, nodes, auth, tls }
+    config::Config { cluster, nodes, auth, tls, sled_rows_nodes }
 }
 
 impl ConfigFile {

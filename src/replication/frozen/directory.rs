@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::Config;
-use crate::config::NodeConfig;
+use crate::config::{EngineKind, NodeConfig};
 use crate::directory::memory_plan::MemoryPlan;
 use crate::directory::{self, ClusterIdentity};
 use crate::paxos::Membership;
@@ -63,6 +63,10 @@ impl ClusterIdentity {
 }
 
 impl MemoryPlan {
+    pub fn divide(total_bytes: u64, cache_bytes: Option<u64>, _: EngineKind) -> MemoryPlan {
+        MemoryPlan::for_bytes(total_bytes, cache_bytes)
+    }
+
     pub fn of(config: &Config, node: &NodeConfig) -> MemoryPlan {
         MemoryPlan::for_node(&config.into(), node)
     }

@@ -185,7 +185,7 @@ pub struct NodeInfo {
     pub backlogs: Vec<(String, u64)>,
     /// The `cache` setting or its default, in bytes.
     pub cache_limit_bytes: u64,
-    /// What the engine's own cache holds, in bytes. Only fjall reports it.
+    /// What the engine's own cache holds, in bytes. `sled-rows` does not report it.
     pub engine_cache_bytes: Option<u64>,
     /// The peak of the resident memory, in bytes.
     pub memory_peak_bytes: u64,

@@ -78,7 +78,10 @@ mod tests {
         let mut expected = RowList::default();
         (10..=20).for_each(|number| expected.add(&[&row(number)]));
         let directory = tempfile::tempdir().expect("a directory");
-        let engine = EngineChoice::fjall(directory.path().join("store"), 1 << 20);
+        let engine = EngineChoice::Tables {
+            directory: directory.path().join("store"),
+            cache_bytes: 1 << 20,
+        };
         let location = StoreLocation { engine, ..StoreLocation::in_memory() };
         let (store, _) = Store::open(StoreOptions::default(), location).expect("opens");
         assert!(AbsentRange::find(&store.shared, &expected).is_some());

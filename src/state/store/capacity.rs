@@ -1,42 +1,69 @@
-//! The released check of a number of keys against [`super::StoreOptions::keys_max`]. Nodes set no
-//! such limit.
+//! Tells when the data has outgrown its engine.
 
 use std::fmt;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::Ordering::Relaxed;
 
+use super::engine::choice::EngineChoice;
 use super::shared::Store;
 
-/// The number above which `init --expected-keys` chooses fjall. It is no limit of sled.
+/// The number above which `init --expected-keys` writes `engine = "fjall"`. It is no limit of any engine.
 pub const SLED_KEYS_PER_GIB: u64 = 2_000_000;
 
-/// The finding that a node has too many keys for sled. It is displayed with its remedy.
+/// `sled-rows` suits this many bytes of rows, and no more than the node's memory divided by
+/// [`MEMORY_DIVISOR`]. Each start reads them all, and a snapshot may keep their old values in memory.
+const SLED_ROWS_BYTES_MAX: u64 = 256 << 20;
+const MEMORY_DIVISOR: u64 = 8;
+
+/// The finding that a node has, or will soon have, too much data for its engine. It is displayed with
+/// its remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Outgrown {
-    keys: u64,
-    keys_max: u64,
+pub struct Outgrown(Excess);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Excess {
+    Keys { keys: u64, keys_max: u64 },
+    Rows { bytes: u64, bytes_max: u64 },
 }
 
 impl fmt::Display for Outgrown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "it has {} keys, and with its memory the engine sled suits at most {}; set engine = \
-             \"fjall\" (or --engine fjall) and restart one node at a time, or raise `memory`",
-            self.keys, self.keys_max
-        )
+        match self.0 {
+            Excess::Keys { keys, keys_max } => {
+                write!(f, "it has {keys} keys, and its options allow {keys_max}; raise keys_max")
+            }
+            Excess::Rows { bytes, bytes_max } => write!(
+                f,
+                "it has about {} MiB of rows, and the engine sled-rows suits at most {} MiB with its \
+                 memory; set engine = \"sled\" (or --engine sled), and restart one node at a time",
+                bytes >> 20,
+                bytes_max >> 20
+            ),
+        }
     }
 }
 
+/// Returns the size of the rows that suits an engine, if it has a limit. `memory_bytes` is 0 if unknown.
+pub(super) fn rows_bytes_max(engine: &EngineChoice, memory_bytes: u64) -> Option<u64> {
+    let share_bytes = if memory_bytes == 0 { u64::MAX } else { memory_bytes / MEMORY_DIVISOR };
+    matches!(engine, EngineChoice::SledRows { .. }).then(|| share_bytes.min(SLED_ROWS_BYTES_MAX))
+}
+
 impl Store {
-    /// Records the number of keys, which the store cannot count itself.
+    /// Records the number of keys, which the store cannot count itself. Nodes do not call this.
     pub fn note_keys(&self, keys: u64) {
-        self.shared.keys.store(keys, Ordering::Relaxed);
+        self.shared.keys.store(keys, Relaxed);
     }
 
-    /// Returns whether the last recorded number of keys is too high for the engine. It never blocks.
+    /// Returns whether the flushed rows take more than half of what suits the engine, or the last
+    /// recorded number of keys exceeds [`super::StoreOptions::keys_max`]. It never blocks.
     pub fn outgrown(&self) -> Option<Outgrown> {
-        let keys = self.shared.keys.load(Ordering::Relaxed);
-        let keys_max = self.shared.options.keys_max.filter(|keys_max| keys > *keys_max)?;
-        Some(Outgrown { keys, keys_max })
+        let shared = &self.shared;
+        let (keys, bytes) = (shared.keys.load(Relaxed), shared.rows_bytes.load(Relaxed));
+        let excess = match (shared.rows_bytes_max, shared.options.keys_max) {
+            (Some(bytes_max), _) if bytes > bytes_max / 2 => Excess::Rows { bytes, bytes_max },
+            (_, Some(keys_max)) if keys > keys_max => Excess::Keys { keys, keys_max },
+            _ => return None,
+        };
+        Some(Outgrown(excess))
     }
 }

@@ -20,8 +20,8 @@ use std::{fs, io};
 
 use rustix::time::{ClockId, clock_gettime};
 
-use super::engine::choice::EngineChoice;
-use super::engine::has_manifest;
+use super::engine::choice::{EngineChoice, TABLES};
+use super::engine::runs::has_manifest;
 use super::rows::StoreError;
 use super::small_file::{SmallFile, at};
 
@@ -128,13 +128,28 @@ pub(super) enum ControlRead {
 }
 
 /// Returns the index up to which a stopped node's store has the data, without opening it. That is 0
-/// if the store in `directory` is missing, or known to need a rebuild.
+/// if the store in `directory` is missing, is known to need a rebuild, or must be verified first.
 pub fn stored_index(control_file: &dyn SmallFile, directory: &Path) -> u64 {
     match ControlState::read(control_file) {
-        Ok(ControlRead::Found(state)) if state.mark.is_empty() && has_manifest(directory) => {
+        Ok(ControlRead::Found(state))
+            if state.mark.is_empty() && state.engine == TABLES && has_manifest(directory) =>
+        {
             state.synced_index
         }
         _ => 0,
+    }
+}
+
+impl EngineChoice {
+    /// Returns the engine of the previous run, if opening the store would delete its files only
+    /// because the engine or its format has changed. This changes nothing.
+    pub fn replaces(&self, control_file: &dyn SmallFile) -> Result<Option<String>, StoreError> {
+        Ok(match ControlState::read(control_file)? {
+            ControlRead::Found(ControlState { engine, mark, .. }) if mark.is_empty() => {
+                Some(engine).filter(|before| before != self.name())
+            }
+            _ => None,
+        })
     }
 }
 

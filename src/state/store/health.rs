@@ -21,5 +21,5 @@ impl Store {
     }
 }
 
-/// Does nothing, because no background thread of an engine writes anything that a start reads.
+/// Does nothing, because a start verifies whatever an engine's background threads have written.
 pub fn record_engine_thread_panic() {}

@@ -10,7 +10,7 @@ pub struct StoreOptions {
     /// The memory of the process from which the other limits were derived, or 0. It is only
     /// reported.
     pub memory_bytes: u64,
-    /// The number of keys above which [`Store::outgrown`] reports that the engine no longer suits.
+    /// The number of keys above which [`Store::outgrown`] reports them. Nodes set none.
     pub keys_max: Option<u64>,
     /// The size at which the active memtable is frozen.
     pub memtable_bytes: usize,

@@ -46,6 +46,8 @@ pub(super) struct Shared {
     pub cache_watch: Mutex<CacheWatch>,
     /// See [`super::StoreSpace::rows_bytes`].
     pub rows_bytes: AtomicU64,
+    /// The size of the rows that suits the engine, if it has a limit.
+    pub rows_bytes_max: Option<u64>,
     /// See [`super::StoreSpace::purged_index`].
     pub purged_index: AtomicU64,
     /// See [`Store::note_keys`].

@@ -7,6 +7,7 @@ use clap::Args;
 
 use super::logging::DEFAULT_FILTER;
 use super::path_parser;
+use crate::config::Engine;
 use crate::dev::{self, Options};
 
 /// Arguments of `arakoon dev`.
@@ -33,6 +34,10 @@ pub struct DevArgs {
     /// Leave a node down that was killed or has exited. By default it starts again after 3 seconds.
     #[arg(long)]
     no_restart: bool,
+    /// The storage engine of all nodes, sled or sled-rows. Overrides `engine` in the config file. After
+    /// a change, the nodes rebuild their stores.
+    #[arg(long, value_name = "NAME", value_parser = str::parse::<Engine>)]
+    engine: Option<Engine>,
 }
 
 /// Runs the cluster until it is stopped. `log` is the log level of its nodes.
@@ -40,7 +45,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     // A cluster for trying things out needs far fewer clients than a low limit on open files allows.
     let quiet = format!("{DEFAULT_FILTER},arakoon::server::startup::open_files=error");
     let log = log.or(std::env::var_os("RUST_LOG").is_none().then_some(&quiet));
-    dev::run(
+    dev::run_with_engine(
         &Options {
             nodes: args.nodes,
             port: args.port,
@@ -49,6 +54,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
             tls: args.tls,
             no_restart: args.no_restart,
         },
+        args.engine,
         log,
     )
 }

@@ -68,8 +68,8 @@ pub struct InitArgs {
     /// Require the password in this file. If the file does not exist, it gets a random password.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     password_file: Option<PathBuf>,
-    /// The number of keys that the cluster will hold, such as 500k or 50M. Above 2M, the nodes get
-    /// the storage engine fjall instead of sled. Either engine holds any number of keys.
+    /// The number of keys that the cluster will hold, such as 500k or 50M. It makes no difference to
+    /// the nodes, because the default engine holds any number of keys.
     #[arg(long, value_name = "COUNT", value_parser = parse_count)]
     expected_keys: Option<u64>,
     /// Write one file for each machine into `bundles` beside the config file, for `arakoon install`.

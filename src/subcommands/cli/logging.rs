@@ -25,8 +25,8 @@ use crate::terminal::background_writer::{BackgroundWriter, Unwritten};
 /// How long the process waits at exit for a slow reader to consume the log.
 const FINISH_WITHIN: Duration = Duration::from_secs(1);
 
-/// The engines log internal details at the level `info`, which operators cannot use.
-pub const DEFAULT_FILTER: &str = "info,sled=warn,fjall=warn,lsm_tree=warn";
+/// sled logs internal details at the level `info`, which operators cannot use.
+pub const DEFAULT_FILTER: &str = "info,sled=warn";
 
 static LOG: OnceLock<BackgroundWriter> = OnceLock::new();
 

@@ -17,7 +17,7 @@ use rustix::fs::Mode;
 use self::client_args::ClientArgs;
 use self::listen::ListenArgs;
 use crate::client::mask_credentials;
-use crate::config::{EngineKind, parse_address, parse_memory, refuse_shell_expansion, refuse_url};
+use crate::config::{Engine, parse_address, parse_memory, refuse_shell_expansion, refuse_url};
 use crate::directory::open::usable_bytes;
 use crate::terminal::one_line;
 use crate::terminal::progress::print_line;
@@ -174,13 +174,18 @@ enum Command {
     Man(manual::ManArgs),
 }
 
+/// The value of `--engine`. The released [`ServeArgs`] have a type that lacks the later engines.
+pub trait EngineArgument: std::str::FromStr<Err = String> + Clone + Send + Sync + 'static {}
+
+impl<T: std::str::FromStr<Err = String> + Clone + Send + Sync + 'static> EngineArgument for T {}
+
 /// Arguments of `arakoon serve`.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("cluster").args(["config", "join"]).multiple(true))]
 #[command(after_help = "A standalone node demands the password of --pass or --pass-file from its \
     clients, and keeps it for later starts. With --join, the credentials and TLS options are those for the \
     member that it names.")]
-pub struct ServeArgs {
+pub struct ServeArgs<E: EngineArgument = Engine> {
     /// The cluster's config file.
     #[arg(long, value_name = "FILE", requires = "node", value_parser = path_parser())]
     pub config: Option<PathBuf>,
@@ -228,10 +233,10 @@ pub struct ServeArgs {
     /// that of the machine or control group.
     #[arg(long, value_name = "SIZE", conflicts_with = "cluster", value_parser = parse_memory)]
     pub memory: Option<u64>,
-    /// The storage engine, sled or fjall. Overrides `engine` in the config file. After a change, the
+    /// The storage engine, sled or sled-rows. Overrides `engine` in the config file. After a change, the
     /// node rebuilds its store from its snapshot and log.
-    #[arg(long, value_name = "NAME", value_parser = EngineKind::parse)]
-    pub engine: Option<EngineKind>,
+    #[arg(long, value_name = "NAME", value_parser = str::parse::<E>)]
+    pub engine: Option<E>,
     /// The addresses that override those in the config file.
     #[command(flatten)]
     pub listen: ListenArgs,

@@ -203,9 +203,8 @@ pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     };
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
     args.listen.apply(&mut options);
-    let name = &options.membership.own().name;
-    for node in options.config.nodes.iter_mut().filter(|node| node.name == *name) {
-        node.engine = args.engine.unwrap_or(node.engine);
+    if let Some(engine) = args.engine {
+        options.config.set_engine(&options.membership.own().name, engine);
     }
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::config::{ClientCertificates, ClientTlsMode, Config};
+use crate::config::{ClientCertificates, ClientTlsMode, Config, Engine};
 
 /// A process that fails within this time of its start would fail again.
 const STARTUP: Duration = Duration::from_secs(10);
@@ -34,6 +34,7 @@ impl Children {
         config: &Config,
         file: &Path,
         proxy: &str,
+        engine: Option<Engine>,
         log: Option<&str>,
     ) -> anyhow::Result<Children> {
         let program = std::env::current_exe().context("cannot find the arakoon program itself")?;
@@ -43,6 +44,9 @@ impl Children {
             command.arg("serve").arg("--config").arg(file).args(["--node", &node.name]);
             if let Some(address) = &node.http {
                 command.args(["--http", address]);
+            }
+            if let Some(engine) = engine {
+                command.args(["--engine", engine.name()]);
             }
             if !config.cluster.redis_cluster {
                 command.arg("--no-redis-cluster");

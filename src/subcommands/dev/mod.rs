@@ -19,7 +19,7 @@ use anyhow::Context;
 use crate::client::ClientOptions;
 use crate::client::query;
 use crate::client::{ClientError, Connector, Report};
-use crate::config::{ClientTlsMode, Config};
+use crate::config::{ClientTlsMode, Config, Engine};
 use crate::server::http::page_url;
 use crate::status::{MemberInfo, NodeState};
 use crate::terminal::background_writer::BackgroundWriter;
@@ -75,6 +75,15 @@ enum Event {
 
 /// Runs the cluster until a signal stops it or all nodes have exited.
 pub fn run(options: &Options, log: Option<&str>) -> anyhow::Result<ExitCode> {
+    run_with_engine(options, None, log)
+}
+
+/// Like [`run`], with an engine that overrides the config file.
+pub fn run_with_engine(
+    options: &Options,
+    engine: Option<Engine>,
+    log: Option<&str>,
+) -> anyhow::Result<ExitCode> {
     let (mut config, file) = layout::prepare(options)?;
     config.cluster.redis_cluster &= !options.no_redis_cluster;
     let members = query::config_members(&config);
@@ -83,7 +92,7 @@ pub fn run(options: &Options, log: Option<&str>) -> anyhow::Result<ExitCode> {
     watch_signals(sender.clone())?;
 
     let proxy = layout::proxy_address(&config, options.port)?;
-    let mut children = Children::start(&config, &file, &proxy, log)?;
+    let mut children = Children::start(&config, &file, &proxy, engine, log)?;
     for (index, output) in children.take_outputs() {
         forward_lines(index, output, sender.clone());
     }

@@ -10,7 +10,7 @@ use super::access;
 use super::reader::{Directive, Directives};
 use crate::command::acl::User;
 use crate::command::parse::memory_bytes;
-use crate::config::{Allowed, Config, EngineKind, parse_listening_address};
+use crate::config::{Allowed, Config, Engine, parse_listening_address};
 use crate::directory::ServerOptions;
 use crate::keyspace::{DATABASES_MIN, EventClasses};
 use crate::server::dumps::{RedisFiles, SAVE_DEFAULT, save_points};
@@ -76,9 +76,9 @@ impl Plan {
         let allowed = [Allowed::No, Allowed::Yes, Allowed::Local].map(|it| (it.name(), it));
         config.cluster.debug_command = given.choice("enable-debug-command", &allowed)?;
         config.auth.users_file = given.path("aclfile")?.map(|path| given.dir.join(path));
-        let node = &mut config.nodes[0];
-        node.engine = given.parse("arakoon-engine", EngineKind::parse)?.unwrap_or(node.engine);
-        node.http = given.parse("arakoon-http", parse_listening_address)?;
+        let engine = given.parse("arakoon-engine", str::parse)?.unwrap_or(Engine::DEFAULT);
+        config.set_engine(&config.nodes[0].name.clone(), engine);
+        config.nodes[0].http = given.parse("arakoon-http", parse_listening_address)?;
         if ports.tcp.iter().any(|port| port.has_tls) {
             access::tls(given, &mut config)?;
         } else if given.path("tls-cert-file")?.is_some() {

@@ -50,7 +50,10 @@ impl TrialImport {
     pub fn begin(dir: &Path) -> anyhow::Result<TrialImport> {
         let scratch = Scratch::create_in(dir)?;
         let location = StoreLocation {
-            engine: EngineChoice::fjall(scratch.join("store"), CACHE_BYTES),
+            engine: EngineChoice::Tables {
+                directory: scratch.join("store"),
+                cache_bytes: CACHE_BYTES,
+            },
             journal: Box::new(RealFile::new(scratch.join("store.journal"))),
             ..StoreLocation::in_memory()
         };

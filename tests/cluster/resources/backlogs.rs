@@ -13,8 +13,6 @@ use test_support::{
 use crate::storage::full_disk::SmallDisk;
 use crate::tools::arakoon;
 
-const ENGINES: [&str; 2] = ["sled", "fjall"];
-
 fn send(cluster: &Cluster, lines: impl Iterator<Item = String>) {
     let commands: Vec<Vec<String>> =
         lines.map(|line| line.split(' ').map(String::from).collect()).collect();
@@ -72,9 +70,9 @@ fn a_write_that_owes_much_does_not_stop_the_others() {
 }
 
 #[test]
-fn fjall_compacts_the_tombstones_of_a_mass_deletion() {
+fn merges_remove_the_tombstones_of_a_mass_deletion() {
     let directory = TempDir::new().expect("create a directory");
-    let mut cluster = Cluster::start_custom(directory, 1, "", |_| "fjall", "test");
+    let mut cluster = Cluster::start_custom(directory, 1, "", |_| "sled", "test");
     for (command, value) in [("MSET", " 1"), ("DEL", "")] {
         let keys =
             |part| (0..1000).map(|it| format!(" job:{part}:{it}{value}")).collect::<String>();
@@ -116,21 +114,19 @@ fn build_large_index(disk: &SmallDisk, engine: &'static str, program: &std::path
 #[test]
 fn an_index_that_does_not_fit_pauses_and_leaves_room_for_writes() {
     run_alone();
-    for engine in ENGINES {
-        let Some(disk) = SmallDisk::mount(110) else { return };
-        let cluster = build_large_index(&disk, engine, &test_support::program());
-        // A pause ends whenever a snapshot frees the log, so one answer must show all of it.
-        eventually("the index pauses", || {
-            let status = arakoon(&cluster, "status --config cluster.toml");
-            status.has(&["PAUSED", "waits for disk space on n1"]).then(|| status.succeeds_with(&[]))
-        });
-        assert_eq!(cluster.redis_cli(0, &["SET", "session", "1", "PX", "50"]), "OK");
-        eventually("expiry goes on", || (cluster.report(0)?.number("keys")? == 7000).then_some(()));
-        assert_eq!(cluster.redis_cli(0, &["FT.DROPINDEX", "texts"]), "OK");
-        eventually("nothing is paused", || {
-            cluster.report(0).filter(|it| it.text("job_warning").is_empty())
-        });
-    }
+    let Some(disk) = SmallDisk::mount(110) else { return };
+    let cluster = build_large_index(&disk, "sled", &test_support::program());
+    // A pause ends whenever a snapshot frees the log, so one answer must show all of it.
+    eventually("the index pauses", || {
+        let status = arakoon(&cluster, "status --config cluster.toml");
+        status.has(&["PAUSED", "waits for disk space on n1"]).then(|| status.succeeds_with(&[]))
+    });
+    assert_eq!(cluster.redis_cli(0, &["SET", "session", "1", "PX", "50"]), "OK");
+    eventually("expiry goes on", || (cluster.report(0)?.number("keys")? == 7000).then_some(()));
+    assert_eq!(cluster.redis_cli(0, &["FT.DROPINDEX", "texts"]), "OK");
+    eventually("nothing is paused", || {
+        cluster.report(0).filter(|it| it.text("job_warning").is_empty())
+    });
 }
 
 #[test]
@@ -142,7 +138,7 @@ fn a_disk_that_an_earlier_release_has_filled_with_an_index_takes_deletions() {
         return report_skipped("set ARAKOON_RELEASED to the program of release 0.4.0");
     };
     run_alone();
-    for engine in ENGINES {
+    for engine in ["sled", "fjall"] {
         let Some(disk) = SmallDisk::mount(110) else { return };
         let mut cluster = build_large_index(&disk, engine, &released);
         let mut last = (None, Instant::now());

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use arakoon::store::{Engine, FjallEngine, Ingest};
+use arakoon::store::{Engine, Ingest, SledEngine};
 use bytes::Bytes;
 use test_support::{Cluster, eventually};
 
@@ -125,10 +125,10 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
     let mut cluster = Cluster::start();
     let load = Load::start(&cluster);
     load.wait_for(500);
-    let fjall = 1;
-    cluster.stop(fjall);
-    let store = cluster.dir(fjall).join("store");
-    let engine = FjallEngine::open(store.clone(), 1 << 20).expect("open the engine");
+    let damaged = 1;
+    cluster.stop(damaged);
+    let store = cluster.dir(damaged).join("store");
+    let engine = SledEngine::open(store.clone(), 1 << 20, 0).expect("open the engine");
     // Bulk-load rows that no client reads, into separate SSTables, until there are enough SSTables
     // to trigger a compaction.
     let row = |row: u32| {
@@ -140,7 +140,8 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
         let entries = std::fs::read_dir(path).expect("the path exists");
         entries.map(|entry| entry.expect("read a directory entry").path()).collect::<Vec<PathBuf>>()
     };
-    let tables = || list(store.clone());
+    let tables =
+        || list(store.clone()).into_iter().filter(|path| path.is_file()).collect::<Vec<_>>();
     let before = tables();
     (0..5).for_each(|_| ingest());
     for table in tables().into_iter().filter(|table| !before.contains(table)) {
@@ -153,10 +154,10 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
     eventually("a compaction fails", || engine.collect_garbage().err());
     drop(engine);
 
-    cluster.start_node(fjall);
-    let exit = cluster.wait_for_exit(fjall);
-    assert_eq!(exit.code(), Some(3), "{}", cluster.log(fjall));
-    cluster.start_node(fjall);
-    cluster.wait_until_caught_up(fjall);
+    cluster.start_node(damaged);
+    let exit = cluster.wait_for_exit(damaged);
+    assert_eq!(exit.code(), Some(3), "{}", cluster.log(damaged));
+    cluster.start_node(damaged);
+    cluster.wait_until_caught_up(damaged);
     load.stop().check(&cluster);
 }

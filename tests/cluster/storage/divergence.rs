@@ -1,13 +1,12 @@
 //! A node whose store has silently lost a key.
 
-use arakoon::store::{Engine, EngineRows, FjallEngine};
+use arakoon::store::{Engine, EngineRows, SledEngine};
 use bytes::Bytes;
 use test_support::{Cluster, eventually};
 
 use crate::http::{self, wait_for};
 use crate::tools::arakoon;
 
-/// The node that uses fjall.
 const DAMAGED: usize = 1;
 
 /// Starts a cluster whose master lacks the key `lost`.
@@ -24,7 +23,7 @@ fn with_damaged_master_and(settings: &str) -> Cluster {
         cluster.report(DAMAGED)?.number("keys").filter(|it| *it == 1)
     });
     cluster.stop(DAMAGED);
-    let engine = FjallEngine::open(cluster.dir(DAMAGED).join("store"), 1 << 20).expect("open");
+    let engine = SledEngine::open(cluster.dir(DAMAGED).join("store"), 1 << 20, 0).expect("open");
     let mut rows = Vec::new();
     let mut collect = |row: &[u8], _| {
         rows.extend(row.ends_with(b"lost").then(|| (Bytes::copy_from_slice(row), None)));

@@ -1,4 +1,4 @@
-//! A node that outgrows sled says so, and a running cluster can change its engine.
+//! A node that outgrows sled-rows says so, and a running cluster can change its engine.
 
 use std::process::Command;
 
@@ -7,9 +7,9 @@ use test_support::{Cluster, eventually, program, run};
 
 use crate::load::Load;
 
-fn configure_fjall(cluster: &Cluster) {
+fn configure_sled_rows(cluster: &Cluster) {
     let config = std::fs::read_to_string(cluster.file()).expect("read the config");
-    std::fs::write(cluster.file(), config.replace("\"sled\"", "\"fjall\""))
+    std::fs::write(cluster.file(), config.replace("\"sled\"", "\"sled-rows\""))
         .expect("write the config");
 }
 
@@ -22,7 +22,7 @@ fn the_engine_is_changed_one_node_at_a_time_while_clients_write() {
     load.wait_for(200);
     let master = cluster.master();
     assert_eq!(cluster.redis_cli(master, &["save"]), "OK");
-    configure_fjall(&cluster);
+    configure_sled_rows(&cluster);
     for member in [(master + 1) % 3, (master + 2) % 3, master] {
         cluster.wait_until_healthy();
         assert!(cluster.stop(member).success());
@@ -30,7 +30,7 @@ fn the_engine_is_changed_one_node_at_a_time_while_clients_write() {
         cluster.wait_until_caught_up(member);
         cluster.wait_for_log(member, "the previous run used the engine sled");
         let store = cluster.dir(member).join("store");
-        assert!(store.join("manifest").exists() && !store.join("index").exists());
+        assert!(!store.join("manifest").exists());
         load.wait_for(100);
     }
     load.stop().check(&cluster);
@@ -56,7 +56,7 @@ fn the_engine_is_not_changed_while_its_store_is_the_only_copy() {
     assert!(cluster.stop(0).success());
     std::fs::remove_dir_all(cluster.dir(0).join("heads")).expect("remove the snapshots");
     let with_sled = std::fs::read(cluster.file()).expect("read the config");
-    configure_fjall(&cluster);
+    configure_sled_rows(&cluster);
     let (exit, output) = cluster.refuses_to_start(0);
     assert!(!exit.success() && output.contains("the store was kept"), "{output}");
 
@@ -69,14 +69,40 @@ fn the_engine_is_not_changed_while_its_store_is_the_only_copy() {
 #[test]
 fn a_new_member_gets_the_engine_of_the_cluster() {
     let dir = TempDir::new().expect("create a directory");
-    let cluster = Cluster::start_custom(dir, 1, "", |_| "fjall", "test");
+    let cluster = Cluster::start_custom(dir, 1, "", |_| "sled-rows", "test");
     cluster.master();
     let mut add = Command::new(program());
     add.args(["member", "add", "n2", "--role", "learner", "--config"]).arg(cluster.file());
     let added = run(add.args(["--client", "127.0.0.1:1", "--peer", "127.0.0.1:2"]));
     let printed = String::from_utf8_lossy(&added.stdout);
     assert!(
-        printed.contains(" --engine fjall") && printed.contains("\nengine = \"fjall\"\n"),
+        printed.contains(" --engine sled-rows") && printed.contains("\nengine = \"sled-rows\"\n"),
         "{added:?}"
     );
+}
+
+#[test]
+fn a_node_with_sled_rows_advises_a_change_before_its_limit() {
+    let dir = TempDir::new().expect("create a directory");
+    let mut cluster = Cluster::start_custom(dir, 1, "", |_| "sled-rows", "test");
+    cluster.stop(0);
+    // The limit is then 32 MiB, and the advice comes at half of that.
+    cluster.set_node_settings("memory = \"256MiB\"");
+    let value = "v".repeat(100_000);
+    for (keys, advises) in [(0..50, false), (50..280, true)] {
+        cluster.start_node(0);
+        cluster.wait_until_healthy();
+        for key in keys {
+            cluster.call(0, &["SET", &key.to_string(), &value]).expect("write a key");
+        }
+        // A graceful stop flushes the memtables.
+        assert!(cluster.stop(0).success());
+        cluster.start_node(0);
+        cluster.wait_until_healthy();
+        assert!(!cluster.log(0).contains("rebuilding"), "{}", cluster.log(0));
+        let status = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
+        let printed = String::from_utf8_lossy(&status.stdout);
+        assert_eq!(printed.contains("suits at most 32 MiB"), advises, "{printed}");
+        cluster.stop(0);
+    }
 }

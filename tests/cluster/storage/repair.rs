@@ -75,18 +75,16 @@ fn wait_for_repair(cluster: &Cluster, found: &str) {
 
 #[test]
 fn a_start_reads_a_small_part_of_the_data() {
-    for engine in ["sled", "fjall"] {
-        let mut cluster = stopped_node(engine, 400);
-        for end in ["stop", "kill"] {
-            cluster.start_node(0);
-            write(&cluster, &["SET", "probe", "1"]);
-            let io = std::fs::read_to_string(format!("/proc/{}/io", cluster.pid(0))).expect("read");
-            let read: u64 = io.split_whitespace().nth(1).expect("rchar").parse().expect("a number");
-            // On a busy machine, the check has begun by now.
-            let checked = eventually("a report", || cluster.report(0)?.number("check_bytes"));
-            assert!(read < 2 * checked + (3 << 20), "{engine} read {read} bytes after a {end}");
-            cluster.kill(0);
-        }
+    let mut cluster = stopped_node("sled", 400);
+    for end in ["stop", "kill"] {
+        cluster.start_node(0);
+        write(&cluster, &["SET", "probe", "1"]);
+        let io = std::fs::read_to_string(format!("/proc/{}/io", cluster.pid(0))).expect("read");
+        let read: u64 = io.split_whitespace().nth(1).expect("rchar").parse().expect("a number");
+        // On a busy machine, the check has begun by now.
+        let checked = eventually("a report", || cluster.report(0)?.number("check_bytes"));
+        assert!(read < 2 * checked + (3 << 20), "it read {read} bytes after a {end}");
+        cluster.kill(0);
     }
 }
 
@@ -137,25 +135,23 @@ fn a_recovery_keeps_the_writes_that_only_the_store_has() {
 
 #[test]
 fn a_damaged_store_is_rebuilt_but_only_from_an_intact_copy() {
-    for engine in ["sled", "fjall"] {
-        let mut cluster = stopped_node(engine, KEYS);
-        let table = damage(&cluster.dir(0).join("store"), 20).remove(0);
-        cluster.start_node(0);
-        assert_eq!(cluster.wait_for_exit(0).code(), Some(3), "{}", cluster.log(0));
-        cluster.wait_for_log(0, "the background check failed");
+    let mut cluster = stopped_node("sled", KEYS);
+    let table = damage(&cluster.dir(0).join("store"), 20).remove(0);
+    cluster.start_node(0);
+    assert_eq!(cluster.wait_for_exit(0).code(), Some(3), "{}", cluster.log(0));
+    cluster.wait_for_log(0, "the background check failed");
 
-        let segment = damage(&cluster.dir(0).join("log"), 50).remove(0);
-        let (_, output) = cluster.refuses_to_start(0);
-        assert!(output.contains("its files are kept") && table.exists(), "{output}");
+    let segment = damage(&cluster.dir(0).join("log"), 50).remove(0);
+    let (_, output) = cluster.refuses_to_start(0);
+    assert!(output.contains("its files are kept") && table.exists(), "{output}");
 
-        let (mut bytes, value) = (std::fs::read(&segment).expect("read"), value(50).into_bytes());
-        let start = bytes.windows(100).position(|bytes| *bytes == value[..100]).expect("the value");
-        bytes[start + 100] = value[100];
-        std::fs::write(segment, bytes).expect("undo the damage");
-        cluster.start_node(0);
-        assert_has_all_keys(&cluster);
-        wait_for_repair(&cluster, "log=0,snapshot=0,store=1");
-    }
+    let (mut bytes, value) = (std::fs::read(&segment).expect("read"), value(50).into_bytes());
+    let start = bytes.windows(100).position(|bytes| *bytes == value[..100]).expect("the value");
+    bytes[start + 100] = value[100];
+    std::fs::write(segment, bytes).expect("undo the damage");
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
+    wait_for_repair(&cluster, "log=0,snapshot=0,store=1");
 }
 
 #[test]
@@ -166,7 +162,7 @@ fn a_store_of_another_format_is_kept_until_the_new_one_fits() {
     let with_sled = std::fs::read_to_string(cluster.file()).expect("read the config");
     let config = cluster.file().to_owned();
     let configure = |engine| std::fs::write(&config, with_sled.replace("sled", engine));
-    configure("fjall").expect("write the config");
+    configure("sled-rows").expect("write the config");
     let ballast = disk.path().join("ballast");
     let mut file = File::create(&ballast).expect("create the ballast");
     std::io::copy(&mut std::io::repeat(1), &mut file).expect_err("the disk fills up");
@@ -175,11 +171,11 @@ fn a_store_of_another_format_is_kept_until_the_new_one_fits() {
     assert!(output.contains("nothing was changed. Free "), "{output}");
 
     file.set_len(0).expect("free the space");
-    for engine in ["sled", "fjall"] {
+    for engine in ["sled", "sled-rows"] {
         configure(engine).expect("write the config");
         cluster.start_node(0);
         assert_has_all_keys(&cluster);
-        assert_eq!(cluster.log(0).contains("rebuilding the store"), engine == "fjall");
+        assert_eq!(cluster.log(0).contains("rebuilding the store"), engine == "sled-rows");
         cluster.kill(0);
     }
 }
@@ -228,10 +224,10 @@ fn follow_advice(cluster: &Cluster) {
 fn a_single_node_without_its_log_keeps_its_store_and_names_the_way_out() {
     for (engine, loss) in [
         ("sled", "rm -r log"),
-        ("fjall", "rm log/*"),
+        ("sled-rows", "rm log/*"),
         ("sled", "rm log/*.log"),
         ("sled", "truncate -s 0 log/*.log"),
-        ("fjall", "rm -r log heads cluster"),
+        ("sled-rows", "rm -r log heads cluster"),
         ("sled", "rm log/* heads/*"),
     ] {
         let mut cluster = stopped_node(engine, KEYS);

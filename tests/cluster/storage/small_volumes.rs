@@ -15,14 +15,11 @@ struct Node {
     random: fastrand::Rng,
 }
 
-/// Starts a node with each engine in turn.
-fn nodes(volume_mib: usize) -> impl Iterator<Item = Node> {
-    ["sled", "fjall"].into_iter().map_while(move |engine| {
-        let disk = SmallDisk::mount(volume_mib)?;
-        let directory = TempDir::new_in(disk.path()).expect("create a directory");
-        let cluster = Cluster::start_custom(directory, 1, "lease = \"5s\"", |_| engine, "test");
-        Some(Node { cluster, disk, random: fastrand::Rng::with_seed(1) })
-    })
+fn start_node(volume_mib: usize) -> Option<Node> {
+    let disk = SmallDisk::mount(volume_mib)?;
+    let directory = TempDir::new_in(disk.path()).expect("create a directory");
+    let cluster = Cluster::start_custom(directory, 1, "lease = \"5s\"", |_| "sled", "test");
+    Some(Node { cluster, disk, random: fastrand::Rng::with_seed(1) })
 }
 
 impl Node {
@@ -58,66 +55,62 @@ impl Node {
 
 #[test]
 fn an_empty_node_works_on_128_mib_and_refuses_a_write_that_does_not_fit() {
-    for mut node in nodes(128) {
-        node.fill(0..4);
-        node.disk.leave_free(33);
-        node.fill(0..1);
-        let refusal = node.set(&[0], 16_700_000);
-        assert!(
-            matches!(&refusal, Some(Reply::Error(text)) if text.starts_with("MISCONF")),
-            "{refusal:?}"
-        );
-        node.fill(0..1);
-        node.succeeds(&["SAVE"]);
-    }
+    let Some(mut node) = start_node(128) else { return };
+    node.fill(0..4);
+    node.disk.leave_free(33);
+    node.fill(0..1);
+    let refusal = node.set(&[0], 16_700_000);
+    assert!(
+        matches!(&refusal, Some(Reply::Error(text)) if text.starts_with("MISCONF")),
+        "{refusal:?}"
+    );
+    node.fill(0..1);
+    node.succeeds(&["SAVE"]);
 }
 
 #[test]
 fn a_cache_of_a_fifth_of_its_volume_refuses_no_write() {
-    for mut node in nodes(256) {
-        node.succeeds(&["CONFIG", "SET", "maxmemory", "50mb", "maxmemory-policy", "allkeys-lru"]);
-        node.fill(0..60);
-        node.succeeds(&["SAVE"]);
-        node.fill(60..300);
-    }
+    let Some(mut node) = start_node(256) else { return };
+    node.succeeds(&["CONFIG", "SET", "maxmemory", "50mb", "maxmemory-policy", "allkeys-lru"]);
+    node.fill(0..60);
+    node.succeeds(&["SAVE"]);
+    node.fill(60..300);
 }
 
 #[test]
 fn overwrites_go_on_where_the_data_barely_fits() {
     const DATA_MIB: usize = 28;
-    for mut node in nodes(128) {
-        for mib in 0..6 * DATA_MIB {
-            let key = |key| {
-                if mib < DATA_MIB { 256 * mib + key } else { node.random.usize(..256 * DATA_MIB) }
-            };
-            let keys: Vec<usize> = (0..256).map(key).collect();
-            eventually("the writes are accepted", || node.set(&keys, 4096).is_none().then_some(()));
-        }
+    let Some(mut node) = start_node(128) else { return };
+    for mib in 0..6 * DATA_MIB {
+        let key = |key| {
+            if mib < DATA_MIB { 256 * mib + key } else { node.random.usize(..256 * DATA_MIB) }
+        };
+        let keys: Vec<usize> = (0..256).map(key).collect();
+        eventually("the writes are accepted", || node.set(&keys, 4096).is_none().then_some(()));
     }
 }
 
 #[test]
 fn deleted_values_leave_the_store_the_snapshot_and_the_log() {
-    for mut node in nodes(512) {
-        node.cluster.stop_all();
-        node.cluster.set_settings("lease = \"5s\"\nlog_segment = \"1MiB\"\nlog_keep = \"1MiB\"");
-        node.cluster.start_all();
-        node.cluster.wait_until_healthy();
-        node.fill(0..60);
-        let keys = (0..32 * 60).map(|key| key.to_string());
-        let delete: Vec<String> = std::iter::once("DEL".to_owned()).chain(keys).collect();
-        let deleted = node.cluster.connect(0).and_then(|mut client| client.call(&delete));
-        assert_eq!(deleted.expect("a reply"), Reply::Integer(32 * 60));
-        // A graceful stop flushes the deletions, which otherwise takes half a minute.
-        node.cluster.stop_all();
-        node.cluster.start_all();
-        eventually("the space is free", || (node.disk.used_bytes() < 25 << 20).then_some(()));
-    }
+    let Some(mut node) = start_node(512) else { return };
+    node.cluster.stop_all();
+    node.cluster.set_settings("lease = \"5s\"\nlog_segment = \"1MiB\"\nlog_keep = \"1MiB\"");
+    node.cluster.start_all();
+    node.cluster.wait_until_healthy();
+    node.fill(0..60);
+    let keys = (0..32 * 60).map(|key| key.to_string());
+    let delete: Vec<String> = std::iter::once("DEL".to_owned()).chain(keys).collect();
+    let deleted = node.cluster.connect(0).and_then(|mut client| client.call(&delete));
+    assert_eq!(deleted.expect("a reply"), Reply::Integer(32 * 60));
+    // A graceful stop flushes the deletions, which otherwise takes half a minute.
+    node.cluster.stop_all();
+    node.cluster.start_all();
+    eventually("the space is free", || (node.disk.used_bytes() < 25 << 20).then_some(()));
 }
 
 #[test]
 fn the_snapshot_from_before_a_flush_stays_until_its_space_is_needed() {
-    let Some(mut node) = nodes(1024).next() else { return };
+    let Some(mut node) = start_node(1024) else { return };
     node.fill(0..40);
     node.succeeds(&["SAVE"]);
     node.succeeds(&["FLUSHALL"]);

@@ -104,13 +104,14 @@ impl OpenedNode {
 pub fn open(
     disk: &Arc<dyn Disk>,
     directory: &Path,
-    place: StoreLocation,
+    place: impl Into<StoreLocation>,
     settings: NodeSettings,
     fresh: Incarnation,
     above: Incarnation,
     seed: u64,
     now_us: u64,
 ) -> Result<OpenedNode, StartError> {
+    let place = place.into();
     switch::refuse_unfinished_restore(&**disk, directory)?;
     finish_switch(&**disk, directory)?;
     let log_directory = directory.join("log");

@@ -17,9 +17,6 @@ use crate::store::{
 use crate::transaction_log::{LogError, Reader};
 
 const READ_BYTES: usize = 1 << 20;
-/// A new store needs the size of its rows, this part of it for checksums and indexes, and a fixed amount.
-const OVERHEAD_DIVISOR: u64 = 8;
-const FIXED_BYTES: u64 = 4 << 20;
 
 /// What a rebuild begins with.
 #[derive(Clone)]
@@ -53,7 +50,7 @@ impl<'a> Rebuilder<'a> {
         options: StoreOptions,
         place: StoreLocation,
     ) -> Result<(Store, Opened), StartError> {
-        if let Some(before) = place.replaced_engine()? {
+        if let Some(before) = place.engine.replaces(&*place.control_file)? {
             self.check_space(disk, &place.engine, &before)?;
             self.source().map_err(|error| match error {
                 StartError::NoSnapshot { directory, .. } => {
@@ -81,12 +78,9 @@ impl<'a> Rebuilder<'a> {
         engine: &EngineChoice,
         before: &str,
     ) -> Result<(), StartError> {
-        let (EngineChoice::Sled { directory, .. } | EngineChoice::Fjall { directory, .. }) = engine
-        else {
-            return Ok(());
-        };
-        let failed = |error| StartError::Io { path: directory.clone(), error };
-        let old_bytes = match allocated_bytes(directory) {
+        let Some(directory) = engine.directory() else { return Ok(()) };
+        let failed = |error| StartError::Io { path: directory.into(), error };
+        let old_bytes = match engine.files_bytes() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             bytes => bytes.map_err(failed)?,
         };
@@ -95,7 +89,7 @@ impl<'a> Rebuilder<'a> {
         // The log may only have overwritten rows, so it counts no further than the old store has grown.
         let grown_bytes = old_bytes.min(size.state_bytes + self.log.bytes_since(index.next()));
         let rows_bytes = size.state_bytes.max(grown_bytes);
-        let needed_bytes = rows_bytes + rows_bytes / OVERHEAD_DIVISOR + FIXED_BYTES;
+        let needed_bytes = engine.needed_bytes(rows_bytes);
         let room_bytes = disk.bytes_free(directory).map_err(failed)?.saturating_add(old_bytes);
         if needed_bytes <= room_bytes {
             return Ok(());
@@ -187,19 +181,4 @@ pub(in crate::node) fn verify_log(log: &Reader, after: Index) -> Result<(), LogE
         progress.report(verified.0 - after.0);
     }
     Ok(())
-}
-
-/// Returns the space that the files below `directory` take.
-fn allocated_bytes(directory: &Path) -> io::Result<u64> {
-    use std::os::unix::fs::MetadataExt;
-    std::fs::read_dir(directory)?.try_fold(0, |sum, entry| {
-        let entry = entry?;
-        let metadata = entry.metadata()?;
-        Ok(sum
-            + if metadata.is_dir() && entry.file_name() != "lost+found" {
-                allocated_bytes(&entry.path())?
-            } else {
-                metadata.blocks() * 512
-            })
-    })
 }

@@ -95,6 +95,12 @@ pub trait Backend: Send + Sync {
         None
     }
 
+    /// Returns the name of this node's storage engine, as a config file has it.
+    #[doc(hidden)]
+    fn engine_name(&self) -> Option<&'static str> {
+        self.own_config().map(|node| node.engine.name())
+    }
+
     /// Returns what the node lists on its `sentinel` port.
     fn sentinel_port(&self) -> SentinelPort {
         SentinelPort::default()

@@ -61,7 +61,7 @@ const JOB_US: u64 = 200_000;
 const JOB_THREADS: [(&str, &str); 6] = [
     ("snapshot", "Writing a snapshot"),
     ("flush", "Flushing the store"),
-    ("fjall", "Flushing the store"),
+    ("sled-io", "Flushing the store"),
     ("export", "An export"),
     ("dump", "Writing the RDB file"),
     ("read", "Sending data to a node that catches up"),

@@ -176,7 +176,7 @@ impl Metrics {
         );
         self.add(
             "engine_outgrown",
-            "Always 0, because neither engine limits the number of keys.",
+            "Whether the data approaches the limit of the engine sled-rows.",
             flag(health.engine_warning.is_some()),
         );
         self.add(

@@ -284,6 +284,10 @@ impl Backend for NodeBackend {
         self.config.node(&self.members_at_start.own().name)
     }
 
+    fn engine_name(&self) -> Option<&'static str> {
+        self.own_config().map(|node| self.config.engine_of(node).name())
+    }
+
     fn sentinel_port(&self) -> SentinelPort {
         let membership = self.membership();
         let configured = |name: &str| self.config.node(name)?.sentinel.clone();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
-use crate::config::{ClientCertificates, ClientTlsMode, Config, EngineKind};
+use crate::config::{ClientCertificates, ClientTlsMode, Config, Engine};
 use crate::directory::ServerOptions;
 use crate::server::connection::socket::Socket;
 use crate::status::description::{Description, Ports};
@@ -20,8 +20,9 @@ pub(super) fn at_start(options: &ServerOptions, sockets: &[Socket]) -> Descripti
         !["id", "client_output_buffer_limit", "settings"].contains(&key.as_str())
             && !key.starts_with("[tls]")
     });
+    let engine = config.engine_of(node);
     let tuning = [
-        ("engine", (node.engine != EngineKind::Sled).then(|| format!("{:?}", node.engine.name()))),
+        ("engine", (engine != Engine::DEFAULT).then(|| format!("{:?}", engine.name()))),
         ("memory", node.memory_bytes.map(size)),
         ("cache", node.cache_bytes.map(size)),
         ("io_threads", node.io_threads.map(|count| count.to_string())),

@@ -1,36 +1,40 @@
 //! Selects, opens and deletes the engine that a node is configured with.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
-use super::fjall::FjallEngine;
 use super::memory::MemoryEngine;
-use super::sled::SledEngine;
-use super::{Engine, empty_directory};
+use super::runs::Runs;
+use super::sled_rows::{self, SledRows};
+use super::{Engine, allocated_bytes, empty_directory};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
+
+/// The name of the default engine's format.
+pub(in crate::store) const TABLES: &str = "sled with tables";
+/// Tables need the size of their rows, and this part of it for checksums and indexes.
+const TABLE_OVERHEAD_DIVISOR: u64 = 8;
+/// An empty store of tables needs this much.
+const TABLES_FIXED_BYTES: u64 = 4 << 20;
 
 /// The storage engine that a node uses, and its location. The nodes of a cluster may use different
 /// engines, because the snapshot format does not depend on the engine.
 #[derive(Clone, Debug)]
 pub enum EngineChoice {
-    /// sled, in a dedicated directory.
-    Sled {
+    /// Tables of rows, with their index in sled.
+    Tables {
         /// The engine owns this directory and may delete everything in it.
         directory: PathBuf,
         /// The memory for sled's pages, and for the tables' filters and lists of blocks.
-        cache_capacity_bytes: u64,
-        /// This has no effect, because every batch is durable at once.
-        flush_every_ms: u64,
+        cache_bytes: u64,
     },
-    /// fjall, in a dedicated directory.
-    Fjall {
+    /// All rows in sled.
+    SledRows {
         /// The engine owns this directory and may delete everything in it.
         directory: PathBuf,
-        /// The size of fjall's block cache.
-        cache_capacity_bytes: u64,
-        /// This has no effect, because the engine has no write buffers.
-        write_buffers_bytes: Option<u64>,
+        /// The memory for sled's pages.
+        cache_bytes: u64,
     },
     /// An in-memory engine that outlives the store but not the process. Used by simulation and
     /// tests.
@@ -38,28 +42,36 @@ pub enum EngineChoice {
 }
 
 impl EngineChoice {
-    /// Returns a choice of the sled engine in `directory`, with the default settings.
-    pub fn sled(directory: impl Into<PathBuf>) -> Self {
-        EngineChoice::Sled {
-            directory: directory.into(),
-            cache_capacity_bytes: 64 << 20,
-            flush_every_ms: 500,
-        }
-    }
-
-    /// Returns a choice of the fjall engine in `directory`.
-    pub fn fjall(directory: impl Into<PathBuf>, cache_capacity_bytes: u64) -> Self {
-        let directory = directory.into();
-        EngineChoice::Fjall { directory, cache_capacity_bytes, write_buffers_bytes: None }
-    }
-
     /// Returns the name of the engine's file format, which the store records in its control file.
     /// A program rebuilds a store whose format it does not know.
     pub fn name(&self) -> &'static str {
         match self {
-            EngineChoice::Sled { .. } => "sled with tables",
-            EngineChoice::Fjall { .. } => "fjall with tables",
+            EngineChoice::Tables { .. } => TABLES,
+            EngineChoice::SledRows { .. } => "sled-rows",
             EngineChoice::Memory(_) => "memory",
+        }
+    }
+
+    /// Returns the directory of an engine on disk.
+    pub fn directory(&self) -> Option<&Path> {
+        match self {
+            EngineChoice::Tables { directory, .. } | EngineChoice::SledRows { directory, .. } => {
+                Some(directory)
+            }
+            EngineChoice::Memory(_) => None,
+        }
+    }
+
+    /// Returns the space that the files in the engine's directory take, whichever engine wrote them.
+    pub fn files_bytes(&self) -> io::Result<u64> {
+        self.directory().map_or(Ok(0), allocated_bytes)
+    }
+
+    /// Returns the disk space for a new store with `rows_bytes` of rows.
+    pub fn needed_bytes(&self, rows_bytes: u64) -> u64 {
+        match self {
+            EngineChoice::SledRows { .. } => sled_rows::space_to_write(rows_bytes),
+            _ => rows_bytes + rows_bytes / TABLE_OVERHEAD_DIVISOR + TABLES_FIXED_BYTES,
         }
     }
 
@@ -67,7 +79,7 @@ impl EngineChoice {
     /// all synced ones, unless it fails to open.
     pub(in crate::store) fn survives_power_failure(&self) -> bool {
         match self {
-            EngineChoice::Sled { .. } | EngineChoice::Fjall { .. } => true,
+            EngineChoice::Tables { .. } | EngineChoice::SledRows { .. } => true,
             EngineChoice::Memory(engine) => engine.is_like_fjall(),
         }
     }
@@ -77,16 +89,13 @@ impl EngineChoice {
         &self,
         budget: &DiskBudget,
     ) -> Result<Box<dyn Engine>, StoreError> {
-        let budget = budget.clone();
         Ok(match self {
-            EngineChoice::Sled { directory, cache_capacity_bytes, .. } => {
-                let engine =
-                    SledEngine::open_within(directory.clone(), *cache_capacity_bytes, budget);
+            EngineChoice::Tables { directory, cache_bytes } => {
+                let engine = Runs::open(directory.clone(), *cache_bytes, budget);
                 Box::new(engine.map_err(in_directory(directory))?)
             }
-            EngineChoice::Fjall { directory, cache_capacity_bytes, .. } => {
-                let engine =
-                    FjallEngine::open_within(directory.clone(), *cache_capacity_bytes, budget);
+            EngineChoice::SledRows { directory, cache_bytes } => {
+                let engine = SledRows::open(directory.clone(), *cache_bytes);
                 Box::new(engine.map_err(in_directory(directory))?)
             }
             EngineChoice::Memory(engine) => Box::new(engine.clone()),
@@ -96,7 +105,7 @@ impl EngineChoice {
     /// Deletes the engine's files without opening it.
     pub(in crate::store) fn delete_files(&self) -> Result<(), StoreError> {
         match self {
-            EngineChoice::Sled { directory, .. } | EngineChoice::Fjall { directory, .. } => {
+            EngineChoice::Tables { directory, .. } | EngineChoice::SledRows { directory, .. } => {
                 Ok(empty_directory(directory).map_err(at(directory))?)
             }
             EngineChoice::Memory(engine) => engine.wipe(),

@@ -1,7 +1,7 @@
 //! The storage engine below the memtables: an ordered map of byte strings on disk.
 //!
 //! An engine on disk must provide these guarantees:
-//! - An ingestion is atomic, and survives a power failure once it has returned.
+//! - A start finds whole batches, including all that were synced, or fails to open the engine.
 //! - Damaged files never lose a row or bring an old one back unnoticed. Opening the engine fails, or
 //!   the read does.
 //!
@@ -10,20 +10,23 @@
 
 pub(super) mod checksum;
 pub(super) mod choice;
-pub(super) mod fjall;
 pub(super) mod guard;
 pub(super) mod memory;
-mod runs;
-pub(super) mod sled;
+pub(super) mod runs;
+mod sled_rows;
+mod span;
+pub(super) mod table;
+#[cfg(test)]
+mod tests;
 pub(super) mod watchdog;
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use bytes::Bytes;
 
-pub(super) use self::runs::has_manifest;
 use crate::store::change::Change;
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
@@ -228,8 +231,8 @@ pub trait Rewrite {
     fn abandon(&self) -> Result<(), StoreError>;
 }
 
-/// Writes sorted changes as one atomic batch that survives a kill. Only the engine in memory may be
-/// unable to ingest them.
+/// Writes sorted changes as one atomic batch that survives a kill. An engine that cannot ingest them
+/// gets them all at once.
 pub(super) fn write_batch(
     engine: &dyn Engine,
     changes: &mut dyn Iterator<Item = Change>,
@@ -258,4 +261,18 @@ fn empty_directory(directory: &Path) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// Returns the disk space of the files below `directory`, which may be removed meanwhile.
+fn allocated_bytes(directory: &Path) -> io::Result<u64> {
+    let of_entry = |entry: fs::DirEntry| match entry.metadata()? {
+        metadata if metadata.is_dir() && entry.file_name() != LOST_AND_FOUND => {
+            allocated_bytes(&entry.path())
+        }
+        metadata => Ok(metadata.blocks() * 512),
+    };
+    fs::read_dir(directory)?.try_fold(0, |sum, entry| match entry.and_then(of_entry) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(sum),
+        bytes => Ok(sum + bytes?),
+    })
 }

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 use parking_lot::{Mutex, RwLock};
 
+use super::capacity;
 use super::control_file::{ControlRead, ControlState, RebuildReason};
 use super::disk_budget::DiskBudget;
 use super::engine::choice::EngineChoice;
@@ -52,18 +53,6 @@ impl StoreLocation {
             boot_clock_ms: || 0,
         }
     }
-
-    /// Returns the engine of the previous run, if opening the store would delete its files only
-    /// because the engine or its format has changed. This changes nothing.
-    pub fn replaced_engine(&self) -> Result<Option<String>, StoreError> {
-        let ControlRead::Found(state) = ControlState::read(&*self.control_file)? else {
-            return Ok(None);
-        };
-        Ok(match state.rebuild_reason(&self.engine, &self.boot_id, (self.boot_clock_ms)()) {
-            Some(RebuildReason::OtherEngine { before }) => Some(before),
-            _ => None,
-        })
-    }
 }
 
 /// The result of opening a store.
@@ -96,7 +85,7 @@ impl Store {
     /// not fix, such as a file system failure or another process that has the engine open.
     pub fn open(
         options: StoreOptions,
-        place: StoreLocation,
+        place: impl Into<StoreLocation>,
     ) -> Result<(Store, Opened), StoreError> {
         Store::open_guarded(options, place, &mut |_| Ok(()))
     }
@@ -106,11 +95,12 @@ impl Store {
     #[doc(hidden)]
     pub fn open_guarded(
         options: StoreOptions,
-        place: StoreLocation,
+        place: impl Into<StoreLocation>,
         before_delete: &mut dyn FnMut(&RebuildReason) -> Result<(), StoreError>,
     ) -> Result<(Store, Opened), StoreError> {
         assert!(options.flush_batch_rows > 0, "the batch size must be positive");
-        let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } = place;
+        let StoreLocation { engine: choice, journal, control_file, boot_id, boot_clock_ms } =
+            place.into();
         let (now_ms, budget) = (boot_clock_ms(), DiskBudget::default());
         let (found, mut reason_to_rebuild, missing) = match ControlState::read(&*control_file)? {
             ControlRead::Missing => (ControlState::default(), None, true),
@@ -138,15 +128,28 @@ impl Store {
             //
             // If the control file is missing, do not create it until the engine is found to be
             // empty. Otherwise a crash here would hide that it was missing.
+            //
+            // Damaged files can make sled abort the process, which must not repeat at each start.
+            let may_abort = matches!(choice, EngineChoice::SledRows { .. });
+            let mark = may_abort.then(|| RebuildReason::OpenInterrupted.to_string());
             if !missing {
+                ControlState { mark: mark.unwrap_or_default(), ..running.clone() }
+                    .write(&*control_file)?;
+            }
+            let validated =
+                validate::open_and_validate(&choice, &budget, running.synced_index, missing);
+            // After a reason to rebuild, the file is written below.
+            let is_usable = matches!(validated, Ok(Ok(_)));
+            if is_usable && (missing || may_abort) || validated.is_err() && !missing && may_abort {
                 running.write(&*control_file)?;
             }
-            match validate::open_and_validate(&choice, &budget, running.synced_index, missing)? {
+            match validated? {
                 Ok(validated) => opened = Some(validated),
+                // A kill or a power cut can end a batch of sled's early, which is no fault of the disk.
+                Err(RebuildReason::OpenFailed(cause)) if may_abort && !found.clean_stop => {
+                    reason_to_rebuild = Some(RebuildReason::FlushInterrupted(cause));
+                }
                 Err(rebuild_reason) => reason_to_rebuild = Some(rebuild_reason),
-            }
-            if missing && opened.is_some() {
-                running.write(&*control_file)?;
             }
         }
         let half = rebuild::reopen(&choice, &budget, &*control_file, &found, &running)?;
@@ -181,6 +184,7 @@ impl Store {
         memtables.ready = rebuild_progress.is_none();
         let (engine, engine_calls) = WatchedEngine::new(engine);
         let shared = Arc::new(Shared {
+            rows_bytes_max: capacity::rows_bytes_max(&choice, options.memory_bytes),
             options,
             engine: Box::new(engine),
             budget,

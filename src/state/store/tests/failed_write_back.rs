@@ -6,8 +6,8 @@ use std::process::Command;
 
 use tempfile::TempDir;
 
-use crate::store::engine::sled::SledEngine;
 use crate::store::engine::{Engine, EngineRows};
+use crate::store::{DiskBudget, Runs};
 
 /// A 200 MiB file system in a sparse file that can hold only 16 MiB.
 struct OvercommittedDisk {
@@ -63,7 +63,8 @@ impl Drop for OvercommittedDisk {
 #[test]
 fn a_batch_whose_write_back_fails_is_refused_and_leaves_the_earlier_ones() {
     let Some(disk) = OvercommittedDisk::mount() else { return };
-    let engine = SledEngine::open(disk.path().join("sled"), 1 << 20, 10).expect("opens");
+    let engine =
+        Runs::open(disk.path().join("store"), 1 << 20, &DiskBudget::default()).expect("opens");
     let value = |number: u8| Some(vec![number + 1; 1 << 20].into());
     let fails = |number: &u8| engine.apply(&[(vec![*number].into(), value(*number))]).is_err();
     let failed = (0..20).find(fails).expect("the disk cannot hold all batches");

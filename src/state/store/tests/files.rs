@@ -1,4 +1,4 @@
-//! Tests of the store on real files, with sled and with fjall.
+//! Tests of the store on real files, with each engine.
 
 mod cold_reads;
 mod damage;
@@ -9,22 +9,17 @@ use std::fs;
 
 use super::*;
 
-fn sled(directory: &Path) -> EngineChoice {
-    EngineChoice::Sled {
-        directory: directory.join("engine"),
-        cache_capacity_bytes: 1 << 20,
-        flush_every_ms: 500,
-    }
+fn tables(directory: &Path) -> EngineChoice {
+    EngineChoice::Tables { directory: directory.join("engine"), cache_bytes: 1 << 20 }
 }
 
-fn fjall(directory: &Path) -> EngineChoice {
-    let (directory, write_buffers_bytes) = (directory.join("engine"), Some(16 << 20));
-    EngineChoice::Fjall { directory, cache_capacity_bytes: 1 << 20, write_buffers_bytes }
+fn sled_rows(directory: &Path) -> EngineChoice {
+    EngineChoice::SledRows { directory: directory.join("engine"), cache_bytes: 1 << 20 }
 }
 
 type Choice = fn(&Path) -> EngineChoice;
 
-const BOTH: [Choice; 2] = [sled, fjall];
+const BOTH: [Choice; 2] = [tables, sled_rows];
 
 fn place(engine: Choice, directory: &Path, boot_id: &str) -> StoreLocation {
     StoreLocation {
@@ -81,8 +76,7 @@ fn a_rebuild_takes_rows_of_all_sizes() {
         let directory = synced(engine);
         let (store, _) = open(engine, directory.path());
         let mut state = Model::new();
-        // Cover more data than one ingestion holds, a small remainder, and keys too long for fjall
-        // to ingest.
+        // Cover more data than one ingestion holds, a small remainder, and long keys.
         for number in 0..40_u8 {
             state.insert(row(1, &format!("large {number}")), vec![number; 1 << 20].into());
             state.insert(row(2, &format!("small {number}")), vec![number].into());
@@ -136,7 +130,7 @@ fn a_rebuild_resumes_after_each_stop() {
 
 #[test]
 fn switching_engines_forces_a_rebuild() {
-    for (before, after) in [(sled as Choice, fjall as Choice), (fjall, sled)] {
+    for (before, after) in [(tables as Choice, sled_rows as Choice), (sled_rows, tables)] {
         let directory = synced(before);
         let name = before(directory.path()).name();
         let (store, opened) = open(after, directory.path());
@@ -151,13 +145,15 @@ fn the_formats_of_earlier_releases_are_rebuilt() {
     use crate::store::control_file::{ControlRead, ControlState};
 
     for (engine, before) in [
-        (sled as Choice, "sled with value files"),
-        (sled, "sled with blocks"),
-        (sled, "sled with a digest"),
-        (sled, "sled with runs"),
-        (fjall, "fjall without its journal"),
-        (fjall, "fjall"),
-        (fjall, "fjall with partitioned tables"),
+        (tables as Choice, "sled with value files"),
+        (tables, "sled with blocks"),
+        (tables, "sled with a digest"),
+        (tables, "sled with runs"),
+        (tables, "fjall without its journal"),
+        (tables, "fjall"),
+        (tables, "fjall with partitioned tables"),
+        (tables, "fjall with tables"),
+        (sled_rows, "sled"),
     ] {
         let directory = synced(engine);
         let file = RealFile::new(directory.path().join("store.trust"));
@@ -185,22 +181,26 @@ fn a_missing_directory_forces_a_rebuild() {
 
 #[test]
 fn damage_to_sleds_own_files_needs_no_rebuild() {
-    let directory = synced(sled);
+    let directory = synced(tables);
     for name in ["conf", "db", "snap.0000000000000000", "snap.0000000000000001.generating"] {
         fs::write(directory.path().join("engine/index").join(name), [0x55; 999]).expect("writes");
     }
-    let (store, opened) = open(sled, directory.path());
+    let (store, opened) = open(tables, directory.path());
     assert_eq!(opened, Opened { applied: 3, rebuild_reason: None });
     assert_eq!(all(&store.read()).len(), 3);
 }
 
 #[test]
 fn a_locked_engine_is_not_reported_as_corrupt() {
-    let directory = synced(sled);
-    let (store, _) = open(sled, directory.path());
-    let second = Store::open(options(), place(sled, directory.path(), "boot 1"));
-    assert!(matches!(second, Err(StoreError::Io(_))));
-    assert_eq!(all(&store.read()).len(), 3);
+    for engine in BOTH {
+        let directory = synced(engine);
+        let (store, _) = open(engine, directory.path());
+        let second = Store::open(options(), place(engine, directory.path(), "boot 1"));
+        assert!(matches!(second, Err(StoreError::Io(_))));
+        assert_eq!(all(&store.read()).len(), 3);
+        drop(store);
+        assert_eq!(open(engine, directory.path()).1.rebuild_reason, None);
+    }
 }
 
 /// Returns all files below a directory.

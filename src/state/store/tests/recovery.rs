@@ -74,7 +74,10 @@ fn rebuilt_after_an_engine_change() {
     let persistent = synced_state();
     let directory = tempfile::tempdir().expect("a directory");
     let place = StoreLocation {
-        engine: EngineChoice::sled(directory.path().join("sled")),
+        engine: EngineChoice::Tables {
+            directory: directory.path().join("store"),
+            cache_bytes: 1 << 20,
+        },
         journal: Box::new(MemoryFile::new()),
         control_file: Box::new(persistent.control_file.clone()),
         boot_id: "boot 1".into(),

@@ -32,7 +32,7 @@ const NODE_KEYS: &str = r#"
 #   dir        the data directory, on a local disk
 #   zone       the data center; a write is acknowledged once it is on disk in every zone
 #   memory     the memory of the process; by default, the node's share of the machine
-#   engine     "sled" by default, or "fjall"
+#   engine     "sled" by default, or "sled-rows" for small data
 "#;
 
 const LISTEN_ALL_KEYS: &str = "\
@@ -137,11 +137,11 @@ fn node_table(plan: &Plan, deployment: &Deployment, node: &PlannedNode) -> anyho
             dir = single.description.dir.clone();
         }
     }
-    // Either engine holds any number of keys, but the option keeps its released meaning.
+    // "fjall" means the default engine, but the option keeps its released result.
     if plan.expected_keys > Some(SLED_KEYS_PER_GIB) {
         tuning.insert("engine".into(), "\"fjall\"".into());
     }
-    let tuning = with_keys("#memory = \"4GiB\"\n#engine = \"fjall\"\n", tuning);
+    let tuning = with_keys("#memory = \"4GiB\"\n#engine = \"sled\"\n", tuning);
     Ok(format!("\n[[node]]\n{lines}dir = {}\n{tuning}", quoted(&dir)?))
 }
 

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use super::listing::Listed;
-use crate::config::{Config, EngineKind, NodeConfig, is_unspecified};
+use crate::config::{Config, Engine, is_unspecified};
 use crate::net::host_of;
 
 /// The parent of the data directories, as in `arakoon init`.
@@ -30,8 +30,9 @@ pub struct Setup {
 }
 
 impl Setup {
-    fn of_config(node: &NodeConfig) -> Setup {
-        Setup {
+    fn of_config(config: &Config, name: &str) -> Option<Setup> {
+        let node = config.node(name)?;
+        Some(Setup {
             client_listen: Some(node.client.clone()),
             peer_listen: Some(node.peer_listening().to_owned()),
             http: node.http.clone(),
@@ -39,8 +40,8 @@ impl Setup {
             sentinel: node.sentinel.clone(),
             // A relative path depends on where the node keeps its copy of the config.
             dir: node.dir.to_str().filter(|_| node.dir.is_absolute()).map(str::to_owned),
-            engine: Some(node.engine.name().to_owned()),
-        }
+            engine: Some(config.engine_of(node).name().to_owned()),
+        })
     }
 
     /// Completes the settings that the operator has given for `new`. The rest is copied from the node that has
@@ -56,7 +57,7 @@ impl Setup {
         let reported = others().find(|it| it.setup.dir.is_some()).map(|it| (it, it.setup.clone()));
         let configured = || {
             let mut with_data = others().filter(|it| it.role != "witness");
-            with_data.find_map(|it| Some((it, Setup::of_config(config?.node(&it.name)?))))
+            with_data.find_map(|it| Some((it, Setup::of_config(config?, &it.name)?)))
         };
         let shares_host = others().any(|it| host_of(&it.client) == host_of(&new.client));
         let derived = match reported.or_else(configured) {
@@ -73,7 +74,7 @@ impl Setup {
             proxy: self.proxy.or(for_clients(derived.proxy)),
             sentinel: self.sentinel.or(for_clients(derived.sentinel)),
             dir: self.dir.or(derived.dir).or_else(default_dir),
-            engine: derived.engine.filter(|name| name != EngineKind::Sled.name()),
+            engine: derived.engine.filter(|name| name != Engine::DEFAULT.name()),
         }
     }
 

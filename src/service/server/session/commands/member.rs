@@ -43,7 +43,9 @@ const HELP: &[&str] = &[
 pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, Wait> {
     match &args[1..] {
         [word] if is(word, "HELP") => Ok(help_reply(HELP)),
-        [word] if is(word, "LIST") => Ok(list(&cx.backend.info(), cx.backend.own_config())),
+        [word] if is(word, "LIST") => {
+            Ok(list(&cx.backend.info(), cx.backend.own_config(), cx.backend.engine_name()))
+        }
         [word] if is(word, "DESCRIBE") => Ok(describe(cx)),
         _ if cx.shared.dumps.get().is_some() => Ok(Reply::error(
             "ERR a node in the mode `redis-server` stays alone; grow it with `arakoon init --from`, as \
@@ -130,7 +132,7 @@ fn describe(cx: Context) -> Reply {
     }
 }
 
-fn list(node: &NodeInfo, config: Option<&NodeConfig>) -> Reply {
+fn list(node: &NodeInfo, config: Option<&NodeConfig>, engine: Option<&str>) -> Reply {
     let describe = |member: &MemberInfo| {
         let optional = |text: &Option<String>| text.clone().map_or(Reply::Null, Reply::bulk);
         let is_own = member.name == node.name;
@@ -168,7 +170,7 @@ fn list(node: &NodeInfo, config: Option<&NodeConfig>) -> Reply {
             ("http", optional(&config.and_then(|it| it.http.clone()))),
             ("proxy", optional(&config.and_then(|it| it.proxy.clone()))),
             ("sentinel", optional(&config.and_then(|it| it.sentinel.clone()))),
-            ("engine", optional(&config.map(|it| it.engine.name().to_owned()))),
+            ("engine", optional(&config.and(engine).map(str::to_owned))),
             ("dir", optional(&config.map(|_| node.directory.clone()))),
         ];
         Reply::Map(fields.map(|(name, value)| (Reply::bulk(name), value)).to_vec())

@@ -4,9 +4,9 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::format::TableCursor;
 use super::run::Run;
-use super::span::{Seek, Span};
+use crate::store::engine::span::{Seek, Span};
+use crate::store::engine::table::TableCursor;
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
@@ -17,7 +17,7 @@ struct RunCursor {
     table: usize,
     /// The tables that are still to be read.
     tables: Range<usize>,
-    changes: Box<dyn TableCursor>,
+    changes: Box<TableCursor>,
 }
 
 /// A cursor on the newest change of each row in some runs.
@@ -48,8 +48,10 @@ impl Cursor {
         while let Some(table) = self.span.take(&mut tables) {
             let member = &self.runs[run].0[table];
             let first = (&self.span.first).max(&member.low).clone();
-            let mut changes =
-                member.table.file.clone().cursor(Span { first, ..self.span.clone() })?;
+            let mut changes = Box::new(TableCursor::new(
+                member.table.file.clone(),
+                Span { first, ..self.span.clone() },
+            )?);
             if changes.advance()? {
                 self.insert(RunCursor { run, table, tables, changes });
                 break;

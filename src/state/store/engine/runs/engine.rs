@@ -8,9 +8,15 @@ use crate::store::engine::{Engine, EngineRows, EngineSpace, GarbageLimit, Ingest
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
-/// An engine that keeps all its rows in runs.
+/// The runs, or a released type that wraps them.
 pub trait HasRuns: Send + Sync {
     fn runs(&self) -> &Runs;
+}
+
+impl HasRuns for Runs {
+    fn runs(&self) -> &Runs {
+        self
+    }
 }
 
 impl<T: HasRuns> EngineRows for T {
@@ -74,7 +80,8 @@ impl<T: HasRuns> Engine for T {
     }
 
     fn space(&self) -> EngineSpace {
-        self.runs().totals().space
+        let space = self.runs().totals().space;
+        EngineSpace { files_bytes: space.files_bytes + self.runs().format.index_bytes(), ..space }
     }
 
     fn limit_garbage(&self, limit: GarbageLimit) -> Result<(), StoreError> {
@@ -109,7 +116,7 @@ impl<T: HasRuns> Engine for T {
     }
 
     fn close(&self) -> Result<(), StoreError> {
-        self.runs().close();
+        *self.runs().writer.lock() = None;
         Ok(())
     }
 }

@@ -11,9 +11,9 @@ use bytes::Bytes;
 
 use super::cursor::Cursor;
 use super::run::{Member, Run, may_hide};
-use super::span::{Seek, Span};
 use super::table::TableWriter;
 use crate::planted::{Bug, plants};
+use crate::store::engine::span::{Seek, Span};
 use crate::store::rows::StoreError;
 
 /// A table ends once its input is this many times its planned size, so that deleted rows free their

@@ -1,18 +1,15 @@
-//! The part that both engines share: sorted runs of immutable tables, and their manifest.
+//! The default engine: sorted runs of immutable tables, and their manifest.
 //!
 //! Each batch becomes a [`run`] of tables, and the [`manifest`] lists the runs. A lookup checks them
 //! from newest to oldest. The [`writer`] merges runs, to bound their number and the obsolete rows.
-//! Tables and the manifest are synced and verified, so they survive a power failure. An engine
-//! provides only the [`mod@format`] of its tables.
+//! Tables and the manifest are synced and verified, so they survive a power failure.
 
 mod cursor;
 mod engine;
-pub mod format;
 mod manifest;
 mod merge;
 mod run;
 mod schedule;
-pub mod span;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -21,27 +18,27 @@ mod writer;
 
 use std::fs::File;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
 pub use self::engine::HasRuns;
-use self::format::Format;
 pub use self::manifest::has_manifest;
 use self::table::Files;
 use self::version::Version;
 use self::writer::{Totals, Writer};
 use crate::disk::{Disk, RealDisk};
 use crate::store::disk_budget::DiskBudget;
+use crate::store::engine::table::Format;
 use crate::store::rows::StoreError;
 
 const TABLE_BYTES_MIN: u64 = 2 << 20;
 
 /// The runs in one directory.
 pub struct Runs {
-    pub current: Arc<Version>,
-    pub format: Arc<dyn Format>,
+    current: Arc<Version>,
+    format: Arc<Format>,
     totals: Arc<Mutex<Totals>>,
     /// It is `None` after closing.
     writer: Mutex<Option<(Writer, DirectoryLock)>>,
@@ -58,16 +55,17 @@ impl Drop for DirectoryLock {
 }
 
 impl Runs {
-    /// Opens or creates the runs in `directory`. `format` is called once that is locked.
+    /// Opens or creates the runs in `directory`.
     pub fn open(
         directory: PathBuf,
+        cache_bytes: u64,
         budget: &DiskBudget,
-        format: impl FnOnce(&Path) -> Result<Arc<dyn Format>, StoreError>,
     ) -> Result<Runs, StoreError> {
         RealDisk.create_directory(&directory)?;
         let lock = DirectoryLock(File::open(&directory)?);
         lock.0.try_lock().map_err(|error| io::Error::other(format!("cannot lock it: {error}")))?;
-        let format = format(&directory)?;
+        let index = directory.join("index");
+        let format = Arc::new(Format::new(Arc::new(RealDisk), &index, cache_bytes, budget)?);
         let writer = Writer::open(Files {
             disk: Arc::new(RealDisk),
             directory,
@@ -79,11 +77,11 @@ impl Runs {
         Ok(Runs { current, format, totals, writer: Mutex::new(Some((writer, lock))) })
     }
 
-    pub fn totals(&self) -> Totals {
+    fn totals(&self) -> Totals {
         *self.totals.lock()
     }
 
-    pub fn write<T>(
+    fn write<T>(
         &self,
         call: impl FnOnce(&mut Writer) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
@@ -91,9 +89,5 @@ impl Runs {
             Some((writer, _)) => call(writer),
             None => Err(StoreError::Engine("the engine is closed".into())),
         }
-    }
-
-    pub fn close(&self) {
-        *self.writer.lock() = None;
     }
 }

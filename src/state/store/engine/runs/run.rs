@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::format::Probe;
-use super::span::Seek;
 use super::table::Table;
+use crate::store::engine::span::Seek;
+use crate::store::engine::table::Probe;
 use crate::store::rows::StoreError;
 
 /// A table in a run. Its range ends where that of the next one begins, and it has no rows above.

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::format::{Format, TableBuilder, TableFile};
-use super::span::separator;
 use crate::disk::Disk;
 use crate::store::disk_budget::DiskBudget;
+use crate::store::engine::span::separator;
+use crate::store::engine::table::{Format, TableBuilder, TableFile};
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
 
@@ -32,7 +32,7 @@ pub(super) struct TableInfo {
 
 pub(super) struct Table {
     pub info: TableInfo,
-    pub file: Arc<dyn TableFile>,
+    pub file: Arc<TableFile>,
 }
 
 impl Table {
@@ -41,15 +41,15 @@ impl Table {
     }
 }
 
-/// Returns the number of the table to which the file with this name belongs.
+/// Returns the number of the table with this file name.
 pub(super) fn table_number(name: &str) -> Option<u64> {
-    name.split_once(".table")?.0.parse().ok()
+    name.strip_suffix(".table")?.parse().ok()
 }
 
 pub(super) struct Files {
     pub disk: Arc<dyn Disk>,
     pub directory: PathBuf,
-    pub format: Arc<dyn Format>,
+    pub format: Arc<Format>,
     pub budget: DiskBudget,
     /// The size of the tables in a small run. The other sizes of merging follow from it.
     pub table_bytes_min: u64,
@@ -76,21 +76,20 @@ impl Files {
         table.file.forget()
     }
 
-    /// Removes the files of a table, if they exist.
+    /// Removes the file of a table, if it exists.
     pub fn remove_file(&self, table: u64) -> Result<(), StoreError> {
         let path = self.path(table);
-        let mut paths = self.format.second_file(&path).into_iter().chain([path]);
-        paths.try_for_each(|path| match self.disk.remove(&path) {
+        match self.disk.remove(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(&path)(error).into()),
             _ => Ok(()),
-        })
+        }
     }
 }
 
 /// An unfinished table. Its first change creates the file, and dropping it removes the file.
 pub(super) struct TableWriter {
     files: Arc<Files>,
-    builder: Option<Box<dyn TableBuilder>>,
+    builder: Option<TableBuilder>,
     info: TableInfo,
     /// It is 0 while there is no file to remove.
     changes: usize,

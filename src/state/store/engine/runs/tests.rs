@@ -2,6 +2,7 @@
 //! `ARAKOON_SEEDS=FROM..TO` selects other seeds.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use bytes::Bytes;
 use fastrand::Rng;
@@ -12,7 +13,7 @@ use super::*;
 use crate::disk::SimulatedDisk;
 use crate::planted::{Bug, plant};
 use crate::store::change::{Change, change_bytes};
-use crate::store::engine::sled::format::SledFormat;
+use crate::store::engine::table::Format;
 use crate::store::engine::{EngineRows, GarbageLimit};
 
 type Model = BTreeMap<Bytes, Bytes>;
@@ -22,7 +23,7 @@ const DIRECTORY: &str = "/store";
 /// A disk with tables so small that a few rows exercise all boundaries.
 struct Machine {
     disk: SimulatedDisk,
-    format: SledFormat,
+    format: Format,
     _index: tempfile::TempDir,
 }
 
@@ -31,7 +32,7 @@ impl Machine {
         let (disk, index) = (SimulatedDisk::new(seed), tempfile::tempdir().unwrap());
         let budget = DiskBudget::default();
         let mut format =
-            SledFormat::new(Arc::new(disk.clone()), index.path(), 64 << 20, &budget).unwrap();
+            Format::new(Arc::new(disk.clone()), index.path(), 64 << 20, &budget).unwrap();
         (format.sizes.block_bytes, format.sizes.section_blocks) = (100, 3);
         Machine { disk, format, _index: index }
     }
@@ -58,7 +59,8 @@ fn random_row(random: &mut Rng) -> Bytes {
     let mut row: Vec<u8> =
         (0..random.u8(..9).min(5)).map(|_| [0, 1, 97, 255][random.usize(..4)]).collect();
     if random.u8(..40) == 0 {
-        row.splice(..0, [1; 150]);
+        // The index keeps only the first 200 bytes of a bound.
+        row.splice(..0, [1; 198]);
     }
     row.into()
 }

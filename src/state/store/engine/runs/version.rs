@@ -8,10 +8,10 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::cursor::Cursor;
-use super::format::Probe;
 use super::run::{Run, tables_of};
-use super::span::Span;
 use crate::store::engine::EngineRows;
+use crate::store::engine::span::Span;
+use crate::store::engine::table::Probe;
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 

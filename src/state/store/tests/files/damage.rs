@@ -185,13 +185,13 @@ fn damage_every_kind(test: &str, engine: Choice, expected_kinds: &[&str]) {
 }
 
 #[test]
-fn sled_has_all_rows_or_is_rebuilt() {
-    let kinds = ["engine/.table", "engine/manifest", "engine/index/db"];
-    damage_every_kind("sled_has_all_rows_or_is_rebuilt", sled, &kinds);
+fn the_tables_have_all_rows_or_are_rebuilt() {
+    let kinds = ["engine/.table", "engine/manifest", "engine/index/db", "store.trust"];
+    damage_every_kind("the_tables_have_all_rows_or_are_rebuilt", tables, &kinds);
 }
 
 #[test]
-fn fjall_has_all_rows_or_is_rebuilt() {
-    let kinds = ["engine/manifest", "engine/.table", "engine/.table-values", "store.trust"];
-    damage_every_kind("fjall_has_all_rows_or_is_rebuilt", fjall, &kinds);
+fn sled_has_all_rows_or_is_rebuilt() {
+    let kinds = ["engine//conf", "engine//db", "engine//snap."];
+    damage_every_kind("sled_has_all_rows_or_is_rebuilt", sled_rows, &kinds);
 }

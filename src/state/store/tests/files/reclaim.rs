@@ -106,23 +106,21 @@ fn a_purge_can_be_interrupted_after_any_step() {
 }
 
 #[test]
-fn the_old_files_stay_until_a_scan_has_ended() {
-    for engine in BOTH {
-        let directory = tempfile::tempdir().expect("a directory");
-        let store = with_retired_space(engine, directory.path());
-        let (view, mut rows) = (store.freeze(), 0);
-        let mut visit = |_: &[u8], _: &Bytes| {
-            flush(&store);
-            rows += 1;
-            true
-        };
-        view.scan(&row(FLUSHED + 1, ""), None, false, &mut visit).expect("scans");
-        assert_eq!(rows, 4);
-        assert!(disk_bytes(directory.path()) > 20 << 20);
-        drop(view);
+fn the_old_tables_stay_until_a_scan_has_ended() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_retired_space(tables, directory.path());
+    let (view, mut rows) = (store.freeze(), 0);
+    let mut visit = |_: &[u8], _: &Bytes| {
         flush(&store);
-        assert!(disk_bytes(directory.path()) < FREED_BYTES);
-    }
+        rows += 1;
+        true
+    };
+    view.scan(&row(FLUSHED + 1, ""), None, false, &mut visit).expect("scans");
+    assert_eq!(rows, 4);
+    assert!(disk_bytes(directory.path()) > 20 << 20);
+    drop(view);
+    flush(&store);
+    assert!(disk_bytes(directory.path()) < FREED_BYTES);
 }
 
 #[test]

@@ -1,28 +1,36 @@
-//! Compares fjall with the in-memory engine, also across reopening, and checks its disk usage.
+//! Compares the engines on disk with the one in memory, also across reopening, and checks their space.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
 
-use bytes::Bytes;
-
-use super::long_keys::PLAIN_BYTES;
+use super::memory::MemoryEngine;
+use super::runs::Runs;
+use super::sled_rows::{SledRows, space_to_write};
 use super::*;
-use crate::store::change::Change;
-use crate::store::engine::memory::MemoryEngine;
-use crate::store::engine::{Engine, EngineRows, GarbageLimit, Ingest};
+use crate::store::DiskBudget;
 
-/// Returns a random key, often with a shared prefix and near the length above which keys are
-/// hashed.
+type Open = fn(&Path) -> Box<dyn Engine>;
+
+const BOTH: [Open; 2] =
+    [|directory| Box::new(open(directory)), |directory| Box::new(open_rows(directory))];
+/// Long rows differ only around this position.
+const LONG_BYTES: usize = 60_000;
+
+fn open_rows(directory: &Path) -> SledRows {
+    SledRows::open(directory.into(), 1 << 20).expect("opens")
+}
+
+/// Returns a random key, often with a long shared prefix.
 fn random_row(random: &mut fastrand::Rng) -> Bytes {
     let length = match random.u8(..4) {
         0 => random.usize(1..4),
-        1 => PLAIN_BYTES - 1 + random.usize(..2),
-        _ => PLAIN_BYTES + 1 + random.usize(..3),
+        1 => LONG_BYTES - 1 + random.usize(..2),
+        _ => LONG_BYTES + 1 + random.usize(..3),
     };
     let mut row = vec![b'a'; length];
     row[0] = b'a' + random.u8(..2);
-    for offset in [PLAIN_BYTES - 2, PLAIN_BYTES - 1, PLAIN_BYTES, PLAIN_BYTES + 1] {
+    for offset in [LONG_BYTES - 2, LONG_BYTES - 1, LONG_BYTES, LONG_BYTES + 1] {
         if let Some(byte) = row.get_mut(offset) {
             *byte = [0, b'a', 255][random.usize(..3)];
         }
@@ -47,9 +55,13 @@ fn rows(
 
 #[test]
 fn rows_of_any_length_match_the_memory_engine() {
+    BOTH.into_iter().for_each(compare_long_rows);
+}
+
+fn compare_long_rows(open: Open) {
     let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("fjall");
-    let mut fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
+    let path = directory.path().join("engine");
+    let mut engine = open(&path);
     let memory = MemoryEngine::new();
     let mut random = fastrand::Rng::with_seed(1);
     for step in 0..300_u32 {
@@ -61,34 +73,38 @@ fn rows_of_any_length_match_the_memory_engine() {
                 changes.push((row, random.bool().then_some(value)));
             }
         }
-        fjall.apply(&changes).expect("applies");
+        engine.apply(&changes).expect("applies");
         memory.apply(&changes).expect("applies");
-        fjall.collect_garbage().expect("merges");
+        engine.collect_garbage().expect("merges");
         if step % 100 == 99 {
-            fjall.close().expect("closes");
-            fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens again");
+            engine.close().expect("closes");
+            engine = open(&path);
         }
         let (first, end) = (random_row(&mut random), random_row(&mut random));
         let end = random.bool().then_some(&end[..]);
         let (reverse, most) = (random.bool(), random.usize(1..100));
         let range = (&first[..], end);
         let (ours, theirs) =
-            (rows(&fjall, range, reverse, most), rows(&memory, range, reverse, most));
+            (rows(&*engine, range, reverse, most), rows(&memory, range, reverse, most));
         assert!(ours == theirs, "step {step}: {} rows, {}", ours.len(), theirs.len());
         let row = random_row(&mut random);
-        assert_eq!(fjall.get(&row).expect("reads"), memory.get(&row).expect("reads"));
+        assert_eq!(engine.get(&row).expect("reads"), memory.get(&row).expect("reads"));
     }
-    fjall.wipe().expect("wipes");
-    assert_eq!(rows(&fjall, (b"", None), false, 10), []);
+    engine.wipe().expect("wipes");
+    assert_eq!(rows(&*engine, (b"", None), false, 10), []);
 }
 
 /// Ingested changes shadow older ones and are shadowed by newer ones, also after compaction and
 /// reopening.
 #[test]
 fn ingested_rows_replace_older_ones() {
+    BOTH.into_iter().for_each(compare_batches);
+}
+
+fn compare_batches(open: Open) {
     let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("fjall");
-    let mut fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
+    let path = directory.path().join("engine");
+    let mut engine = open(&path);
     let memory = MemoryEngine::new();
     let mut random = fastrand::Rng::with_seed(7);
     for step in 0..120 {
@@ -102,20 +118,20 @@ fn ingested_rows_replace_older_ones() {
             .collect();
         changes.sort_by(|one, other| one.0.cmp(&other.0));
         changes.dedup_by(|one, other| one.0 == other.0);
-        Ingest::ingest(&fjall, &mut changes.iter().cloned()).expect("ingests");
+        write_batch(&*engine, &mut changes.iter().cloned()).expect("ingests");
         memory.apply(&changes).expect("applies");
         if step % 20 == 19 {
-            fjall.flush().expect("flushes");
-            drop(fjall);
-            fjall = FjallEngine::open(path.clone(), 1 << 20).expect("opens");
+            engine.flush().expect("flushes");
+            drop(engine);
+            engine = open(&path);
         }
         let all = (&b""[..], None);
-        let (ours, theirs) = (rows(&fjall, all, false, 5000), rows(&memory, all, false, 5000));
+        let (ours, theirs) = (rows(&*engine, all, false, 5000), rows(&memory, all, false, 5000));
         assert!(ours == theirs, "step {step}: {} rows, {}", ours.len(), theirs.len());
         for _ in 0..20 {
             let row = format!("row {:04}", random.u16(0..2000));
             let row = row.as_bytes();
-            assert_eq!(fjall.get(row).expect("reads"), memory.get(row).expect("reads"));
+            assert_eq!(engine.get(row).expect("reads"), memory.get(row).expect("reads"));
         }
     }
 }
@@ -124,7 +140,7 @@ fn tables(directory: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(directory).expect("lists");
     entries
         .map(|entry| entry.expect("is listed").path())
-        .filter(|path| !path.ends_with("manifest"))
+        .filter(|path| path.extension().is_some_and(|it| it == "table"))
         .collect()
 }
 
@@ -139,24 +155,23 @@ fn key(number: u32) -> Bytes {
     Bytes::copy_from_slice(&number.to_be_bytes())
 }
 
-fn put(fjall: &FjallEngine, numbers: impl Iterator<Item = u32>, byte: Option<u8>) {
+fn put(engine: &dyn Engine, numbers: impl Iterator<Item = u32>, byte: Option<u8>) {
     let value = byte.map(|byte| Bytes::from(vec![byte; ROW_BYTES as usize]));
-    Ingest::ingest(fjall, &mut numbers.map(|number| (key(number), value.clone())))
-        .expect("ingests");
+    write_batch(engine, &mut numbers.map(|number| (key(number), value.clone()))).expect("ingests");
 }
 
-fn limit(fjall: &FjallEngine, rows: u64, free_bytes: u64) {
+fn limit(engine: &Runs, rows: u64, free_bytes: u64) {
     let rows_bytes = rows * ROW_BYTES;
     let limit = GarbageLimit { rows_bytes, garbage_bytes_max: rows_bytes / 5, free_bytes };
-    fjall.limit_garbage(limit).expect("limits");
+    engine.limit_garbage(limit).expect("limits");
 }
 
-fn open(directory: &Path) -> FjallEngine {
-    FjallEngine::open(directory.into(), 1 << 20).expect("opens")
+fn open(directory: &Path) -> Runs {
+    Runs::open(directory.into(), 1 << 20, &DiskBudget::default()).expect("opens")
 }
 
-fn merge(fjall: &FjallEngine) -> Result<(), StoreError> {
-    while fjall.collect_garbage()? {}
+fn merge(engine: &dyn Engine) -> Result<(), StoreError> {
+    while engine.collect_garbage()? {}
     Ok(())
 }
 
@@ -164,15 +179,15 @@ fn merge(fjall: &FjallEngine) -> Result<(), StoreError> {
 #[test]
 fn corruption_found_by_a_merge_is_reported() {
     let directory = tempfile::tempdir().expect("a directory");
-    let fjall = open(directory.path());
-    (0..3).for_each(|_| put(&fjall, 0..50, Some(1)));
+    let engine = open(directory.path());
+    (0..3).for_each(|_| put(&engine, 0..50, Some(1)));
     for path in tables(directory.path()) {
         let mut bytes = fs::read(&path).expect("is read");
         bytes[100_000] ^= 1;
         fs::write(&path, bytes).expect("is written");
     }
-    limit(&fjall, 0, u64::MAX);
-    assert!(matches!(merge(&fjall), Err(StoreError::Damaged(_))));
+    limit(&engine, 0, u64::MAX);
+    assert!(matches!(merge(&engine), Err(StoreError::Damaged(_))));
 }
 
 #[test]
@@ -184,7 +199,9 @@ fn no_damaged_byte_changes_a_row_or_ends_the_process() {
     let file = fs::File::options().write(true).open(path).expect("opens");
     for (offset, byte) in (0..).zip(intact) {
         file.write_all_at(&[!byte], offset).expect("is written");
-        match open(directory.path()).get(&key(1)) {
+        match Runs::open(directory.path().into(), 1 << 20, &DiskBudget::default())
+            .and_then(|engine| engine.get(&key(1)))
+        {
             Err(StoreError::Damaged(_)) => {}
             value => assert_eq!(value.expect("reads"), Some(key(2)), "byte {offset}"),
         }
@@ -192,39 +209,43 @@ fn no_damaged_byte_changes_a_row_or_ends_the_process() {
     }
 }
 
-/// The table has several partitions of its filter.
+/// The table has several pages in its filter.
 #[test]
 fn only_the_tombstones_of_stored_rows_are_kept_and_many_cause_a_merge() {
     let directory = tempfile::tempdir().expect("a directory");
-    let fjall = open(directory.path());
+    let engine = open(directory.path());
     let mut stored = (0..10_000).map(|number| (key(2 * number + 1), Some(Bytes::new())));
-    Ingest::ingest(&fjall, &mut stored).expect("ingests");
-    put(&fjall, 0..30_000, None);
-    assert!((10_000..10_500).contains(&fjall.deleted_rows()), "{}", fjall.deleted_rows());
-    assert_eq!(rows(&fjall, (b"", None), false, 1), []);
-    merge(&fjall).expect("merges");
-    assert_eq!(fjall.deleted_rows(), 0);
+    Ingest::ingest(&engine, &mut stored).expect("ingests");
+    put(&engine, 0..30_000, None);
+    assert!((10_000..10_500).contains(&engine.deleted_rows()), "{}", engine.deleted_rows());
+    assert_eq!(rows(&engine, (b"", None), false, 1), []);
+    merge(&engine).expect("merges");
+    assert_eq!(engine.deleted_rows(), 0);
 }
 
 #[test]
 fn a_snapshot_keeps_its_rows_and_only_its_own_tables() {
+    BOTH.into_iter().for_each(compare_snapshots);
+}
+
+fn compare_snapshots(open: Open) {
     let directory = tempfile::tempdir().expect("a directory");
-    let fjall = FjallEngine::open(directory.path().into(), 1 << 20).expect("opens");
+    let engine = open(directory.path());
     let (memory, mut random) = (MemoryEngine::new(), fastrand::Rng::with_seed(1));
     let mut snapshots = Vec::new();
     for step in 0..60_u8 {
         let mut change = |row: Bytes| (row, (random.u8(..4) > 0).then(|| vec![step].into()));
         let short: Vec<Change> = (0..20).map(|row| change(vec![row].into())).collect();
-        let long = [1, 2].map(|last| change([&[9; PLAIN_BYTES][..], &[last]].concat().into()));
+        let long = [1, 2].map(|last| change([&[9; LONG_BYTES][..], &[last]].concat().into()));
         match step % 2 {
-            0 => Ingest::ingest(&fjall, &mut short.iter().cloned()).expect("ingests"),
-            _ => fjall.apply(&short).expect("applies"),
+            0 => write_batch(&*engine, &mut short.iter().cloned()).expect("ingests"),
+            _ => engine.apply(&short).expect("applies"),
         }
-        fjall.apply(&long).expect("applies");
+        engine.apply(&long).expect("applies");
         let changes = [&short[..], &long].concat();
         memory.apply(&changes).expect("applies");
         if [2, 9].contains(&step) {
-            snapshots.push((fjall.snapshot().expect("has snapshots"), memory.fork()));
+            snapshots.push((engine.snapshot().expect("has snapshots"), memory.fork()));
         }
         for (snapshot, expected) in &snapshots {
             let scan = |engine| rows(engine, (b"", None), step % 3 == 0, 100);
@@ -235,7 +256,7 @@ fn a_snapshot_keeps_its_rows_and_only_its_own_tables() {
         }
     }
     // The steps wrote 120 tables. The snapshots and the current version have fewer than 30.
-    merge(&fjall).expect("merges");
+    merge(&*engine).expect("merges");
     assert!(tables(directory.path()).len() < 30);
     for (snapshot, expected) in &snapshots {
         assert!(
@@ -256,13 +277,14 @@ fn a_read_that_misses_the_cache_loads_only_a_few_blocks() {
         return test_support::report_skipped("this kernel does not count the bytes read");
     }
     let directory = tempfile::tempdir().expect("a directory");
-    let fjall = FjallEngine::open(directory.path().into(), 16 << 10).expect("opens");
+    let engine =
+        Runs::open(directory.path().into(), 16 << 10, &DiskBudget::default()).expect("opens");
     let row = |number: u32| Bytes::copy_from_slice(&number.to_be_bytes());
     let mut changes = (0..100_000).map(|number| (row(number), Some(row(number))));
-    Ingest::ingest(&fjall, &mut changes).expect("ingests");
+    Ingest::ingest(&engine, &mut changes).expect("ingests");
     let before = bytes_read();
     for number in (0..100_000).step_by(1000) {
-        assert_eq!(fjall.get(&row(number)).expect("reads"), Some(row(number)));
+        assert_eq!(engine.get(&row(number)).expect("reads"), Some(row(number)));
     }
     let bytes = (bytes_read() - before) / 100;
     assert!(bytes < 20 << 10, "each read loaded {bytes} bytes");
@@ -272,32 +294,32 @@ fn a_read_that_misses_the_cache_loads_only_a_few_blocks() {
 #[test]
 fn unfinished_merges_keep_all_rows() {
     let directory = tempfile::tempdir().expect("a directory");
-    let (mut fjall, mut model) = (open(directory.path()), BTreeMap::new());
+    let (mut engine, mut model) = (open(directory.path()), BTreeMap::new());
     let mut random = fastrand::Rng::with_seed(1);
     for step in 0..80 {
         let first = random.u32(..1000);
         let numbers = (first..first + random.u32(1..300)).step_by(random.usize(1..4));
         let byte = (random.u8(..3) > 0).then_some(step);
-        put(&fjall, numbers.clone(), byte);
+        put(&engine, numbers.clone(), byte);
         model.extend(numbers.map(|number| (key(number), byte)));
         if step % 16 == 0 {
-            fjall.drop_files_within(&key(first), Some(&key(first + 300))).expect("drops");
-            put(&fjall, first..first + 300, None);
+            engine.drop_files_within(&key(first), Some(&key(first + 300))).expect("drops");
+            put(&engine, first..first + 300, None);
             model.extend((first..first + 300).map(|number| (key(number), None)));
         }
         if step % 7 == 0 {
-            drop(fjall);
-            fjall = open(directory.path());
+            drop(engine);
+            engine = open(directory.path());
         }
-        limit(&fjall, random.u64(..1000), 600_000);
+        limit(&engine, random.u64(..1000), 600_000);
         for _ in 0..random.u8(..10) {
-            fjall.collect_garbage().expect("merges");
+            engine.collect_garbage().expect("merges");
         }
-        let found = rows(&fjall, (b"", None), step % 2 == 0, usize::MAX);
+        let found = rows(&engine, (b"", None), step % 2 == 0, usize::MAX);
         assert_eq!(found.len(), model.values().flatten().count(), "step {step}");
         assert!(found.iter().all(|(row, value)| model[row] == Some(value[0])), "step {step}");
         for (row, byte) in model.iter().step_by(7) {
-            assert_eq!(fjall.get(row).expect("reads").map(|value| value[0]), *byte, "step {step}");
+            assert_eq!(engine.get(row).expect("reads").map(|value| value[0]), *byte, "step {step}");
         }
     }
 }
@@ -305,16 +327,88 @@ fn unfinished_merges_keep_all_rows() {
 #[test]
 fn a_merge_within_the_working_space_frees_deleted_rows_and_keeps_untouched_tables() {
     let directory = tempfile::tempdir().expect("a directory");
-    let fjall = open(directory.path());
-    put(&fjall, 0..4000, Some(1));
+    let engine = open(directory.path());
+    put(&engine, 0..4000, Some(1));
     let before = tables(directory.path());
-    put(&fjall, (0..3000).step_by(2), None);
-    let working_bytes = fjall.space().working_bytes;
+    put(&engine, (0..3000).step_by(2), None);
+    let working_bytes = engine.space().working_bytes;
     assert!(working_bytes < 600 * ROW_BYTES, "{working_bytes}");
-    limit(&fjall, 2500, working_bytes);
-    merge(&fjall).expect("merges");
-    fjall.close().expect("closes");
-    assert_eq!(fjall.space().files_bytes, disk_bytes(directory.path()));
+    limit(&engine, 2500, working_bytes);
+    merge(&engine).expect("merges");
+    engine.close().expect("closes");
+    let index_bytes = engine.space().files_bytes - disk_bytes(directory.path());
+    assert!(index_bytes <= allocated_bytes(&directory.path().join("index")).expect("measures"));
     assert!(disk_bytes(directory.path()) < 2550 * ROW_BYTES);
     assert!(before.iter().filter(|path| path.exists()).count() >= 4);
+}
+
+/// Bounds that share a long prefix make the largest entries of the index.
+#[test]
+fn the_index_is_counted_and_follows_the_live_tables() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let engine = open(directory.path());
+    let row = |number: u32| Bytes::from([&[b'p'; 4000][..], &key(number)].concat());
+    let value = Bytes::from(vec![1; 4200]);
+    for _ in 0..12 {
+        write_batch(&engine, &mut (0..1500).map(|it| (row(it), Some(value.clone()))))
+            .expect("writes");
+        limit(&engine, 1200, u64::MAX);
+        merge(&engine).expect("merges");
+    }
+    let index = directory.path().join("index");
+    assert_eq!(fs::read_dir(index.join("blobs")).expect("lists").count(), 0);
+    assert!(allocated_bytes(&index).expect("measures") < 2 << 20);
+    assert!((0..1500).all(|it| engine.get(&row(it)).expect("reads").is_some()));
+    assert_eq!(rows(&engine, (b"", Some(&row(700))), true, usize::MAX).len(), 700);
+    assert!(engine.space().files_bytes > disk_bytes(directory.path()));
+}
+
+/// Writes, restarts and scans fall inside the copies.
+#[test]
+fn the_files_of_sled_rows_follow_the_live_rows() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (mut engine, memory) = (open_rows(directory.path()), MemoryEngine::new());
+    let (mut random, mut copying_steps) = (fastrand::Rng::with_seed(1), 0);
+    let all = |engine: &dyn EngineRows, reverse| rows(engine, (b"", None), reverse, usize::MAX);
+    for round in 0..4 {
+        for target in [&engine as &dyn Engine, &memory] {
+            put(target, 0..3000, Some(round));
+            put(target, 300..3000, None);
+        }
+        let (snapshot, expected) = (engine.snapshot().expect("has snapshots"), memory.fork());
+        let restarts = round == 1;
+        while engine.collect_garbage().expect("copies") {
+            copying_steps += 1;
+            let (number, byte) = (random.u32(..400), random.bool().then(|| random.u8(..)));
+            put(&engine, (number..400).step_by(50), byte);
+            put(&memory, (number..400).step_by(50), byte);
+            assert!(all(&*snapshot, round % 2 == 0) == all(&expected, round % 2 == 0));
+            if restarts {
+                break;
+            }
+        }
+        if restarts {
+            assert_eq!(fs::read_dir(directory.path()).expect("lists").count(), 2);
+            drop((snapshot, engine));
+            engine = open_rows(directory.path());
+            merge(&engine).expect("copies");
+        }
+        assert!(all(&engine, false) == all(&memory, false), "round {round}");
+        assert_eq!(fs::read_dir(directory.path()).expect("lists").count(), 1);
+        let files_bytes = allocated_bytes(directory.path()).expect("measures");
+        assert!(files_bytes <= space_to_write(400 * ROW_BYTES), "{files_bytes}");
+    }
+    assert!(copying_steps >= 8, "{copying_steps}");
+}
+
+#[test]
+fn sled_rows_refuses_to_open_a_part_of_a_batch() {
+    let directory = tempfile::tempdir().expect("a directory");
+    put(&open_rows(directory.path()), 0..10, Some(1));
+    let config = sled::Config::new().path(directory.path().join("0")).segment_size(2 << 20);
+    let db = test_support::eventually("sled's lock is free", || config.open().ok());
+    db.remove(key(3)).and_then(|_| db.flush()).expect("removes");
+    drop((db, config));
+    let opened = SledRows::open(directory.path().into(), 1 << 20);
+    assert!(matches!(opened, Err(StoreError::Damaged(what)) if what.contains("digest")));
 }

@@ -3,7 +3,7 @@
 //! A row sets eight bits in one line of 64 bytes. The lines are stored in pages, so a lookup reads
 //! one page however large the filter is.
 
-use crate::store::engine::runs::format::Probe;
+use xxhash_rust::xxh3::xxh3_64;
 
 pub(super) const PAGE_BYTES: usize = 4096;
 const LINE_BYTES: usize = 64;
@@ -58,4 +58,17 @@ fn all_present_rows_and_few_others_pass() {
     let passes = |row: &&RowHash| row.is_in(&filter[row.line_at(filter.len())..]);
     assert_eq!(present.iter().filter(passes).count(), present.len());
     assert!(absent.iter().filter(passes).count() < 500);
+}
+
+/// A row with the hash that the filters of all tables use for it.
+#[derive(Clone, Copy)]
+pub(in crate::store::engine) struct Probe<'a> {
+    pub row: &'a [u8],
+    pub hash: u64,
+}
+
+impl Probe<'_> {
+    pub fn new(row: &[u8]) -> Probe<'_> {
+        Probe { row, hash: xxh3_64(row) }
+    }
 }

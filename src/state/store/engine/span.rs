@@ -1,6 +1,6 @@
 //! Positions and ranges among sorted rows.
 
-use std::ops::Range;
+use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 
@@ -38,6 +38,21 @@ impl Span {
 
     pub fn ends_above(&self, row: &[u8]) -> bool {
         Seek::Below(self.end.as_deref()).reaches(row)
+    }
+
+    pub fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
+        (
+            Bound::Included(&self.first),
+            self.end.as_deref().map_or(Bound::Unbounded, Bound::Excluded),
+        )
+    }
+
+    /// Removes `row` and all rows that come before it in this direction.
+    pub fn skip_through(&mut self, row: Bytes) {
+        match self.reverse {
+            true => self.end = Some(row),
+            false => self.first = [&row[..], &[0]].concat().into(),
+        }
     }
 
     /// Removes the position that comes next in this direction.

@@ -6,17 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::block::Block;
+use super::file::{Listed, Section, TableFile};
 use super::index::Extent;
-use super::table::{Listed, Section, Table};
 use crate::store::disk_budget::DiskBudget;
-use crate::store::engine::runs::format::TableCursor;
-use crate::store::engine::runs::span::{Seek, Span};
+use crate::store::engine::span::{Seek, Span};
 use crate::store::portion::Portion;
 use crate::store::rows::StoreError;
 
 /// Each level has the positions that are still to be read, and the one that is being read.
-pub(super) struct Cursor {
-    table: Arc<Table>,
+pub(in crate::store::engine) struct TableCursor {
+    table: Arc<TableFile>,
     span: Span,
     /// The bound at which the table's next section begins, if that must be read.
     next_section: Option<Bytes>,
@@ -34,9 +33,10 @@ pub(super) struct Cursor {
     read_bytes: u64,
 }
 
-impl Cursor {
-    pub fn new(table: Arc<Table>, span: Span) -> Result<Cursor, StoreError> {
-        let mut cursor = Cursor {
+impl TableCursor {
+    /// Returns a cursor before the first change of a span, which is not empty.
+    pub fn new(table: Arc<TableFile>, span: Span) -> Result<TableCursor, StoreError> {
+        let mut cursor = TableCursor {
             table,
             span,
             next_section: None,
@@ -104,10 +104,9 @@ impl Cursor {
         let at = (block.offset - self.window.0) as usize;
         self.table.parts.verify(block.offset, self.window.1.slice(at..at + block.bytes))
     }
-}
 
-impl TableCursor for Cursor {
-    fn advance(&mut self) -> Result<bool, StoreError> {
+    /// Moves to the next change, and returns whether there is one. The methods below need one.
+    pub fn advance(&mut self) -> Result<bool, StoreError> {
         loop {
             self.change = self.span.take(&mut self.changes);
             if self.change.is_some() {
@@ -130,11 +129,13 @@ impl TableCursor for Cursor {
         }
     }
 
-    fn prefix(&self) -> Option<Portion> {
+    /// Returns the value's prefix, if that saves reading the value.
+    pub fn prefix(&self) -> Option<Portion> {
         Listed::prefix(self.bounds.value(self.block))
     }
 
-    fn change(&mut self) -> Result<(&[u8], Option<&[u8]>), StoreError> {
+    /// Returns the row and its value, which may have to be read first.
+    pub fn change(&mut self) -> Result<(&[u8], Option<&[u8]>), StoreError> {
         if let Some(change) = self.change {
             return Ok((self.row(), self.decoded.value(change)));
         }
@@ -142,14 +143,15 @@ impl TableCursor for Cursor {
         Ok((self.row(), Some(&self.large_value)))
     }
 
-    fn row(&self) -> &[u8] {
+    pub fn row(&self) -> &[u8] {
         match self.change {
             Some(change) => self.decoded.row(change),
             None => self.bounds.row(self.block),
         }
     }
 
-    fn change_bytes(&self) -> u64 {
+    /// Returns about the size of the row and its value, without reading anything.
+    pub fn change_bytes(&self) -> u64 {
         let value_bytes = match self.change {
             Some(change) => self.decoded.value(change).map_or(0, <[u8]>::len),
             None => self.listed[self.block].extent.bytes,

@@ -14,8 +14,8 @@ use crate::store::engine::guard;
 use crate::store::rows::StoreError;
 
 pub(super) const CHECKSUM_BYTES: usize = 4;
-/// The node sets this many descriptors aside for either engine.
-const OPEN_FILES_MAX: usize = 256;
+/// The descriptors that the tables keep open. The node sets them aside.
+pub const OPEN_FILES_MAX: usize = 256;
 /// The memory of a cached part beside its bytes.
 const PART_OVERHEAD_BYTES: u64 = 128;
 const USUAL_PART_BYTES: u64 = 2048;

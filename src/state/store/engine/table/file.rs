@@ -10,10 +10,10 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::block::{malformed, take_varint, visit_through};
-use super::files::{CHECKSUM_BYTES, PartReader};
-use super::filter::{self, RowHash};
+use super::filter::{self, Probe, RowHash};
 use super::index::{self, Extent};
-use crate::store::engine::runs::span::Seek;
+use super::parts::{CHECKSUM_BYTES, PartReader};
+use crate::store::engine::span::Seek;
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
@@ -76,28 +76,30 @@ impl Listed {
     }
 }
 
-pub(super) struct Table {
-    pub parts: PartReader,
-    pub layout: Layout,
+pub(in crate::store::engine) struct TableFile {
+    pub(super) parts: PartReader,
+    layout: Layout,
 }
 
-impl Table {
+impl TableFile {
     /// Opens a table with its encoded [`Layout`], and adds its sections to the index.
-    pub fn open(parts: PartReader, layout: &[u8]) -> Result<Table, StoreError> {
+    pub(super) fn open(parts: PartReader, layout: &[u8]) -> Result<TableFile, StoreError> {
         let layout: Layout = postcard::from_bytes(layout).map_err(|_| malformed())?;
         let summary = parts.read(layout.summary)?;
         let summary: Summary = postcard::from_bytes(&summary).map_err(|_| malformed())?;
         if summary.identity != layout.identity {
             return Err(parts.damaged("is not the table that the manifest lists"));
         }
-        for (high, list) in summary.sections {
-            parts.shared.index.insert(parts.number, high.as_deref(), list)?;
-        }
-        Ok(Table { parts, layout })
+        parts.shared.index.insert(parts.number, &summary.sections)?;
+        Ok(TableFile { parts, layout })
     }
 
-    /// Removes the table from the index and the caches.
-    pub fn remove_from_index(&self) -> Result<(), StoreError> {
+    pub fn file_bytes(&self) -> u64 {
+        self.layout.summary.end()
+    }
+
+    /// Removes a table whose file is gone from the index and the caches.
+    pub fn forget(&self) -> Result<(), StoreError> {
         let pages =
             (0..self.layout.filter_bytes).step_by(filter::PAGE_BYTES).map(|at| self.page_with(at));
         self.parts.evict(pages.chain(self.parts.shared.index.remove(self.parts.number)?));
@@ -113,27 +115,38 @@ impl Table {
         Extent { offset, bytes: bytes + CHECKSUM_BYTES }
     }
 
-    pub fn passes_filter(&self, hash: u64) -> Result<bool, StoreError> {
-        let row = RowHash(hash);
+    /// Returns `false` only if the table has no change for the row.
+    pub fn may_hold(&self, probe: Probe) -> Result<bool, StoreError> {
+        let row = RowHash(probe.hash);
         let at = row.line_at(self.layout.filter_bytes);
         let page = self.parts.read_cached(self.page_with(at))?;
         Ok(row.is_in(page.get(at % filter::PAGE_BYTES..).ok_or_else(malformed)?))
     }
 
     /// Returns the encoded section that covers a position.
-    pub fn section(&self, seek: Seek) -> Result<Bytes, StoreError> {
-        let bytes =
-            self.parts.read_cached(self.parts.shared.index.find(self.parts.number, seek)?)?;
-        let Section { low, high, .. } = Section::decode(&bytes)?;
-        // The wrong section would make rows look absent.
-        if !seek.reaches(low) || high.is_some_and(|high| seek.reaches(high)) {
-            return Err(index::failed(&"it has returned the wrong section"));
+    pub(super) fn section(&self, seek: Seek) -> Result<Bytes, StoreError> {
+        let candidates = self.parts.shared.index.find(self.parts.number, seek)?;
+        let mut left = &candidates[..];
+        while let Some(middle) = left.get(left.len() / 2) {
+            let bytes = self.parts.read_cached(*middle)?;
+            let Section { low, high, .. } = Section::decode(&bytes)?;
+            left = if !seek.reaches(low) {
+                &left[..left.len() / 2]
+            } else if high.is_some_and(|high| seek.reaches(high)) {
+                &left[left.len() / 2 + 1..]
+            } else {
+                return Ok(bytes);
+            };
         }
-        Ok(bytes)
+        Err(index::failed(&"it has returned the wrong sections"))
     }
 
     /// Looks up a row. Returns `None` if the table lacks it, and `Some(None)` for a tombstone.
-    pub fn look_up(&self, row: &[u8], part: Part) -> Result<Option<Option<Portion>>, StoreError> {
+    pub fn get(&self, probe: Probe, part: Part) -> Result<Option<Option<Portion>>, StoreError> {
+        if !self.may_hold(probe)? {
+            return Ok(None);
+        }
+        let row = probe.row;
         let section = self.section(Seek::From(row))?;
         let Section { mut offset, blocks, .. } = Section::decode(&section)?;
         let (mut found, mut listing) = (None, None);

@@ -7,16 +7,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::block::{push_change, push_varint};
-use super::files::checksum;
+use super::file::{Layout, Section, Summary};
 use super::filter::{self, RowHash};
 use super::index::Extent;
-use super::table::{Layout, Section, Summary};
+use super::parts::checksum;
 use crate::disk::{Disk, DiskFile, Open};
 use crate::planted::{Bug, plants};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::checksum::stored_prefix;
-use crate::store::engine::runs::format::TableBuilder;
-use crate::store::engine::runs::span::separator;
+use crate::store::engine::span::separator;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
 
@@ -49,7 +48,7 @@ struct OpenSection {
 }
 
 /// An unfinished table.
-pub(super) struct Builder {
+pub(in crate::store::engine) struct TableBuilder {
     path: PathBuf,
     number: u64,
     budget: DiskBudget,
@@ -72,15 +71,15 @@ pub(super) struct Builder {
     hashes: Vec<RowHash>,
 }
 
-impl Builder {
-    pub fn create(
+impl TableBuilder {
+    pub(super) fn create(
         disk: &dyn Disk,
         path: &Path,
         number: u64,
         sizes: Sizes,
         budget: &DiskBudget,
     ) -> Result<Self, StoreError> {
-        Ok(Builder {
+        Ok(TableBuilder {
             path: path.to_owned(),
             number,
             budget: budget.clone(),
@@ -167,14 +166,14 @@ impl Builder {
         self.buffer.drain(..bytes);
         Ok(())
     }
-}
 
-impl TableBuilder for Builder {
-    fn bytes(&self) -> u64 {
+    /// Returns about how large the file is so far.
+    pub fn bytes(&self) -> u64 {
         self.written_bytes + self.buffer.len() as u64
     }
 
-    fn push(&mut self, row: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
+    /// Adds a change, whose row is above all earlier ones.
+    pub fn push(&mut self, row: &[u8], value: Option<&[u8]>) -> Result<(), StoreError> {
         let bytes = row.len() + value.map_or(0, <[u8]>::len);
         let large_bytes = self.sizes.block_bytes.max(VALUE_PER_ROW * row.len());
         if let Some(value) = value.filter(|value| value.len() >= large_bytes) {
@@ -200,7 +199,8 @@ impl TableBuilder for Builder {
         Ok(())
     }
 
-    fn finish(mut self: Box<Self>) -> Result<Vec<u8>, StoreError> {
+    /// Syncs the table, which has at least one change. Returns the details that the manifest keeps.
+    pub fn finish(mut self) -> Result<Vec<u8>, StoreError> {
         self.end_block(None)?;
         self.end_section(None);
         let mut sections = Vec::new();

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use crate::store::engine::runs::span::shared_bytes;
+use crate::store::engine::span::shared_bytes;
 use crate::store::rows::StoreError;
 
 /// Returns the error for bytes that pass their checksum but cannot be decoded.
