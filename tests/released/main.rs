@@ -15,3 +15,4 @@ mod tool;
 mod version_4;
 mod version_5;
 mod version_6;
+mod version_7;
