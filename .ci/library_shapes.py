@@ -1,13 +1,15 @@
 """Writes Rust code that compiles only while a library keeps the shapes that its rustdoc JSON describes.
 
 Each item gets one line: a complete literal of a struct, an exhaustive match of an enum, a typed use of a function or
-constant, or an implementation of a trait. Further lines demand the traits that each type implements.
+constant, or an implementation of a trait. Further lines demand the traits that each type implements. A member with
+`#[doc(hidden)]` is internal, and is left out unless a program must write it.
 """
 
 import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
+from itertools import filterfalse
 from typing import Any
 
 Json = dict[str, Any]
@@ -38,6 +40,10 @@ UNPINNED_TRAITS |= {"Drop", "UnwindSafe", "RefUnwindSafe"}
 def tagged(value: Json | str) -> tuple[str, Any]:
     """Returns the variant and the content of one of rustdoc's enums."""
     return (value, None) if isinstance(value, str) else next(iter(value.items()))
+
+
+def is_hidden(member: Json) -> bool:
+    return {"other": "#[doc(hidden)]"} in member["attrs"]
 
 
 def angled(parts: list[str]) -> str:
@@ -214,6 +220,7 @@ def fields(syntax: Syntax, path: str, item: Json) -> str:
     public = [syntax.item(number) for number in numbers if number is not None]
     types = {field["name"]: syntax.type(field["inner"]["struct_field"]) for field in public}
     if "non_exhaustive" in item["attrs"] or None in numbers or (isinstance(it, dict) and it["has_stripped_fields"]):
+        types = {field["name"]: types[field["name"]] for field in filterfalse(is_hidden, public)}
         if "struct" in item["inner"]:
             return " ".join(f"let _: {text} = it.{name};" for name, text in types.items())
         reads = (f"if let {path} {{ {name}: x, .. }} = &it {{ let _: {text} = *x; }}" for name, text in types.items())
@@ -234,7 +241,7 @@ def implementations(syntax: Syntax, numbers: list[int], own: Json) -> Iterator[s
         members = [syntax.item(number) for number in it["items"] if str(number) in syntax.crate["index"]]
         if not it["trait"]:
             inner = replace(syntax, own=replace(syntax, elided="'own").type(it["for"]))
-            for member in members:
+            for member in filterfalse(is_hidden, members):
                 path, (kind, shape) = f"{inner.own.replace('<', '::<', 1)}::{member['name']}", tagged(member["inner"])
                 if kind == "function":
                     yield function(inner, path, shape, it["generics"])
@@ -278,16 +285,21 @@ def trait(syntax: Syntax, path: str, it: Json) -> Iterator[str]:
             types.append(f"Any{name}")
             predicates.append(f"Any{name}: {syntax.bounds(shape['bounds'])}")
             code = f"type {name} = Any{name};"
-        (provided if shape.get("has_body") or shape.get("value") else required).append(code)
+        if not shape.get("has_body") and not shape.get("value"):
+            required.append(code)
+        elif not is_hidden(member):
+            provided.append(code)
     own, path = f"It{angled(types)}", path + angled(parameters(it["generics"]))
     start = f"struct {own}({', '.join(types)}); impl{angled(declared + types)} {path} for {own}{where(predicates)}"
     # A program cannot implement a trait that all types have, or write a member with a type that it cannot name.
-    is_blanket = any("generic" in syntax.item(number)["inner"]["impl"]["for"] for number in it["implementations"])
+    impls = (syntax.item(number)["inner"]["impl"] for number in it["implementations"])
+    headers = (syntax.header("f", "()", impl["generics"]) for impl in impls if "generic" in impl["for"])
+    is_blanket = not all(map(has_unnamed, headers))
     for members in [required, required + provided] if provided else [required]:
         if not is_blanket and not any(map(has_unnamed, [start, *required])):
             lines = "".join(f"\n        {code}" for code in members if not has_unnamed(code))
             yield f"{{ {start} {{{lines}\n    }} }}"
-    for member in map(syntax.item, it["items"] if is_blanket else []):
+    for member in filterfalse(is_hidden, map(syntax.item, it["items"] if is_blanket else [])):
         if shape := member["inner"].get("function"):
             parameter = {"name": f"It: {path}", "kind": {"type": {"bounds": []}}}
             outer = {**it["generics"], "params": [*it["generics"]["params"], parameter]}

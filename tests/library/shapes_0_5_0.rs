@@ -917,7 +917,6 @@ const _: () = {
         fn prepare(self: &Self, _: bool) -> std::io::Result<()> { any() }
     } }
     { fn f(it: &dyn Storage) {  } }
-    { fn f<'it>(it: &'it Directory) -> &'it (impl ?Sized + Storage) { it } }
     { fn f(it: StoredFile) { StoredFile(any::<std::sync::Arc<dyn ReadAt + Send + Sync>>()); } }
     { fn f<'it>(it: &'it StoredFile) -> &'it (impl ?Sized + Clone + ReadAt + Send + Sync + Unpin) { it } }
     { fn f(it: WriteLock) { WriteLock::File(any::<std::path::PathBuf>(), any::<std::fs::File>()); WriteLock::Object(any::<_>()); match it { WriteLock::File { .. } | WriteLock::Object { .. } => {} } } }
@@ -1223,14 +1222,13 @@ const _: () = {
     { fn f<'it>(it: &'it Execution) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: ItemOutcome) { ItemOutcome { ending: any::<Ending>(), lookups: any::<(u64, u64)>(), execution: any::<Execution>(), details: any::<Option<Box<command::apply::Details>>>() }; } }
     { fn f() { let _: fn(&[ItemOutcome]) -> Vec<Reply> = ItemOutcome::replies; } }
-    { fn f<'it>(it: &'it ItemOutcome) -> &'it (impl ?Sized + Clone + From<Ending> + From<NotRun> + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it ItemOutcome) -> &'it (impl ?Sized + Clone + From<NotRun> + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: Mode) { Mode { replies: any::<Replies>(), cluster_version: any::<u16>(), events: any::<EventClasses>(), notes_reads: any::<bool>(), undo_each_command: any::<bool>() }; } }
     { fn f() { let _: fn(&dyn Rows, Replies) -> Result<Mode, StoreError> = Mode::read; } }
     { fn f<'it>(it: &'it Mode) -> &'it (impl ?Sized + Clone + Copy + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: Reply = command::apply::NOT_IN_ROUND; } }
     { fn f(it: NotRun) { NotRun::EntryFull; NotRun::Returned; NotRun::LacksAnswers(any::<Vec<command::scripting::questions::Question>>()); NotRun::RoundClosed; NotRun::OverLimit(any::<Reply>()); match it { NotRun::EntryFull { .. } | NotRun::Returned { .. } | NotRun::LacksAnswers { .. } | NotRun::RoundClosed { .. } | NotRun::OverLimit { .. } => {} } } }
     { fn f<'it>(it: &'it NotRun) -> &'it (impl ?Sized + Clone + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
-    { fn f<'it>(it: &'it ItemOutcome) -> &'it (impl ?Sized + From<NotRun>) { it } }
     { fn f<'a>(it: command::apply::Observer<'a>) { let _: command::apply::Observer<'a> = command::apply::Observer { on_script: any::<&'a dyn Fn(Option<LuaCall>)>(), progress: any::<&'a command::apply::Progress>() }; } }
     { fn f<'it, 'a>(it: &'it command::apply::Observer<'a>) -> &'it (impl ?Sized + Clone + Copy + Unpin) { it } }
     { fn f(it: PendingCount) { PendingCount { part: any::<usize>(), deletion: any::<Version>() }; } }
@@ -1302,7 +1300,6 @@ const _: () = {
     { fn f<'it>(it: &'it Batch) -> &'it (impl ?Sized + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: BatchError) { BatchError::UnknownVersion(any::<u8>()); BatchError::UnknownKind(any::<u8>()); BatchError::UnknownLevel(any::<u8>()); BatchError::UnknownClusterVersion(any::<u16>()); BatchError::Damaged(any::<&'static str>()); match it { BatchError::UnknownVersion { .. } | BatchError::UnknownKind { .. } | BatchError::UnknownLevel { .. } | BatchError::UnknownClusterVersion { .. } | BatchError::Damaged { .. } => {} } } }
     { fn f<'it>(it: &'it BatchError) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it ApplyError) -> &'it (impl ?Sized + From<BatchError>) { it } }
     { fn f(it: command::batch::Call) { command::batch::Call { db: any::<u8>(), args: any::<Vec<bytes::Bytes>>() }; } }
     { fn f<'it>(it: &'it command::batch::Call) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: u16 = command::batch::EXPIRED_PER_CLOCK_MAX; } }
@@ -1811,9 +1808,9 @@ const _: () = {
     { fn f<'it>(it: &'it ReplicaReads) -> &'it (impl ?Sized + Choice) { it } }
     { fn f<'it>(it: &'it OnZoneLoss) -> &'it (impl ?Sized + Choice) { it } }
     { fn f(it: ClientCertificates) { ClientCertificates::Off; ClientCertificates::Optional; ClientCertificates::Required; match it { ClientCertificates::Off { .. } | ClientCertificates::Optional { .. } | ClientCertificates::Required { .. } => {} } } }
-    { fn f<'it>(it: &'it ClientCertificates) -> &'it (impl ?Sized + Choice + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it ClientCertificates) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: ClientTlsMode) { ClientTlsMode::Off; ClientTlsMode::Accept; ClientTlsMode::Require; match it { ClientTlsMode::Off { .. } | ClientTlsMode::Accept { .. } | ClientTlsMode::Require { .. } => {} } } }
-    { fn f<'it>(it: &'it ClientTlsMode) -> &'it (impl ?Sized + Choice + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it ClientTlsMode) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: ClusterConfig) { ClusterConfig { id: any::<String>(), lease: any::<std::time::Duration>(), snapshot_every_bytes: any::<u64>(), log_segment_bytes: any::<u64>(), log_keep_bytes: any::<u64>(), disk_reserve_bytes: any::<u64>(), upgrade_after: any::<Option<std::time::Duration>>(), debug_command: any::<Allowed>(), redis_cluster: any::<bool>(), events: any::<EventClasses>(), output_limits: any::<OutputLimits>(), replica_reads: any::<ReplicaReads>(), on_zone_loss: any::<OnZoneLoss>(), preferred_zone: any::<Option<String>>(), expected_backups: any::<u8>() }; } }
     { fn f<'it>(it: &'it ClusterConfig) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: Config) { Config { cluster: any::<ClusterConfig>(), nodes: any::<Vec<NodeConfig>>(), auth: any::<AuthConfig>(), tls: any::<TlsConfig>() }; } }
@@ -1852,7 +1849,7 @@ const _: () = {
     { fn f() { let _: fn(&TlsDirectory, &str) -> NodeTlsConfig = NodeTlsConfig::in_directory; } }
     { fn f<'it>(it: &'it NodeTlsConfig) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: OnZoneLoss) { OnZoneLoss::Stop; OnZoneLoss::Continue; match it { OnZoneLoss::Stop { .. } | OnZoneLoss::Continue { .. } => {} } } }
-    { fn f<'it>(it: &'it OnZoneLoss) -> &'it (impl ?Sized + Choice + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it OnZoneLoss) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: OutputLimit) { OutputLimit { hard_bytes: any::<u64>(), soft_bytes: any::<u64>(), soft_seconds: any::<u64>() }; } }
     { fn f<'it>(it: &'it OutputLimit) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f(it: OutputLimits) { OutputLimits { normal: any::<OutputLimit>(), replica: any::<OutputLimit>(), pubsub: any::<OutputLimit>() }; } }
@@ -1862,9 +1859,9 @@ const _: () = {
     { fn f(it: PasswordSource) { PasswordSource::Inline(any::<Secret>()); PasswordSource::File(any::<std::path::PathBuf>()); PasswordSource::Environment(any::<String>()); match it { PasswordSource::Inline { .. } | PasswordSource::File { .. } | PasswordSource::Environment { .. } => {} } } }
     { fn f<'it>(it: &'it PasswordSource) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: PeerTlsMode) { PeerTlsMode::Off; PeerTlsMode::Accept; PeerTlsMode::Dial; PeerTlsMode::Require; match it { PeerTlsMode::Off { .. } | PeerTlsMode::Accept { .. } | PeerTlsMode::Dial { .. } | PeerTlsMode::Require { .. } => {} } } }
-    { fn f<'it>(it: &'it PeerTlsMode) -> &'it (impl ?Sized + Choice + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it PeerTlsMode) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + Ord + PartialEq + PartialOrd + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: ReplicaReads) { ReplicaReads::Redirect; ReplicaReads::Consistent; match it { ReplicaReads::Redirect { .. } | ReplicaReads::Consistent { .. } => {} } } }
-    { fn f<'it>(it: &'it ReplicaReads) -> &'it (impl ?Sized + Choice + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it ReplicaReads) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: u64 = config::SNAPSHOT_EVERY_BYTES_DEFAULT; } }
     { fn f() { let _: for<'it> fn(&'it Secret) -> &'it str = Secret::expose; } }
     { fn f<'it>(it: &'it Secret) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
@@ -1984,7 +1981,7 @@ const _: () = {
     { fn f(it: Open) { Open::Read; Open::Write; Open::CreateNew; match it { Open::Read { .. } | Open::Write { .. } | Open::CreateNew { .. } => {} } } }
     { fn f<'it>(it: &'it Open) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: RealDisk) { RealDisk; } }
-    { fn f<'it>(it: &'it RealDisk) -> &'it (impl ?Sized + Clone + Copy + Default + Disk + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it RealDisk) -> &'it (impl ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: fn(u64) -> SimulatedDisk = SimulatedDisk::new; } }
     { fn f() { let _: fn(&SimulatedDisk, bool) = SimulatedDisk::crash; } }
     { fn f() { let _: fn(&SimulatedDisk) = SimulatedDisk::fail_next_write; } }
@@ -1997,7 +1994,7 @@ const _: () = {
     { fn f() { let _: fn(&SimulatedDisk, &std::path::Path) -> Option<Vec<u8>> = SimulatedDisk::contents; } }
     { fn f() { let _: fn(&SimulatedDisk, &std::path::Path, Vec<u8>) = SimulatedDisk::put; } }
     { fn f() { let _: fn(&SimulatedDisk, &std::path::Path) = SimulatedDisk::delete_directory; } }
-    { fn f<'it>(it: &'it SimulatedDisk) -> &'it (impl ?Sized + Clone + Disk + Send + Sync + Unpin) { it } }
+    { fn f<'it>(it: &'it SimulatedDisk) -> &'it (impl ?Sized + Clone + Send + Sync + Unpin) { it } }
     { fn f() { let _: fn(&dyn Fn(&[u8], u64) -> std::io::Result<()>, u64, u64) -> std::io::Result<()> = disk::write_zeros; } }
     { fn f() { let _: fn(&export::Control) -> (u64, u64) = export::Control::keys; } }
     { fn f() { let _: fn(&export::Control) = export::Control::cancel; } }
@@ -2080,7 +2077,6 @@ const _: () = {
     { fn f<'it>(it: &'it json::Document) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: EditError) { EditError::TooLarge(any::<usize>()); EditError::Exceeded(any::<Exceeded>()); match it { EditError::TooLarge { .. } | EditError::Exceeded { .. } => {} } } }
     { fn f<'it>(it: &'it EditError) -> &'it (impl ?Sized + Clone + Copy + Eq + From<Exceeded> + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<EditError>) { it } }
     { fn f<'a>(a0: &'a [u8], a1: usize) -> Editor<'a> { Editor::<'a>::new(a0, a1) } }
     { fn f<'a>(a0: &[json::Value<'_>], a1: &mut json::Budget<'_>) -> Result<Vec<usize>, Exceeded> { Editor::<'a>::order(a0, a1) } }
     { fn f<'a, T, E: From<EditError>>(a0: &mut Editor<'a>, a1: json::Value<'_>, a2: &mut json::Budget<'_>, a3: impl FnOnce(json::Value<'_>, &mut Vec<u8>, &mut json::Budget<'_>) -> Result<T, E>) -> Result<T, E> { Editor::<'a>::change::<T, E>(a0, a1, a2, a3) } }
@@ -2090,8 +2086,6 @@ const _: () = {
     { fn f<'it, 'a>(it: &'it Editor<'a>) -> &'it (impl ?Sized + Send + Sync + Unpin) { it } }
     { fn f(it: Exceeded) { Exceeded::Meter; Exceeded::Pattern; Exceeded::Paths; match it { Exceeded::Meter { .. } | Exceeded::Pattern { .. } | Exceeded::Paths { .. } => {} } } }
     { fn f<'it>(it: &'it Exceeded) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<Exceeded>) { it } }
-    { fn f<'it>(it: &'it EditError) -> &'it (impl ?Sized + From<Exceeded>) { it } }
     { fn f<'it>(it: &'it ParseError) -> &'it (impl ?Sized + From<Exceeded>) { it } }
     { fn f<'it>(it: &'it search::Failure) -> &'it (impl ?Sized + From<Exceeded>) { it } }
     { fn f<'it>(it: &'it QueryError) -> &'it (impl ?Sized + From<Exceeded>) { it } }
@@ -2116,8 +2110,7 @@ const _: () = {
     { fn f(it: Numbers) { Numbers::ByValue; Numbers::ByTypeAndValue; match it { Numbers::ByValue { .. } | Numbers::ByTypeAndValue { .. } => {} } } }
     { fn f<'it>(it: &'it Numbers) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: ParseError) { ParseError::Encoding; ParseError::Syntax(any::<serde_json::Error>()); ParseError::Exceeded(any::<Exceeded>()); match it { ParseError::Encoding { .. } | ParseError::Syntax { .. } | ParseError::Exceeded { .. } => {} } } }
-    { fn f<'it>(it: &'it ParseError) -> &'it (impl ?Sized + From<Exceeded> + From<serde_json::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<ParseError>) { it } }
+    { fn f<'it>(it: &'it ParseError) -> &'it (impl ?Sized + From<serde_json::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f(it: Path) { let _: usize = Path::BYTE_WORK; } }
     { fn f() { let _: fn(&[u8]) -> Result<Path, PathError> = Path::parse; } }
     { fn f() { let _: fn(&[u8]) -> bool = Path::is_legacy; } }
@@ -2133,7 +2126,6 @@ const _: () = {
     { fn f<'it>(it: &'it PathCredit) -> &'it (impl ?Sized + Clone + Copy + Default + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: PathError) { PathError::Encoding; PathError::Syntax { position: any::<usize>(), expected: any::<&'static str>() }; PathError::TooLarge; match it { PathError::Encoding { .. } | PathError::Syntax { .. } | PathError::TooLarge { .. } => {} } } }
     { fn f<'it>(it: &'it PathError) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<PathError>) { it } }
     { fn f(it: Precision) { Precision::BF16; Precision::F16; Precision::F32; Precision::F64; match it { Precision::BF16 { .. } | Precision::F16 { .. } | Precision::F32 { .. } | Precision::F64 { .. } => {} } } }
     { fn f() { let _: fn(Precision, f64) -> Option<f64> = Precision::shorten; } }
     { fn f() { let _: fn(Precision, f64) -> Option<f64> = Precision::round; } }
@@ -2509,7 +2501,7 @@ const _: () = {
     { fn f<'a>(a0: &mut Keyspace<'a>) -> Result<(), StoreError> { Keyspace::<'a>::flush_database(a0) } }
     { fn f<'a>(a0: &mut Keyspace<'a>) -> Result<(), StoreError> { Keyspace::<'a>::flush_all(a0) } }
     { fn f<'it, 'a>(it: &'it Keyspace<'a>) -> &'it (impl ?Sized + Unpin) { it } }
-    { fn f<'it>(it: &'it Keyspace<'it>) -> &'it (impl ?Sized + Account + Metering<Error = StoreError>) { it } }
+    { fn f<'it>(it: &'it Keyspace<'it>) -> &'it (impl ?Sized + Metering<Error = StoreError>) { it } }
     { fn f(it: Limit) { Limit::Steps; Limit::Bytes; Limit::RowSize(any::<usize>()); match it { Limit::Steps { .. } | Limit::Bytes { .. } | Limit::RowSize { .. } => {} } } }
     { fn f() { let _: fn(Limit, Option<Limit>) -> Limit = Limit::and; } }
     { fn f<'it>(it: &'it Limit) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
@@ -2588,9 +2580,6 @@ const _: () = {
         fn briefly<T>(self: &Self, _: impl FnOnce() -> T) -> T { any() }
     } }
     { fn f<'it>(it: &'it View<'it>) -> &'it (impl ?Sized + Metering<Error = ReadError>) { it } }
-    { fn f<'it>(it: &'it Elements<'it, 'it>) -> &'it (impl ?Sized + Metering<Error = ReadError>) { it } }
-    { fn f<'it>(it: &'it Keyspace<'it>) -> &'it (impl ?Sized + Metering<Error = StoreError>) { it } }
-    { fn f<'it>(it: &'it Collection<'it, 'it>) -> &'it (impl ?Sized + Metering<Error = StoreError>) { it } }
     { fn f() { let _: fn(u16, u16) -> Result<(), NewerVersion> = NewerVersion::check; } }
     { fn f<'it>(it: &'it NewerVersion) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f<It: OldCharges>(a0: &It, a1: usize) -> Result<(), <It as Metering>::Error> { It::charge_old_estimate(a0, a1) } }
@@ -2641,8 +2630,6 @@ const _: () = {
     { fn f(it: ReadError) { ReadError::Store(any::<StoreError>()); ReadError::Exceeded(any::<Limit>()); match it { ReadError::Store { .. } | ReadError::Exceeded { .. } => {} } } }
     { fn f() { let _: fn(ReadError) -> StoreError = ReadError::into_store_error; } }
     { fn f<'it>(it: &'it ReadError) -> &'it (impl ?Sized + From<StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<ReadError>) { it } }
-    { fn f<'it>(it: &'it ExportError) -> &'it (impl ?Sized + From<ReadError>) { it } }
     { struct It<Marker>(Marker); impl<Marker> ReadStream for It<Marker> where Self: Metering {
         fn element(self: &Self, _: usize, _: &[u8]) -> Result<Option<bytes::Bytes>, <Self as Metering>::Error> { any() }
         fn rank(self: &Self, _: usize, _: &[u8]) -> Result<u64, <Self as Metering>::Error> { any() }
@@ -2683,8 +2670,6 @@ const _: () = {
         fn counters(self: &Self, _: StreamState) -> Result<keyspace::Counters, <Self as Metering>::Error> { any() }
         fn lag(self: &Self, _: &StreamState, _: StreamGroup) -> Result<Option<u64>, <Self as Metering>::Error> { any() }
     } }
-    { fn f<'it>(it: &'it Elements<'it, 'it>) -> &'it (impl ?Sized + ReadStream) { it } }
-    { fn f<'it>(it: &'it Collection<'it, 'it>) -> &'it (impl ?Sized + ReadStream) { it } }
     { fn f() { let _: fn(&Readers) -> usize = Readers::busy; } }
     { fn f<'it>(it: &'it Readers) -> &'it (impl ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: ReadyKey) { ReadyKey { db: any::<u8>(), key: any::<bytes::Bytes>(), kind: any::<Option<Type>>(), elements: any::<u64>() }; } }
@@ -2845,7 +2830,6 @@ const _: () = {
     { fn f<'a>(a0: &View<'a>, a1: &KeyRange, a2: usize, a3: &mut dyn FnMut(&[u8], &keyspace::Header, &bytes::Bytes) -> bool) -> Result<Option<bytes::Bytes>, ReadError> { View::<'a>::search_some(a0, a1, a2, a3) } }
     { fn f<'a>(a0: &View<'a>, a1: &KeyRange) -> Result<Option<bytes::Bytes>, ReadError> { View::<'a>::last_key(a0, a1) } }
     { fn f<'it, 'a>(it: &'it View<'a>) -> &'it (impl ?Sized + Unpin) { it } }
-    { fn f<'it>(it: &'it View<'it>) -> &'it (impl ?Sized + Account + Metering<Error = ReadError>) { it } }
     { fn f() { let _: fn(&[u8]) -> Option<Vec<u8>> = keyspace::after_prefix; } }
     { fn f() { let _: fn(&keyspace::Entry) -> usize = keyspace::entry_reply_bytes; } }
     { fn f() { let _: fn(&dyn RowsMut) -> Result<(), StoreError> = keyspace::index_once_ids; } }
@@ -3517,7 +3501,7 @@ const _: () = {
     { fn f() { let _: &str = node::startup::RESTORE_MARKER; } }
     { fn f() { let _: &str = node::startup::STAGING; } }
     { fn f(it: StartError) { StartError::Log(any::<LogError>()); StartError::Store(any::<StoreError>()); StartError::Snapshot(any::<SnapshotFileError>()); StartError::UnfinishedRestore(any::<std::path::PathBuf>()); StartError::WitnessWithData(any::<std::path::PathBuf>()); StartError::Io { path: any::<std::path::PathBuf>(), error: any::<std::io::Error>() }; StartError::OtherMembers { directory: any::<std::path::PathBuf>(), known: any::<usize>(), listed: any::<usize>() }; StartError::Newer { directory: any::<std::path::PathBuf>(), error: any::<NewerVersion>() }; StartError::Stopped; StartError::NoSnapshot { directory: any::<std::path::PathBuf>(), base: any::<paxos::Index>() }; StartError::NoSnapshotForEngine { directory: any::<std::path::PathBuf>(), before: any::<String>() }; match it { StartError::Log { .. } | StartError::Store { .. } | StartError::Snapshot { .. } | StartError::UnfinishedRestore { .. } | StartError::WitnessWithData { .. } | StartError::Io { .. } | StartError::OtherMembers { .. } | StartError::Newer { .. } | StartError::Stopped { .. } | StartError::NoSnapshot { .. } | StartError::NoSnapshotForEngine { .. } => {} } } }
-    { fn f<'it>(it: &'it StartError) -> &'it (impl ?Sized + From<LogError> + From<SnapshotFileError> + From<StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
+    { fn f<'it>(it: &'it StartError) -> &'it (impl ?Sized + From<LogError> + From<StoreError> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f() { let _: fn(&dyn Disk, &std::path::Path) -> Result<(), StartError> = node::startup::finish_switch; } }
     { fn f() { let _: fn(&std::sync::Arc<dyn Disk>, &std::path::Path, StoreLocation, node::startup::NodeSettings, Incarnation, Incarnation, u64, u64) -> Result<OpenedNode, StartError> = node::startup::open; } }
     { fn f() { let _: [&str; 2] = node::startup::switch::PARTS; } }
@@ -3654,7 +3638,7 @@ const _: () = {
     { fn f(a0: NodeSet) -> impl std::iter::Iterator<Item = NodeId> + use<> { NodeSet::iter(a0) } }
     { fn f() { let _: fn(NodeSet, NodeSet) -> NodeSet = NodeSet::without; } }
     { fn f() { let _: fn(NodeSet, NodeSet) -> bool = NodeSet::intersects; } }
-    { fn f<'it>(it: &'it NodeSet) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug + std::iter::FromIterator<NodeId>) { it } }
+    { fn f<'it>(it: &'it NodeSet) -> &'it (impl ?Sized + Clone + Copy + Default + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: NotLeader) { NotLeader; } }
     { fn f<'it>(it: &'it NotLeader) -> &'it (impl ?Sized + Clone + Copy + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f(it: paxos::Position) { paxos::Position { index: any::<paxos::Index>(), ballot: any::<Ballot>() }; } }
@@ -3997,7 +3981,7 @@ const _: () = {
     { fn f<'a>(a0: impl std::iter::IntoIterator<Item = &'a bytes::Bytes>) -> bytes::Bytes { rdb::encode_libraries(a0) } }
     { fn f() { let _: usize = rdb::load::ARGUMENTS_MAX; } }
     { fn f(it: Cause) { Cause::Truncated; Cause::TruncatedCommand; Cause::Damaged(any::<String>()); Cause::Refused(any::<String>()); Cause::Io(any::<std::io::Error>()); match it { Cause::Truncated { .. } | Cause::TruncatedCommand { .. } | Cause::Damaged { .. } | Cause::Refused { .. } | Cause::Io { .. } => {} } } }
-    { fn f<'it>(it: &'it Cause) -> &'it (impl ?Sized + From<rdb::DecodeError> + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
+    { fn f<'it>(it: &'it Cause) -> &'it (impl ?Sized + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f(it: Command) { Command { database: any::<u32>(), arguments: any::<Vec<bytes::Bytes>>(), oversized_at: any::<Option<usize>>(), key: any::<Option<bytes::Bytes>>(), is_first: any::<bool>(), is_last: any::<bool>(), offset: any::<u64>() }; } }
     { fn f<'it>(it: &'it Command) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: u32 = rdb::load::DATABASES; } }
@@ -4094,7 +4078,7 @@ const _: () = {
     } }
     { fn f() { let _: usize = search::FIELDS_MAX; } }
     { fn f(it: search::Failure) { search::Failure::Invalid(any::<String>()); search::Failure::Exceeded; match it { search::Failure::Invalid { .. } | search::Failure::Exceeded { .. } => {} } } }
-    { fn f<'it>(it: &'it search::Failure) -> &'it (impl ?Sized + Clone + Eq + From<Exceeded> + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
+    { fn f<'it>(it: &'it search::Failure) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: Family) { Family::Word; Family::Stem; Family::Tag(any::<usize>()); match it { Family::Word { .. } | Family::Stem { .. } | Family::Tag { .. } => {} } } }
     { fn f() { let _: fn(Family, &[u8]) -> Vec<u8> = Family::prefix; } }
     { fn f() { let _: fn(Family, &[u8]) -> Vec<u8> = Family::term; } }
@@ -4264,8 +4248,7 @@ const _: () = {
     { fn f(it: Query) { Query { filter: any::<search::Filter>(), nearest: any::<Option<(usize, usize)>>(), distances: any::<Vec<Distance>>(), terms: any::<Vec<ScoredTerm>>() }; } }
     { fn f<'it>(it: &'it Query) -> &'it (impl ?Sized + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: QueryError) { QueryError::Invalid(any::<String>()); QueryError::Unsupported(any::<String>()); QueryError::Limit(any::<String>()); QueryError::Exceeded(any::<Exceeded>()); match it { QueryError::Invalid { .. } | QueryError::Unsupported { .. } | QueryError::Limit { .. } | QueryError::Exceeded { .. } => {} } } }
-    { fn f<'it>(it: &'it QueryError) -> &'it (impl ?Sized + Clone + Eq + From<Exceeded> + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<QueryError>) { it } }
+    { fn f<'it>(it: &'it QueryError) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
     { fn f(it: ScoredTerm) { ScoredTerm { fields: any::<Vec<usize>>(), pattern: any::<search::Pattern>(), weight: any::<f64>() }; } }
     { fn f<'it>(it: &'it ScoredTerm) -> &'it (impl ?Sized + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: usize = search::query::TOKENS_MAX; } }
@@ -4464,7 +4447,7 @@ const _: () = {
     { fn f<'it>(it: &'it ImmediateHandler) -> &'it (impl ?Sized + ConnectionHandler<Ticket = std::future::Ready<()>>) { it } }
     { fn f<'it>(it: &'it SessionHandler) -> &'it (impl ?Sized + ConnectionHandler<Ticket = Ticket>) { it } }
     { fn f(it: ImmediateHandler) { ImmediateHandler(any::<std::sync::Arc<dyn ImmediateReplies>>()); } }
-    { fn f<'it>(it: &'it ImmediateHandler) -> &'it (impl ?Sized + ConnectionHandler<Ticket = std::future::Ready<()>> + Send + Sync + Unpin) { it } }
+    { fn f<'it>(it: &'it ImmediateHandler) -> &'it (impl ?Sized + Send + Sync + Unpin) { it } }
     { struct It<Marker>(Marker); impl<Marker> ImmediateReplies for It<Marker> where Self: Send + Sync {
         fn reply(self: &Self, _: &[bytes::Bytes]) -> Reply { any() }
         fn admits_all(self: &Self) -> bool { any() }
@@ -4552,7 +4535,7 @@ const _: () = {
     { fn f() { let _: fn(Handle, &directory::ServerOptions, usize, Fatal, NodeServices) -> NodeBackend = NodeBackend::new; } }
     { async fn f(a0: &NodeBackend) { NodeBackend::shutdown_requested(a0).await } }
     { fn f() { let _: fn(&NodeBackend, ClientSubmission, server::blocking::queues::Respond) = NodeBackend::propose; } }
-    { fn f<'it>(it: &'it NodeBackend) -> &'it (impl ?Sized + Backend + Send + Sync + Unpin) { it } }
+    { fn f<'it>(it: &'it NodeBackend) -> &'it (impl ?Sized + Send + Sync + Unpin) { it } }
     { fn f(it: NodeServices) { NodeServices { snapshots: any::<Option<SnapshotDirectory>>(), backups: any::<Option<node::backup::Source>>(), peers: any::<std::sync::Arc<PeerOutbox>>(), outcomes: any::<std::sync::Arc<Outcomes>>() }; } }
     { fn f<'it>(it: &'it NodeServices) -> &'it (impl ?Sized + Default + Send + Sync + Unpin) { it } }
     { fn f() { let _: fn(usize) -> Outcomes = Outcomes::new; } }
@@ -4620,7 +4603,7 @@ const _: () = {
     { fn f<'it>(it: &'it Registration) -> &'it (impl ?Sized + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: fn(std::sync::Arc<Shared>, std::sync::Arc<server::registry::Client>, std::sync::Arc<NodeBackend>, usize) -> SessionHandler = SessionHandler::new; } }
     { fn f() { let _: fn(SessionHandler) -> SessionHandler = SessionHandler::on_sentinel_port; } }
-    { fn f<'it>(it: &'it SessionHandler) -> &'it (impl ?Sized + ConnectionHandler<Ticket = Ticket> + Send + Unpin) { it } }
+    { fn f<'it>(it: &'it SessionHandler) -> &'it (impl ?Sized + Send + Unpin) { it } }
     { fn f(it: Ticket) { Ticket::Outcome(any::<tokio::sync::oneshot::Receiver<node::Outcome>>()); Ticket::Call(any::<std::sync::Arc<server::registry::Client>>(), any::<Option<std::pin::Pin<Box<tokio::time::Sleep>>>>()); Ticket::Pop(any::<std::sync::Arc<server::registry::Client>>()); match it { Ticket::Outcome { .. } | Ticket::Call { .. } | Ticket::Pop { .. } => {} } } }
     { fn f<'it>(it: &'it Ticket) -> &'it (impl ?Sized + Send + Sync + Unpin + std::future::Future<Output = Option<Result<SubmissionReplies, Refusal>>>) { it } }
     { fn f(it: UnwrittenLog) { UnwrittenLog { waiting: any::<u64>(), dropped: any::<u64>() }; } }
@@ -4704,7 +4687,6 @@ const _: () = {
         fn length(self: &Self) -> std::io::Result<u64> { any() }
     } }
     { fn f(it: &dyn ReadAt) {  } }
-    { fn f<'it>(it: &'it FileSource) -> &'it (impl ?Sized + ReadAt) { it } }
     { fn f<'it>(it: &'it std::fs::File) -> &'it (impl ?Sized + ReadAt) { it } }
     { fn f<'it>(it: &'it Vec<u8>) -> &'it (impl ?Sized + ReadAt) { it } }
     { fn f(it: SnapshotBallot) { SnapshotBallot { round: any::<u64>(), node: any::<u8>(), incarnation: any::<u64>() }; } }
@@ -4877,7 +4859,7 @@ const _: () = {
     { fn f<'it>(it: &'it EntryRows) -> &'it (impl ?Sized + Rows + RowsMut + Send + Unpin) { it } }
     { fn f(it: FjallEngine) { let _: usize = FjallEngine::OPEN_FILES_MAX; } }
     { fn f() { let _: fn(std::path::PathBuf, u64) -> Result<FjallEngine, StoreError> = FjallEngine::open; } }
-    { fn f<'it>(it: &'it FjallEngine) -> &'it (impl ?Sized + EngineRows + Ingest + Send + Sync + Unpin + store::Engine) { it } }
+    { fn f<'it>(it: &'it FjallEngine) -> &'it (impl ?Sized + Ingest + Send + Sync + Unpin) { it } }
     { fn f<'a>(it: FlushLimits<'a>) { let _: FlushLimits<'a> = FlushLimits { log_durable: any::<&'a dyn Fn() -> u64>(), bytes_max: any::<usize>(), pause: any::<&'a dyn Fn(std::time::Duration)>() }; } }
     { fn f<'it, 'a>(it: &'it FlushLimits<'a>) -> &'it (impl ?Sized + Unpin) { it } }
     { fn f(it: FlushProgress) { FlushProgress::Idle; FlushProgress::Worked; FlushProgress::Maintenance; FlushProgress::Flushed(any::<u64>()); FlushProgress::DiskFull; match it { FlushProgress::Idle { .. } | FlushProgress::Worked { .. } | FlushProgress::Maintenance { .. } | FlushProgress::Flushed { .. } | FlushProgress::DiskFull { .. } => {} } } }
@@ -4898,7 +4880,6 @@ const _: () = {
         fn ingest(self: &Self, _: &mut dyn std::iter::Iterator<Item = store::Change>) -> Result<(), StoreError> { any() }
     } }
     { fn f(it: &dyn Ingest) {  } }
-    { fn f<'it>(it: &'it FjallEngine) -> &'it (impl ?Sized + Ingest) { it } }
     { fn f<'it>(it: &'it MemoryEngine) -> &'it (impl ?Sized + Ingest) { it } }
     { fn f() { let _: u32 = store::LOCAL_SPACE; } }
     { fn f() { let _: fn(&Loads) -> bool = Loads::is_pending; } }
@@ -4913,7 +4894,7 @@ const _: () = {
     { fn f() { let _: fn(&MemoryEngine, usize) = MemoryEngine::lose_unsynced; } }
     { fn f() { let _: fn(&MemoryEngine, usize, usize) = MemoryEngine::damage; } }
     { fn f() { let _: fn(&MemoryEngine) -> MemoryEngine = MemoryEngine::fork; } }
-    { fn f<'it>(it: &'it MemoryEngine) -> &'it (impl ?Sized + Clone + Default + EngineRows + Ingest + Send + Sync + Unpin + std::fmt::Debug + store::Engine) { it } }
+    { fn f<'it>(it: &'it MemoryEngine) -> &'it (impl ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: fn() -> MemoryFile = MemoryFile::new; } }
     { fn f() { let _: fn(&MemoryFile) -> Option<Vec<u8>> = MemoryFile::bytes; } }
     { fn f() { let _: fn(&MemoryFile, Option<Vec<u8>>) = MemoryFile::set; } }
@@ -4978,9 +4959,6 @@ const _: () = {
         fn scan_with_removed(self: &Self, _: &[u8], _: Option<&[u8]>, _: bool, _: &mut dyn FnMut(&[u8], Option<&bytes::Bytes>) -> bool) -> Result<(), StoreError> { any() }
     } }
     { fn f(it: &dyn Rows) {  } }
-    { fn f<'it>(it: &'it EntryRows) -> &'it (impl ?Sized + Rows) { it } }
-    { fn f<'it>(it: &'it Overlay<'it>) -> &'it (impl ?Sized + Rows) { it } }
-    { fn f<'it>(it: &'it FrozenView) -> &'it (impl ?Sized + Rows) { it } }
     { struct It<Marker>(Marker); impl<Marker> RowsMut for It<Marker> where Self: Rows {
         fn put(self: &mut Self, _: &[u8], _: bytes::Bytes) { any() }
         fn delete(self: &mut Self, _: &[u8]) { any() }
@@ -5001,12 +4979,10 @@ const _: () = {
         fn id_index(self: &Self) -> SharedIdIndex { any() }
     } }
     { fn f(it: &dyn RowsMut) {  } }
-    { fn f<'it>(it: &'it EntryRows) -> &'it (impl ?Sized + RowsMut) { it } }
-    { fn f<'it>(it: &'it Overlay<'it>) -> &'it (impl ?Sized + RowsMut) { it } }
     { fn f() { let _: u64 = store::SLED_KEYS_PER_GIB; } }
     { fn f(it: *mut SharedIdIndex) { let _: *mut (std::sync::Arc<parking_lot::Mutex<IdIndex>>) = it; } }
     { fn f() { let _: fn(std::path::PathBuf, u64, u64) -> Result<SledEngine, StoreError> = SledEngine::open; } }
-    { fn f<'it>(it: &'it SledEngine) -> &'it (impl ?Sized + EngineRows + Send + Sync + Unpin + store::Engine) { it } }
+    { fn f<'it>(it: &'it SledEngine) -> &'it (impl ?Sized + Send + Sync + Unpin) { it } }
     { struct It<Marker>(Marker); impl<Marker> SmallFile for It<Marker> where Self: Send + Sync {
         fn read(self: &Self) -> std::io::Result<Option<Vec<u8>>> { any() }
         fn write(self: &Self, _: &[u8]) -> std::io::Result<()> { any() }
@@ -5014,8 +4990,6 @@ const _: () = {
         fn remove(self: &Self) -> std::io::Result<()> { any() }
     } }
     { fn f(it: &dyn SmallFile) {  } }
-    { fn f<'it>(it: &'it RealFile) -> &'it (impl ?Sized + SmallFile) { it } }
-    { fn f<'it>(it: &'it MemoryFile) -> &'it (impl ?Sized + SmallFile) { it } }
     { fn f() { let _: fn(&Store, std::time::Instant) = Store::watch_cache; } }
     { fn f() { let _: fn(&Store) -> Option<CacheShortage> = Store::cache_shortage; } }
     { fn f() { let _: fn(&Store, u64) = Store::note_keys; } }
@@ -5056,10 +5030,6 @@ const _: () = {
     { fn f<'it>(it: &'it Store) -> &'it (impl ?Sized + Clone + Send + Sync + Unpin) { it } }
     { fn f(it: StoreError) { StoreError::Io(any::<std::io::Error>()); StoreError::Engine(any::<String>()); StoreError::Damaged(any::<String>()); StoreError::NotInMemory; StoreError::WouldWait; StoreError::Replaced; StoreError::OverBudget; match it { StoreError::Io { .. } | StoreError::Engine { .. } | StoreError::Damaged { .. } | StoreError::NotInMemory { .. } | StoreError::WouldWait { .. } | StoreError::Replaced { .. } | StoreError::OverBudget { .. } => {} } } }
     { fn f<'it>(it: &'it StoreError) -> &'it (impl ?Sized + From<std::io::Error> + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it ApplyError) -> &'it (impl ?Sized + From<StoreError>) { it } }
-    { fn f<'it>(it: &'it command::outcome::Failure) -> &'it (impl ?Sized + From<StoreError>) { it } }
-    { fn f<'it>(it: &'it ExportError) -> &'it (impl ?Sized + From<StoreError>) { it } }
-    { fn f<'it>(it: &'it ReadError) -> &'it (impl ?Sized + From<StoreError>) { it } }
     { fn f(it: StoreLocation) { StoreLocation { engine: any::<EngineChoice>(), journal: any::<Box<dyn SmallFile>>(), control_file: any::<Box<dyn SmallFile>>(), boot_id: any::<String>(), boot_clock_ms: any::<fn() -> u64>() }; } }
     { fn f() { let _: fn() -> StoreLocation = StoreLocation::in_memory; } }
     { fn f() { let _: fn(&StoreLocation) -> Result<Option<String>, StoreError> = StoreLocation::replaced_engine; } }
@@ -5110,13 +5080,12 @@ const _: () = {
     { fn f<'it>(it: &'it transaction_log::Identity) -> &'it (impl ?Sized + Clone + Eq + PartialEq + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f(it: LogError) { LogError::Io { action: any::<&'static str>(), path: any::<std::path::PathBuf>(), source: any::<std::io::Error>() }; LogError::Full { action: any::<&'static str>(), path: any::<std::path::PathBuf>() }; LogError::Damaged { file: any::<std::path::PathBuf>(), offset: any::<u64>(), reason: any::<String>() }; LogError::Foreign { directory: any::<std::path::PathBuf>(), found_cluster: any::<String>(), found_node: any::<String>(), wanted_cluster: any::<String>(), wanted_node: any::<String>() }; LogError::Version { file: any::<std::path::PathBuf>(), found: any::<u32>(), known: any::<u32>() }; LogError::Empty(any::<std::path::PathBuf>()); LogError::NotEmpty(any::<std::path::PathBuf>()); LogError::IdentityTooLong; LogError::Gone { base: any::<paxos::Position>() }; LogError::Poisoned; match it { LogError::Io { .. } | LogError::Full { .. } | LogError::Damaged { .. } | LogError::Foreign { .. } | LogError::Version { .. } | LogError::Empty { .. } | LogError::NotEmpty { .. } | LogError::IdentityTooLong { .. } | LogError::Gone { .. } | LogError::Poisoned { .. } => {} } } }
     { fn f<'it>(it: &'it LogError) -> &'it (impl ?Sized + Send + Sync + Unpin + std::error::Error + std::fmt::Debug + std::fmt::Display) { it } }
-    { fn f<'it>(it: &'it StartError) -> &'it (impl ?Sized + From<LogError>) { it } }
     { fn f(it: transaction_log::Options) { transaction_log::Options { segment_bytes: any::<u64>(), first_segment_bytes: any::<u64>() }; } }
     { fn f() { let _: fn(u64) -> transaction_log::Options = transaction_log::Options::with_segment_bytes; } }
     { fn f<'it>(it: &'it transaction_log::Options) -> &'it (impl ?Sized + Clone + Default + Send + Sync + Unpin + std::fmt::Debug) { it } }
     { fn f() { let _: fn(&std::sync::Arc<dyn Disk>, &std::path::Path, u64) -> Option<PartialLog> = PartialLog::before; } }
     { fn f() { let _: fn(&std::sync::Arc<dyn Disk>, &std::path::Path) -> Vec<PartialLog> = PartialLog::suffixes; } }
-    { fn f<'it>(it: &'it PartialLog) -> &'it (impl ?Sized + Disk + Send + Sync + Unpin) { it } }
+    { fn f<'it>(it: &'it PartialLog) -> &'it (impl ?Sized + Send + Sync + Unpin) { it } }
     { fn f() { let _: fn(&transaction_log::Reader) -> paxos::Position = transaction_log::Reader::base; } }
     { fn f() { let _: fn(&transaction_log::Reader) -> paxos::Position = transaction_log::Reader::last; } }
     { fn f() { let _: fn(&transaction_log::Reader, paxos::Index) -> Option<paxos::Position> = transaction_log::Reader::position_at; } }
