@@ -1,7 +1,8 @@
-//! Pins the values of the integer constants of the code that applies entries. Many are private
-//! limits that only a log of gigabytes would reach, so the test computes them from the source.
+//! Pins the values of the integer constants that decide an entry's result or a stored format. Many are
+//! private limits that only a log of gigabytes would reach, so the test computes them from the source.
 //!
-//! A pin is a line `FILE NAME TYPE VALUE`. A constant may change either its file or its name.
+//! A pin is a line `FILE NAME TYPE VALUE`, and the parts of a tuple are `NAME.0` and so on. A constant may
+//! change either its file or its name.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -94,14 +95,27 @@ fn evaluate_operand(text: &str, file: &str, sources: &Sources) -> Option<i128> {
     }
 }
 
+/// Returns the parts of a tuple or of its type, and nothing for any other text.
+fn tuple_parts(text: &str) -> impl Iterator<Item = &str> {
+    let inside = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+    inside.into_iter().flat_map(|parts| parts.split(", "))
+}
+
 /// Returns a pin for each integer constant whose value can be computed.
 fn pins_of(sources: &Sources) -> Vec<String> {
     let mut pins = Vec::new();
     for (file, source) in sources {
-        let integers = declarations(source).filter(|[_, kind, _]| kind.starts_with(['u', 'i']));
-        for [name, kind, expression] in integers {
-            let value = evaluate(expression, file, sources);
-            pins.extend(value.map(|value| format!("{file} {name} {kind} {value}")));
+        let mut pin = |name: &str, kind: &str, expression: &str| {
+            if kind.starts_with(['u', 'i']) {
+                let value = evaluate(expression, file, sources);
+                pins.extend(value.map(|value| format!("{file} {name} {kind} {value}")));
+            }
+        };
+        for [name, kind, expression] in declarations(source) {
+            pin(name, kind, expression);
+            for (at, (kind, part)) in zip(tuple_parts(kind), tuple_parts(expression)).enumerate() {
+                pin(&format!("{name}.{at}"), kind, part);
+            }
         }
     }
     pins
@@ -140,8 +154,9 @@ fn the_released_constants_keep_their_values() {
     let broken = broken(include_str!("../../fixtures/entries/constants.txt"), &pins_of(&sources));
     assert!(
         broken.is_empty(),
-        "These constants have changed: {broken:#?}\nIf one decides what an entry does, keep it for the \
-         released cluster versions. Otherwise edit tests/fixtures/entries/constants.txt."
+        "These constants have changed: {broken:#?}\nEach decides what an entry does or what a node \
+         stores, so keep it for the released versions. After a mere move, edit \
+         tests/fixtures/entries/constants.txt."
     );
 }
 
