@@ -70,7 +70,7 @@ fn many_seeds() {
     });
     let seeds = if seconds.is_some() { seeds.start..u64::MAX } else { seeds };
     let failures = run_many(seeds, seconds, Plan::new);
-    let command = "ARAKOON_SEED=N cargo test --release --test simulation one_seed -- --nocapture";
+    let command = "ARAKOON_SEED=N cargo test --test simulation one_seed -- --nocapture";
     assert!(failures.is_empty(), "seeds {failures:?} failed; replay one with {command}");
 }
 

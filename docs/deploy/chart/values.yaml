@@ -35,7 +35,7 @@ resources:
   requests: { cpu: "1", memory: 2Gi }
   limits: { memory: 2Gi }
 
-# The storage engine, sled or fjall. After a change, each node rebuilds its store when it restarts.
+# The storage engine, sled or sled-rows. After a change, each node rebuilds its store when it restarts.
 engine: sled
 
 # The keys of the config's [cluster] table, except `id`.

@@ -153,8 +153,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has too many keys for the engine sled."
-          description: Set engine = "fjall" in the config and restart one node at a time, or raise memory.
+          summary: "{{ $labels.instance }} will soon have too much data for the engine sled-rows."
+          description: Set engine = "sled" in the config and restart one node at a time.
       - alert: ArakoonJobsPaused
         expr: arakoon_jobs_paused > 0
         for: 10m

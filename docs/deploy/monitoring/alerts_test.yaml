@@ -252,8 +252,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: arakoon, instance: a}
             exp_annotations:
-              summary: a has too many keys for the engine sled.
-              description: Set engine = "fjall" in the config and restart one node at a time, or raise memory.
+              summary: a will soon have too much data for the engine sled-rows.
+              description: Set engine = "sled" in the config and restart one node at a time.
   - interval: 1m
     input_series:
       - series: arakoon_clients{job="arakoon", instance="a"}
