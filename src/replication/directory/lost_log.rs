@@ -41,8 +41,28 @@ pub fn is_lost(options: &ServerOptions) -> anyhow::Result<bool> {
     }
     switch::refuse_unfinished_restore(&RealDisk, directory)?;
     // A snapshot without members is the beginning of a cluster, and needs no log.
-    Ok(!list("store")?.is_empty()
+    Ok(has_store(directory)?
         || snapshots(options)?.newest().is_some_and(|newest| !newest.members.is_empty()))
+}
+
+/// Returns whether `store` has a file at any depth. Each engine has a layout of its own.
+fn has_store(directory: &Path) -> anyhow::Result<bool> {
+    fn has_file(path: &Path) -> io::Result<bool> {
+        for entry in fs::read_dir(path)? {
+            let entry = entry?;
+            if !entry.file_type()?.is_dir()
+                || (entry.file_name() != "lost+found" && has_file(&entry.path())?)
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+    let path = directory.join("store");
+    match path.exists() {
+        true => has_file(&path).with_context(|| format!("cannot read {}", path.display())),
+        false => Ok(false),
+    }
 }
 
 /// Fails if a start would discard the only copy of the data.

@@ -134,8 +134,8 @@ pub enum Input {
     /// - A snapshot fetched from another node replaced the state.
     /// - This node skipped a command that panicked, and the cluster has not yet agreed to skip it.
     SnapshotFailed(Index),
-    /// The snapshot was found to be damaged while it was being sent to another node, and has been
-    /// removed.
+    /// The snapshot was found to be damaged while it was being sent to another node. It is no
+    /// longer used, and its file stays until another snapshot has replaced it.
     SnapshotDamaged(SnapshotId),
     /// A received snapshot chunk has been written to disk.
     SnapshotChunkStored {

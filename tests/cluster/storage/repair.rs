@@ -89,6 +89,26 @@ fn a_start_reads_a_small_part_of_the_data() {
 }
 
 #[test]
+fn a_start_keeps_the_log_if_the_snapshot_ahead_of_it_is_damaged() {
+    let mut cluster = stopped_node("sled", KEYS);
+    let shell = |cluster: &Cluster, script: &str| {
+        let mut command = std::process::Command::new("sh");
+        let status = command.args(["-ec", script]).current_dir(cluster.dir(0)).status();
+        assert!(status.expect("run sh").success(), "{script}");
+    };
+    shell(&cluster, "mkdir earlier; cp -a log store heads earlier");
+    cluster.start_node(0);
+    write(&cluster, &["SET", "later", &value(KEYS)]);
+    write(&cluster, &["SAVE"]);
+    assert!(cluster.stop(0).success());
+    assert_eq!(damage(&cluster.dir(0).join("heads"), KEYS).len(), 1);
+    // This is the state after a crash between the receipt of a snapshot and its installation.
+    shell(&cluster, "cp -an earlier/heads .; rm -r log store; mv earlier/log earlier/store .");
+    cluster.start_node(0);
+    assert_has_all_keys(&cluster);
+}
+
+#[test]
 fn the_store_replaces_a_damaged_snapshot_or_log() {
     for (part, key, found) in [
         ("heads", 10, "log=0,snapshot=1,store=0"),

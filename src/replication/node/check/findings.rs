@@ -41,9 +41,9 @@ impl CheckStatus {
 #[derive(Default)]
 pub(in crate::node) struct Findings {
     pub status: CheckStatus,
-    /// The damaged snapshots whose removal the driver does not know yet.
+    /// The damaged snapshots that the driver still takes for usable.
     pub removed: Vec<SnapshotId>,
-    /// The snapshot files that the start could not open.
+    /// The snapshot files that are damaged, or that the start could not open.
     pub unreadable: Vec<PathBuf>,
 }
 

@@ -140,14 +140,19 @@ pub fn open(
         return Err(StartError::OtherMembers { directory, known, listed });
     }
 
-    if let Some(snapshot) = &newest {
-        let held = log.reader().position_at(snapshot.position.index);
-        if snapshot.position.index > found.last
-            || (held.is_some() && held != Some(snapshot.position))
-        {
-            reset_log(&mut log, &mut found, snapshot, incarnation, &settings.paxos)?;
+    while let Some(snapshot) = snapshots.newest().filter(|newest| is_beyond(&log, &found, newest)) {
+        // The log's entries are given up only for a snapshot that can be read.
+        let verified = if found.last > Index(0) { snapshots.verify(snapshot.name) } else { Ok(()) };
+        match verified {
+            Ok(()) => {
+                reset_log(&mut log, &mut found, &snapshot, incarnation, &settings.paxos)?;
+                break;
+            }
+            Err(error) if snapshots.note_failure(snapshot.name, &error) => {}
+            Err(error) => return Err(error.into()),
         }
     }
+    let newest = snapshots.newest();
     let mut rebuilder = Rebuilder::new(log.reader(), &snapshots, directory, &settings.early_stop);
     let (store, mut opened) = if settings.membership.own().is_witness() {
         // A witness has no snapshot, and needs none to replace its empty store.
@@ -326,6 +331,16 @@ fn open_log(
 fn incarnation_above(lowest: Incarnation, fresh: Incarnation, seed: u64) -> Incarnation {
     let beyond = lowest.0.saturating_add(1).saturating_add(seed >> 32);
     if fresh > lowest { fresh } else { Incarnation(beyond) }
+}
+
+/// Returns whether the log does not lead to `snapshot`.
+fn is_beyond(
+    log: &TransactionLog,
+    found: &transaction_log::Recovered,
+    snapshot: &SnapshotInfo,
+) -> bool {
+    let held = log.reader().position_at(snapshot.position.index);
+    snapshot.position.index > found.last || held.is_some_and(|held| held != snapshot.position)
 }
 
 /// Resets the log so that it starts after a snapshot.
