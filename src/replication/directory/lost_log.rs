@@ -11,6 +11,7 @@ use std::{fs, io};
 use anyhow::{Context, bail};
 
 use super::{ClusterIdentity, ServerOptions, open};
+use crate::config::Engine;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{ClusterOrigin, Meta, OriginKind};
 use crate::node::disaster_recovery::{
@@ -21,7 +22,7 @@ use crate::node::members_row::members;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::startup::{LOST_LOG_MARKER, LostLog, quoted, switch};
 use crate::paxos::{Incarnation, Index, Membership, NodeId};
-use crate::store::{MemoryFile, RealFile, SmallFile, Store, StoreError};
+use crate::store::{MemoryFile, RealFile, SmallFile, Store, StoreError, holds_sled_rows};
 use crate::transaction_log::TransactionLog;
 
 const PROGRESS_BYTES: u64 = 256 << 20;
@@ -136,10 +137,13 @@ fn newest_state(options: &ServerOptions) -> anyhow::Result<Store> {
 fn open_store(options: &ServerOptions) -> anyhow::Result<Store> {
     let (directory, control_file) = (&options.node().dir, MemoryFile::new());
     let empty = directory.join("store.empty");
-    let (settings, place) = open::store_in(options, &empty, control_file.clone());
+    // The config may name another engine, which would take the store for an empty one.
+    let has_rows = holds_sled_rows(&directory.join("store"));
+    let engine = if has_rows { Engine::SledRows } else { Engine::DEFAULT };
+    let (settings, place) = open::store_in(options, engine, &empty, control_file.clone());
     drop(Store::open(settings, place)?);
     fs::remove_dir_all(empty)?;
-    let (settings, place) = open::store_in(options, directory, control_file);
+    let (settings, place) = open::store_in(options, engine, directory, control_file);
     let opened = Store::open_guarded(settings, place, &mut |reason| {
         Err(StoreError::Io(io::Error::other(reason.to_string())))
     });

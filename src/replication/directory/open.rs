@@ -188,11 +188,12 @@ fn open_on(
 /// Describes a store of the node's kind below `directory`, whose control file is in memory.
 pub(super) fn store_in(
     options: &ServerOptions,
+    kind: Engine,
     directory: &Path,
     control_file: MemoryFile,
 ) -> (StoreOptions, StoreLocation) {
     let memory = MemoryPlan::for_node(&options.config, options.node());
-    let engine = engine(options.config.engine_of(options.node()), directory, &memory);
+    let engine = engine(kind, directory, &memory);
     let control_file = Box::new(control_file);
     (memory.store, StoreLocation { engine, control_file, ..StoreLocation::in_memory() })
 }

@@ -61,8 +61,8 @@ pub fn trouble(
     }
     if status.disk.is_short() {
         return Some(format!(
-            "DISK FULL: it needs {} MiB free for `disk_reserve`, its unflushed writes and its next snapshot, \
-             so it accepts no writes as the master; free space on its disk, or delete data",
+            "DISK FULL: it needs {} MiB free for `disk_reserve`, its unflushed writes and its next snapshot \
+             or rewrite of the store, so it accepts no writes as the master; free space on its disk, or delete data",
             status.disk_needed_bytes.div_ceil(NEEDED_STEP_BYTES) * (NEEDED_STEP_BYTES >> 20)
         ));
     }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::atomic::Ordering::Relaxed;
 
 use super::engine::choice::EngineChoice;
+use super::engine::sled_rows::space_to_write;
 use super::shared::Store;
 
 /// The number above which `init --expected-keys` writes `engine = "fjall"`. It is no limit of any engine.
@@ -49,6 +50,13 @@ pub(super) fn rows_bytes_max(engine: &EngineChoice, memory_bytes: u64) -> Option
 }
 
 impl Store {
+    /// Returns the disk space that a rebuild with `rows_bytes` of rows needs at least.
+    #[doc(hidden)]
+    pub fn rebuild_bytes(&self, rows_bytes: u64) -> u64 {
+        // Only `sled-rows` has a limit.
+        self.shared.rows_bytes_max.map_or(rows_bytes, |_| space_to_write(rows_bytes))
+    }
+
     /// Records the number of keys, which the store cannot count itself. Nodes do not call this.
     pub fn note_keys(&self, keys: u64) {
         self.shared.keys.store(keys, Relaxed);

@@ -20,7 +20,7 @@ use std::{fs, io};
 
 use rustix::time::{ClockId, clock_gettime};
 
-use super::engine::choice::{EngineChoice, TABLES};
+use super::engine::choice::{EngineChoice, SLED_ROWS, TABLES, holds_sled_rows};
 use super::engine::runs::has_manifest;
 use super::rows::StoreError;
 use super::small_file::{SmallFile, at};
@@ -130,14 +130,14 @@ pub(super) enum ControlRead {
 /// Returns the index up to which a stopped node's store has the data, without opening it. That is 0
 /// if the store in `directory` is missing, is known to need a rebuild, or must be verified first.
 pub fn stored_index(control_file: &dyn SmallFile, directory: &Path) -> u64 {
-    match ControlState::read(control_file) {
-        Ok(ControlRead::Found(state))
-            if state.mark.is_empty() && state.engine == TABLES && has_manifest(directory) =>
-        {
-            state.synced_index
-        }
-        _ => 0,
-    }
+    let Ok(ControlRead::Found(state)) = ControlState::read(control_file) else { return 0 };
+    let is_whole = match state.engine.as_str() {
+        TABLES => has_manifest(directory),
+        // A kill can leave it with a part of a batch.
+        SLED_ROWS => state.clean_stop && holds_sled_rows(directory),
+        _ => false,
+    };
+    if is_whole && state.mark.is_empty() { state.synced_index } else { 0 }
 }
 
 impl EngineChoice {

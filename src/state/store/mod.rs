@@ -64,6 +64,7 @@ pub use change::Change;
 pub use control_file::{RebuildReason, boot_clock_ms, boot_id, stored_index};
 pub use disk_budget::{DiskBudget, Pacer};
 pub use engine::choice::EngineChoice;
+pub use engine::choice::holds_sled_rows;
 pub use engine::guard::engine_panic_is_caught;
 pub use engine::memory::MemoryEngine;
 pub(crate) use engine::runs::{HasRuns, Runs};

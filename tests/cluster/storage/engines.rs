@@ -34,6 +34,16 @@ fn the_engine_is_changed_one_node_at_a_time_while_clients_write() {
         load.wait_for(100);
     }
     load.stop().check(&cluster);
+
+    // A rebuild would begin another database.
+    let store = cluster.dir(master).join("store");
+    let lowest = || std::fs::read_dir(&store).expect("list").flatten().map(|it| it.path()).min();
+    assert!(cluster.stop(master).success());
+    let before = lowest().expect("there is a database").join("kept");
+    std::fs::write(&before, "").expect("write a file");
+    cluster.start_node(master);
+    cluster.wait_until_caught_up(master);
+    assert!(before.exists(), "the store was rebuilt again");
 }
 
 #[test]

@@ -91,19 +91,14 @@ fn a_start_reads_a_small_part_of_the_data() {
 #[test]
 fn a_start_keeps_the_log_if_the_snapshot_ahead_of_it_is_damaged() {
     let mut cluster = stopped_node("sled", KEYS);
-    let shell = |cluster: &Cluster, script: &str| {
-        let mut command = std::process::Command::new("sh");
-        let status = command.args(["-ec", script]).current_dir(cluster.dir(0)).status();
-        assert!(status.expect("run sh").success(), "{script}");
-    };
-    shell(&cluster, "mkdir earlier; cp -a log store heads earlier");
+    sh(&cluster, "mkdir earlier; cp -a log store heads earlier");
     cluster.start_node(0);
     write(&cluster, &["SET", "later", &value(KEYS)]);
     write(&cluster, &["SAVE"]);
     assert!(cluster.stop(0).success());
     assert_eq!(damage(&cluster.dir(0).join("heads"), KEYS).len(), 1);
     // This is the state after a crash between the receipt of a snapshot and its installation.
-    shell(&cluster, "cp -an earlier/heads .; rm -r log store; mv earlier/log earlier/store .");
+    sh(&cluster, "cp -an earlier/heads .; rm -r log store; mv earlier/log earlier/store .");
     cluster.start_node(0);
     assert_has_all_keys(&cluster);
 }
@@ -261,6 +256,20 @@ fn a_single_node_without_its_log_keeps_its_store_and_names_the_way_out() {
             cluster.kill(0);
         }
         assert!(!cluster.dir(0).join("accept-lost-log").exists());
+    }
+}
+
+#[test]
+fn a_store_without_its_log_is_read_by_the_engine_that_wrote_it() {
+    for (engine, other) in [("sled", "sled-rows"), ("sled-rows", "sled")] {
+        let mut cluster = stopped_node(engine, KEYS);
+        let config = std::fs::read_to_string(cluster.file()).expect("read the config");
+        let config = config.replace(&format!("{engine:?}"), &format!("{other:?}"));
+        std::fs::write(cluster.file(), config).expect("write the config");
+        sh(&cluster, "rm -r log");
+        follow_advice(&cluster);
+        cluster.start_node(0);
+        assert_has_all_keys(&cluster);
     }
 }
 

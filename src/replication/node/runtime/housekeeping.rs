@@ -201,7 +201,8 @@ impl Housekeeper {
         }
         let freed_bytes = log_writer.freeable_bytes(&self.log, snapshot.next());
         let room_bytes = account.free_bytes.saturating_add(freed_bytes + account.store_bytes);
-        (account.snapshot.state_bytes <= room_bytes).then(|| snapshot.0.min(store.applied()))
+        (store.rebuild_bytes(account.snapshot.state_bytes) <= room_bytes)
+            .then(|| snapshot.0.min(store.applied()))
     }
 
     fn watch_cache(&mut self) {

@@ -13,6 +13,8 @@ use crate::store::small_file::at;
 
 /// The name of the default engine's format.
 pub(in crate::store) const TABLES: &str = "sled with tables";
+/// The name of the format of `sled-rows`.
+pub(in crate::store) const SLED_ROWS: &str = "sled-rows";
 /// Tables need the size of their rows, and this part of it for checksums and indexes.
 const TABLE_OVERHEAD_DIVISOR: u64 = 8;
 /// An empty store of tables needs this much.
@@ -47,7 +49,7 @@ impl EngineChoice {
     pub fn name(&self) -> &'static str {
         match self {
             EngineChoice::Tables { .. } => TABLES,
-            EngineChoice::SledRows { .. } => "sled-rows",
+            EngineChoice::SledRows { .. } => SLED_ROWS,
             EngineChoice::Memory(_) => "memory",
         }
     }
@@ -111,6 +113,11 @@ impl EngineChoice {
             EngineChoice::Memory(engine) => engine.wipe(),
         }
     }
+}
+
+/// Returns whether `directory` has the layout of `sled-rows`.
+pub fn holds_sled_rows(directory: &Path) -> bool {
+    sled_rows::current_number(directory).is_ok_and(|number| number.is_some())
 }
 
 /// Adds the engine's directory to an I/O error, because the engines do not name the file.

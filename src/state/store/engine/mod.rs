@@ -13,7 +13,7 @@ pub(super) mod choice;
 pub(super) mod guard;
 pub(super) mod memory;
 pub(super) mod runs;
-mod sled_rows;
+pub(super) mod sled_rows;
 mod span;
 pub(super) mod table;
 #[cfg(test)]

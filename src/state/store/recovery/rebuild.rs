@@ -24,6 +24,8 @@ use crate::store::small_file::SmallFile;
 
 /// The size limit of one write to the engine. Each write ends a table, and a start opens them all.
 const BATCH_BYTES: usize = 32 << 20;
+/// The same for an engine without tables, which asks for several times that much free space.
+const SMALL_BATCH_BYTES: usize = 1 << 20;
 
 /// Reopens the storage engine to resume a rebuild, if the file `store.trust` records that one was
 /// stopped gracefully. The saved progress is then cleared from the file, so that the rebuild starts
@@ -156,7 +158,9 @@ impl Rebuild {
         let change = (row, Some(checksummed));
         self.sampled.extend(SampleUpdate::of(&change).filter(SampleUpdate::adds));
         self.rows += 1;
-        if self.batch.len() + size_of_val(&self.lengths[..]) >= BATCH_BYTES {
+        let bytes = self.batch.len() + size_of_val(&self.lengths[..]);
+        let has_tables = || self.store.shared.engine.ingest().is_some();
+        if bytes >= BATCH_BYTES || bytes >= SMALL_BATCH_BYTES && !has_tables() {
             self.write_buffered(Vec::new())?;
         }
         Ok(())

@@ -7,7 +7,7 @@
 mod database;
 mod view;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 use std::{fs, io};
 
@@ -30,8 +30,14 @@ const COPIED_ROWS_PER_STEP: usize = 4096;
 const REPLACED: &str = "replaced";
 
 /// Returns the disk space that writing `rows_bytes` of rows may take.
-pub(super) fn space_to_write(rows_bytes: u64) -> u64 {
+pub(in crate::store) fn space_to_write(rows_bytes: u64) -> u64 {
     rows_bytes.saturating_mul(SPACE_PER_BYTE).saturating_add(FIXED_BYTES)
+}
+
+/// Returns the number of the current database in `directory`, if it has one.
+pub(super) fn current_number(directory: &Path) -> io::Result<Option<u64>> {
+    let entries = fs::read_dir(directory)?.collect::<io::Result<Vec<_>>>()?;
+    Ok(entries.iter().filter_map(|entry| entry.file_name().to_str()?.parse().ok()).min())
 }
 
 pub(super) struct SledRows {
@@ -58,8 +64,7 @@ impl SledRows {
     /// Opens or creates the engine in `directory`, and verifies all its rows.
     pub fn open(directory: PathBuf, cache_bytes: u64) -> Result<SledRows, StoreError> {
         RealDisk.create_directory(&directory)?;
-        let names = RealDisk.list(&directory)?;
-        let number = names.iter().filter_map(|name| name.parse().ok()).min().unwrap_or(0);
+        let number = current_number(&directory)?.unwrap_or(0);
         let database = Database::open(&directory.join(number.to_string()), cache_bytes)?;
         let database = Arc::new(RwLock::new(Some(database)));
         let (snapshots, space) = Default::default();
@@ -171,7 +176,9 @@ impl Engine for SledRows {
         writer.refused_bytes = if self.has_room(bytes)? { 0 } else { bytes };
         if writer.refused_bytes > 0 {
             self.measure(writer)?;
-            return Err(io::Error::from(io::ErrorKind::StorageFull).into());
+            let mib = bytes.div_ceil(1 << 20);
+            let text = format!("sled needs {mib} MiB free for its next write; free some space");
+            return Err(io::Error::new(io::ErrorKind::StorageFull, text).into());
         }
         let database = self.current.database()?;
         database.write(changes, &|row| self.keep_for_snapshots(&database, row))?;
