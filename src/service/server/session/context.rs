@@ -2,12 +2,12 @@
 
 use std::collections::VecDeque;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use bytes::Bytes;
 use resp::{Reply, Request};
 
 use super::rights::Rights;
+pub use super::wait::{Reason, Wait};
 use crate::command::acl::Denial;
 use crate::command::admission::{Admitted, NodePolicy, Origin, admit};
 use crate::command::spec::{Behaviour, Group, Spec};
@@ -17,20 +17,12 @@ use crate::keyspace::subscribers::Scope;
 use crate::keyspace::{ChannelMessage, V3, V6, V7};
 use crate::node::ReplySlot;
 use crate::server::backend::refusal;
-use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::scripts::running::Slot;
 use crate::server::statistics::acl_log::Denied;
 use crate::server::{Backend, ClientRefusal, Shared};
 use crate::status::hello;
 use crate::status::{NodeInfo, NodeRole};
-
-/// How long a request sleeps for the read lease before it checks again. The end of the lease must
-/// refuse it even if the driver does not run.
-const READ_LEASE_POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-/// How often a request checks whether the subscription table has begun to count.
-pub const COUNTS_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The result of a command handler. After `Err`, the request stays at the front of the queue and is
 /// handled again once the wait is over.
@@ -69,25 +61,6 @@ impl From<Reply> for Response {
     fn from(reply: Reply) -> Response {
         Response::Reply(reply)
     }
-}
-
-/// What has to happen before a request can go on.
-pub enum Wait {
-    /// The session's batched writes must first be submitted to the log and get their replies.
-    Submission,
-    /// The proxy must send the request again, as the first of a round.
-    NewRound,
-    /// A read has found an expired key, so a log entry must first advance the replicated clock that
-    /// decides expiry.
-    ReplicatedClock,
-    /// The session sleeps until its connection is woken or the optional timeout passes. If an
-    /// `Awaited` event is set, that event also wakes the connection.
-    Park(Option<Awaited>, Option<Duration>),
-    /// The request may take a long time, so the session must move off the shared I/O thread.
-    LongStep,
-    /// These bytes, which are a part of the reply, must be sent first. No earlier reply may be
-    /// pending.
-    Output(Bytes),
 }
 
 /// The environment of a handler: the node, and the client that sent the request.
@@ -172,14 +145,14 @@ impl Context<'_> {
                 .pubsub
                 .with_registrar(|registrar, local| registrar.awaits(local, scopes))
             && !self.is_closing();
-        if waits { Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL))) } else { Ok(()) }
+        if waits { Err(Reason::Counts.wait()) } else { Ok(()) }
     }
 
     /// Makes the PUBLISH of a proxy's client wait while subscribers return to a new master. They get its
     /// message, and without the subscription table only those that are back can be counted.
     pub fn await_subscribers(&self) -> Result<(), Wait> {
         match self.shared.pubsub.awaits_subscribers() && !self.is_closing() {
-            true => Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL))),
+            true => Err(Reason::Counts.wait()),
             false => Ok(()),
         }
     }
@@ -233,7 +206,7 @@ impl Context<'_> {
         let confirmed = self.backend.confirms_read(index);
         if matches!(confirmed, Ok(false)) {
             self.backend.await_read_lease(self.reply_slot());
-            return Err(Wait::Park(None, Some(READ_LEASE_POLL_INTERVAL)));
+            return Err(Reason::ReadLease.wait());
         }
         Ok(confirmed.map(drop))
     }

@@ -68,14 +68,13 @@ impl SessionHandler {
     /// those of a backup, are expected to take long.
     #[inline]
     fn note_wait(&mut self, step: &Step) {
-        let (client, parking) = (&self.session.client, &self.session.state.parking);
+        let client = &self.session.client;
         let is_ordinary = || client.last_spec().is_some_and(|it| !it.has(Flag::Admin));
         let kind = match step {
             Step::Submit(_) => Some(Wait::Write),
             Step::Long if is_ordinary() => Some(Wait::LongRead),
-            Step::Park(_) if parking.awaits_copies() => Some(Wait::Copies),
-            Step::Park(_) if parking.is_paused() && !parking.is_parked() => Some(Wait::Paused),
-            Step::Park(_) if !parking.is_parked() && is_ordinary() => Some(Wait::Held),
+            Step::Park(_) => (self.session.state.waits_for.and_then(|it| it.diagnosed_as()))
+                .filter(|kind| *kind != Wait::Held || is_ordinary()),
             _ => None,
         };
         client.show_wait(kind.map(|it| it as u8));

@@ -55,6 +55,7 @@ mod state;
 mod subscribing;
 mod transaction;
 mod turn;
+mod wait;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

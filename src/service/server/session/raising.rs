@@ -4,12 +4,10 @@
 //! first checked as if the version were raised, and a write is tried out on an [`Overlay`]. A command in
 //! a transaction causes the raise only at EXEC.
 
-use std::time::Duration;
-
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
-use super::context::{Context, Wait};
+use super::context::{Context, Reason, Wait};
 use super::data::long_read;
 use super::state::SessionState;
 use crate::command::admission::{Action, Admitted, NodePolicy, Origin, Resolved, admit};
@@ -25,10 +23,6 @@ use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::users::logged_name;
 use crate::store::{Overlay, Rows};
-
-/// How often a waiting command checks whether the cluster version has been raised. The wait is
-/// short, because raising the version takes one log entry.
-const VERSION_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A node's policy as it will be once the cluster has any version that a command needs.
 pub struct Raised<'a>(pub Context<'a>);
@@ -100,7 +94,7 @@ pub fn raise(
     let reason = match cx.backend.raise_cluster_version(version) {
         Ok(()) => {
             state.pipeline.require_empty()?;
-            return Err(Wait::Park(None, Some(VERSION_POLL_INTERVAL)));
+            return Err(Reason::Version.wait());
         }
         Err(ClientRefusal::TryAgain(reason)) => reason,
         // Reply with TRYAGAIN instead of a redirect. Clients expect any node to accept PUBLISH, so

@@ -9,7 +9,7 @@ use resp::Reply;
 use super::attachment::Phase;
 use super::audit::Reporter;
 use super::commands::admin;
-use super::context::{Context, Handled, Response, Wait, log_failure, refusal_reply};
+use super::context::{Context, Handled, Reason, Response, Wait, log_failure, refusal_reply};
 use super::large_reply;
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
@@ -24,7 +24,6 @@ use crate::command::table;
 use crate::node::SubmissionReplies;
 use crate::planted::{Bug, plants};
 use crate::server::blocking::queues::Found;
-use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::mailbox::Push;
 use crate::server::clients::state::ClientState;
 use crate::server::parameters::NewSettings;
@@ -522,7 +521,7 @@ impl Responder<'_> {
         match incomplete.poll(cx.backend, cx.client.is_proxied()) {
             Ok(CountProgress::Waiting(incomplete, longest)) => {
                 self.state.parking.await_counts(incomplete);
-                Err(Wait::Park(Some(Awaited::RangeDeletionEnded), Some(longest)))
+                Err(Wait::Park(Reason::DeletedCount, Some(longest)))
             }
             Ok(CountProgress::Complete(reply, layout)) => {
                 self.unpark();

@@ -14,6 +14,7 @@ use super::pipeline::Pipeline;
 use super::reply_mode::ReplyMode;
 use super::transaction::TransactionState;
 use super::transaction::layout::Layout;
+use super::wait::Reason;
 use crate::command::audit::AuditedCall;
 use crate::node::UsedKeys;
 use crate::server::statistics::monitors::Monitor;
@@ -31,6 +32,8 @@ pub struct SessionState {
     /// The cluster version that the queued commands need and did not find, or 0.
     pub queued_version: u16,
     pub parking: Parking,
+    /// Why the last turn has ended, if the session sleeps.
+    pub waits_for: Option<Reason>,
     /// The change of the members or the SYNC in progress, which is audited even if the client leaves.
     pub member_change: Option<Box<AuditedCall>>,
     /// Whether the audit trail shows that this client copies data with AK.BACKUP.
@@ -59,6 +62,7 @@ impl SessionState {
             applied: None,
             queued_version: 0,
             parking: Parking::default(),
+            waits_for: None,
             member_change: None,
             is_known_backup: false,
             deletion_slots: DeletionSlots::default(),

@@ -3,16 +3,13 @@
 //! Consecutive changes form a batch, which takes effect at one point. Any other request but PING
 //! waits behind it.
 
-use std::time::Duration;
-
 use resp::Request;
 
 use super::commands::subscribe::{needs_log, queued_change};
-use super::context::{COUNTS_POLL_INTERVAL, Context, Wait};
+use super::context::{Context, Reason, Wait};
 use super::respond::Responder;
 use super::state::SessionState;
 use super::transaction::TransactionState;
-use super::turn::Step;
 use crate::command::acl::Budget;
 use crate::command::admission::Admitted;
 use crate::command::connection::Connection;
@@ -28,9 +25,6 @@ use crate::server::pubsub::registrar::Confirmation;
 
 /// No further command joins a change whose replies have this size.
 const HELD_BYTES_MAX: usize = 256 << 10;
-/// How often a waiting client of a proxy checks that its node is still the master.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
 /// Returns the most subscriptions that a request changes, if it can join a batch.
 fn count_changes(cx: Context, request: &Request) -> Option<usize> {
     let spec = table::find_call(&request.arguments)?;
@@ -60,7 +54,7 @@ pub fn await_table(cx: Context, transaction: &TransactionState) -> Result<(), Wa
             && cx.check_writable().is_ok()
             && broker.with_registrar(|registrar, _| registrar.has_queued(cx.client))
         {
-            return Err(Wait::Park(None, Some(COUNTS_POLL_INTERVAL)));
+            return Err(Reason::Counts.wait());
         }
         // A script may count any of these, and they must then have changed at their place.
         if transaction.has_queued(Spec::runs_lua) {
@@ -97,7 +91,7 @@ pub fn begin_ahead(cx: Context, state: &SessionState) -> Result<(), Wait> {
         registrar.confirm(local, cx.client)
     });
     match confirmation {
-        Confirmation::Pending => Err(Wait::Park(None, Some(POLL_INTERVAL))),
+        Confirmation::Pending => Err(Reason::Subscription.wait()),
         Confirmation::Done | Confirmation::Failed => Ok(()),
     }
 }
@@ -119,7 +113,7 @@ pub fn begin_on_replica<'a>(
             is_any_new |= registrar.change_ahead(cx.client, (kind, &name[..]), true);
         }
     });
-    if is_any_new { Err(Wait::Park(None, Some(Duration::ZERO))) } else { Ok(()) }
+    if is_any_new { Err(Reason::Subscription.wait_us(0)) } else { Ok(()) }
 }
 
 /// Returns the subscriptions that change before their transaction, and whether they begin. There are none
@@ -155,14 +149,18 @@ fn may_wait(cx: Context) -> bool {
     !cx.is_closing() && (!cx.client.is_proxied() || cx.check_master().is_ok())
 }
 
-/// Sends the held replies if their change has taken effect. Returns what the connection must do, unless
-/// the session may go on to the request `next`.
+/// Sends the held replies if their change has taken effect. Returns whether the session may go on to
+/// the request `next`, or must close.
 #[inline]
-pub fn settle(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Option<Step> {
-    cx.client.is_changing_subscriptions().then(|| confirm(cx, responder, next))?
+pub fn settle(
+    cx: Context,
+    responder: &mut Responder,
+    next: Option<&Request>,
+) -> Result<bool, Wait> {
+    if cx.client.is_changing_subscriptions() { confirm(cx, responder, next) } else { Ok(true) }
 }
 
-fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Option<Step> {
+fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Result<bool, Wait> {
     let (mailbox, state) = (cx.client.mailbox(), &mut *responder.state);
     let count = next
         .and_then(|request| count_changes(cx, request))
@@ -171,12 +169,13 @@ fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Op
         let joins = count.is_some_and(|count| registrar.may_join(cx.client, count));
         (!joins).then(|| registrar.confirm(local, cx.client))
     });
-    match confirmation? {
-        Confirmation::Done => (),
-        Confirmation::Pending if may_wait(cx) => return Some(Step::Park(Some(POLL_INTERVAL))),
-        Confirmation::Pending | Confirmation::Failed => {
+    match confirmation {
+        None => return Ok(true),
+        Some(Confirmation::Done) => (),
+        Some(Confirmation::Pending) if may_wait(cx) => return Err(Reason::Subscription.wait()),
+        Some(Confirmation::Pending | Confirmation::Failed) => {
             state.attachment.iter_mut().for_each(|it| it.refuse(ClientRefusal::Uncertain));
-            return Some(Step::Close);
+            return Ok(false);
         }
     }
     if let Some(attachment) = &mut state.attachment {
@@ -184,7 +183,7 @@ fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Op
     }
     let Some(earlier) = mailbox.end_change() else {
         state.attachment.iter_mut().for_each(|attachment| attachment.end_with(Note::Goodbye));
-        return Some(Step::Close);
+        return Ok(false);
     };
     let replies = std::mem::take(&mut state.unconfirmed);
     if earlier > 0 && !plants(Bug::RepliesOvertakeMessages) {
@@ -192,5 +191,5 @@ fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Op
     }
     responder.out.extend_from_slice(&replies);
     responder.deliver();
-    None
+    Ok(true)
 }

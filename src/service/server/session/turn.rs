@@ -50,6 +50,7 @@ pub enum Step {
 }
 
 pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Request>) -> Step {
+    responder.state.waits_for = None;
     while responder.state.pipeline.holds_outcome() {
         if let Err(wait) = responder.resume_waits(cx)
             && let Some(step) = begin_wait(cx, &mut responder, wait)
@@ -62,9 +63,10 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
         return Step::Close;
     }
     if let Some(scopes) = responder.state.pipeline.lacked_scopes()
-        && let Err(Wait::Park(_, longest)) = cx.await_counts(&scopes)
+        && let Err(wait) = cx.await_counts(&scopes)
+        && let Some(step) = begin_wait(cx, &mut responder, wait)
     {
-        return Step::Park(longest);
+        return step;
     }
     match responder.state.pipeline.resubmit(cx) {
         Some(Ok(submission)) => return Step::Submit(submission),
@@ -140,7 +142,7 @@ fn handle_requests(
     }
     let began_us = if requests.len() > 1 { cx.now_us() } else { u64::MAX };
     loop {
-        if let Some(step) = subscribing::settle(cx, responder, requests.front()) {
+        if let Some(step) = settle_subscriptions(cx, responder, requests) {
             return step;
         }
         if requests.is_empty() || has_ended(responder.state) {
@@ -151,8 +153,8 @@ fn handle_requests(
             requests.clear();
             return if state.pipeline.has_items() { submit(cx, state) } else { Step::Close };
         }
-        if let Some(pause) = proxied::await_settings(cx, state) {
-            return Step::Park(Some(pause));
+        if let Some(step) = await_settings(cx, responder) {
+            return step;
         }
         let before = match proxied::before_request(cx, responder, requests) {
             Ok(Next::Dispatch(before)) => before,
@@ -240,14 +242,31 @@ fn handle_requests(
             break;
         }
     }
-    if let Some(step) = subscribing::settle(cx, responder, requests.front()) {
+    if let Some(step) = settle_subscriptions(cx, responder, requests) {
         return step;
     }
     let state = &mut *responder.state;
     if state.pipeline.has_items() && !has_ended(state) {
         return submit(cx, state);
     }
-    proxied::await_settings(cx, state).map_or(Step::Idle, |pause| Step::Park(Some(pause)))
+    await_settings(cx, responder).unwrap_or(Step::Idle)
+}
+
+#[inline]
+fn settle_subscriptions(
+    cx: Context,
+    responder: &mut Responder,
+    requests: &VecDeque<Request>,
+) -> Option<Step> {
+    match subscribing::settle(cx, responder, requests.front()) {
+        Ok(goes_on) => (!goes_on).then_some(Step::Close),
+        Err(wait) => begin_wait(cx, responder, wait),
+    }
+}
+
+#[inline]
+fn await_settings(cx: Context, responder: &mut Responder) -> Option<Step> {
+    proxied::await_settings(cx, responder.state).and_then(|wait| begin_wait(cx, responder, wait))
 }
 
 fn is_output_full(cx: Context, bytes: usize) -> bool {
@@ -269,12 +288,15 @@ fn begin_wait(cx: Context, responder: &mut Responder, wait: Wait) -> Option<Step
             state.pipeline.push_clock();
             submit(cx, state)
         }
-        Wait::Park(awaited, longest) => {
+        Wait::Park(reason, deadline) => {
             // The awaited event may have happened before the client was registered to be woken by
             // it, so check again before waiting.
-            if awaited.is_some_and(|it| state.parking.register(&cx.shared.waiters, cx.client, it)) {
+            let register = |event| state.parking.register(&cx.shared.waiters, cx.client, event);
+            if reason.event().is_some_and(register) {
                 return None;
             }
+            state.waits_for = Some(reason);
+            let longest = deadline.into_iter().chain(reason.recheck()).min();
             Step::Park(proxied::while_parked(cx, state, longest))
         }
         Wait::LongStep if state.pipeline.has_items() => submit(cx, state),

@@ -22,7 +22,7 @@ use crate::keyspace::subscribers::Scope;
 use crate::keyspace::{ChannelMessage, V5, V6, View};
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
-use crate::server::session::context::{COUNTS_POLL_INTERVAL, Context, Wait};
+use crate::server::session::context::{Context, Reason, Wait};
 use crate::server::session::parked::wait;
 use crate::server::session::pipeline::Pipeline;
 
@@ -150,7 +150,7 @@ pub fn view<T>(
                 cx.await_counts(&scopes).map_err(NoResult::Retry)?;
                 // The counting may have begun after the view.
                 if cx.shared.pubsub.counts(&scopes) && !cx.is_closing() {
-                    return Err(NoResult::Retry(Wait::Park(None, Some(COUNTS_POLL_INTERVAL))));
+                    return Err(NoResult::Retry(Reason::Counts.wait()));
                 }
                 let questions = answered.answers.widen(questions);
                 answered.add(cx, questions, ON_VIEW_BYTES_MAX).map_err(NoResult::OverLimit)?;

@@ -19,7 +19,6 @@
 //! before it takes the view (`replica_read.rs`).
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use resp::Reply;
 
@@ -31,7 +30,7 @@ use crate::command::scripting::trace;
 use crate::keyspace::{Limit, Quota, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
-use crate::server::session::context::{Context, Handled, Response, Wait};
+use crate::server::session::context::{Context, Handled, Reason, Response, Wait};
 use crate::server::session::spooled::Spooled;
 use crate::server::statistics::counters::Counters;
 use crate::store::{Loads, Missed, Rows, StoreError};
@@ -40,11 +39,6 @@ use crate::store::{Loads, Missed, Rows, StoreError};
 /// that, the read treats the key as still present. One attempt is enough, unless a new master's
 /// timestamps are behind the old master's.
 const ATTEMPTS_MAX: u32 = 3;
-/// How long a read waits before it is repeated because the users are changing.
-const USERS_POLL_INTERVAL: Duration = Duration::from_millis(1);
-
-/// How often a read that waits for memory checks whether the node can still serve it.
-const MEMORY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The size limit for a reply, and for all replies of a transaction together.
 const REPLY_BYTES_MAX: u64 = 512 << 20;
 /// The work limit for a read that holds the store's lock. It allows only a few milliseconds,
@@ -308,7 +302,7 @@ impl Reader {
             cx.check_serves_reads().map_err(NoResult::Refused)?;
         }
         match self.needs_room {
-            true => Err(NoResult::Retry(Wait::Park(None, Some(MEMORY_POLL_INTERVAL)))),
+            true => Err(NoResult::Retry(Reason::Memory.wait())),
             false => Ok(()),
         }
     }
@@ -348,7 +342,7 @@ impl Reader {
         let Viewed { value, observed, view_index, is_confirmed } = result?;
         self.check_room(cx, &observed)?;
         if view_index < required.index.0 || cx.rights.have_changed(cx.shared, view_index) {
-            return Err(NoResult::Retry(Wait::Park(None, Some(USERS_POLL_INTERVAL))));
+            return Err(NoResult::Retry(Reason::Users.wait()));
         }
         let serves = match observed.write {
             true => confirm(cx, view_index, is_confirmed).map_err(NoResult::Retry)?,
@@ -386,7 +380,7 @@ impl Reader {
         // The view may hold writes that were made after the user lost the right to read them, so
         // the request must be checked again.
         if cx.rights.have_changed(cx.shared, view_index) {
-            return Err(NoResult::Retry(Wait::Park(None, Some(USERS_POLL_INTERVAL))));
+            return Err(NoResult::Retry(Reason::Users.wait()));
         }
 
         let may_be_stale = cx.is_read_only() && !observed.write;
@@ -528,7 +522,7 @@ fn begin_long_step(cx: Context) -> Result<bool, NoResult> {
 /// Makes the connection send the client's pending messages, and then repeat the read.
 pub(super) fn retry_after_pushes(cx: Context) -> NoResult {
     cx.client.connection().inspect(|connection| connection.notify());
-    NoResult::Retry(Wait::Park(None, Some(Duration::ZERO)))
+    NoResult::Retry(Reason::Output.wait())
 }
 
 /// Makes the session sleep until the rows that its read needs are loaded.
@@ -536,5 +530,5 @@ fn await_load(cx: Context, loads: &Loads) -> NoResult {
     if let Some(connection) = cx.client.connection().cloned() {
         loads.when_finished(move || connection.notify());
     }
-    NoResult::Retry(Wait::Park(None, None))
+    NoResult::Retry(Reason::ColdRows.wait())
 }

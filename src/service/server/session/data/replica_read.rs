@@ -3,16 +3,12 @@
 //! One read index covers all requests that were queued when the session asked for it, so a pipeline
 //! costs one round trip to the master.
 
-use std::time::Duration;
-
 use crate::node::{ReadIndex, ReadWaiter};
 use crate::server::ClientRefusal;
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{Context, Reason};
 
 use super::reader::NoResult;
 
-/// How often a read checks whether the master's entry that expires a key has been applied.
-const EXPIRY_POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// How long a read waits for that entry.
 const EXPIRY_WAIT_US: u64 = 1_000_000;
 
@@ -54,7 +50,7 @@ impl ReplicaRead {
             cx.backend.await_read_index(waiter.clone());
             waiter
         });
-        let outcome = waiter.get().ok_or(NoResult::Retry(Wait::Park(None, None)))?;
+        let outcome = waiter.get().ok_or(NoResult::Retry(Reason::ReadIndex.wait()))?;
         let index = outcome.clone().map_err(|refusal| NoResult::Refused(refusal.into()))?;
         // The invalidations up to the read index are queued now, but may have arrived after the
         // connection last sent its messages. They must precede the reply.
@@ -69,7 +65,7 @@ impl ReplicaRead {
     pub fn await_expiry(&mut self, cx: Context) -> NoResult {
         let now_us = cx.now_us();
         match now_us < *self.expiry_until_us.get_or_insert(now_us + EXPIRY_WAIT_US) {
-            true => NoResult::Retry(Wait::Park(None, Some(EXPIRY_POLL_INTERVAL))),
+            true => NoResult::Retry(Reason::Expiry.wait()),
             false => NoResult::Refused(ClientRefusal::TryAgain(
                 "the master has not expired the key yet".into(),
             )),

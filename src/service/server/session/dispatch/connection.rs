@@ -1,7 +1,5 @@
 //! Chooses the handler of a command that concerns the connection or the node.
 
-use std::time::Duration;
-
 use resp::Reply;
 
 use crate::command::admission::Admitted;
@@ -11,7 +9,7 @@ use crate::command::users::DeniedIn;
 use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::session::commands::{self, cluster, debug, member, subscribe};
-use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
+use crate::server::session::context::{Context, Handled, Lookahead, Reason, Response};
 use crate::server::session::export::Exporting;
 use crate::server::session::parked::{save, wait};
 use crate::server::session::reply_mode::ReplyMode;
@@ -66,7 +64,7 @@ pub fn run(
                 let reply = if is_quit { Reply::OK } else { cx.refuse(&refusal, None) };
                 return Ok(Response::Close(Some(reply)));
             }
-            return Err(Wait::Park(None, Some(Duration::ZERO)));
+            return Err(Reason::Subscription.wait_us(0));
         }
     }
     if let Some(refusal) = subscribing::refusal_of(cx, call) {

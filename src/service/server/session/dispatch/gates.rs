@@ -14,8 +14,7 @@ use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::subscribers::scopes_of;
 use crate::keyspace::{ChannelMessage, View};
 use crate::server::ClientRefusal;
-use crate::server::blocking::waiters::Awaited;
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{Context, Reason, Wait};
 use crate::server::session::data::DataContext;
 use crate::server::session::data::questions::Asking;
 use crate::server::session::parked::blocked;
@@ -58,7 +57,7 @@ pub fn wait_while_paused(cx: Context, state: &SessionState, call: Resolved) -> R
         return Ok(());
     }
     state.pipeline.require_empty()?;
-    Err(Wait::Park(Some(Awaited::Unpaused), Some(Duration::from_millis(left_ms))))
+    Err(Wait::Park(Reason::Pause, Some(Duration::from_millis(left_ms))))
 }
 
 /// Returns whether CLIENT PAUSE WRITE applies to a call. As in Redis, a client can still load and run a
@@ -189,10 +188,7 @@ pub fn wait_for_messages(cx: Context, state: &SessionState, call: Admitted) -> R
             cx.shared.pubsub.ask_for_messages(cx.client.connection(), cx.now_us())
     {
         state.pipeline.require_empty()?;
-        return Err(Wait::Park(
-            None,
-            Some(Duration::from_micros(until_us.saturating_sub(cx.now_us()))),
-        ));
+        return Err(Reason::Messages.wait_us(until_us.saturating_sub(cx.now_us())));
     }
     Ok(())
 }

@@ -9,7 +9,6 @@
 //! error.
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -17,7 +16,7 @@ use resp::Reply;
 use super::transfer::{Next, Transfer};
 use crate::command::parse::{SYNTAX, is, shown};
 use crate::server::exports::Order;
-use crate::server::session::context::{Context, Handled, Response, Wait};
+use crate::server::session::context::{Context, Handled, Reason, Response, Wait};
 
 const NO_REPLICAS: Reply = Reply::Error(Cow::Borrowed(
     "ERR a Redis server cannot be a replica of Arakoon; copy the data with arakoon export, or with \
@@ -25,9 +24,6 @@ const NO_REPLICAS: Reply = Reply::Error(Cow::Borrowed(
 ));
 
 const MARK_BYTES: usize = 40;
-
-/// How often SYNC checks whether a slow client has taken the last chunk.
-const BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// What a client has requested with REPLCONF.
 #[derive(Clone, Copy, Default)]
@@ -91,7 +87,7 @@ pub fn run(
     // Wait until the previous chunk is sent. Otherwise the chunks for a slow client would pile up
     // until the connection exceeds its output limit and is closed.
     if cx.client.connection().is_some_and(|connection| connection.output_bytes() > 0) {
-        return Err(Wait::Park(None, Some(BACKLOG_POLL_INTERVAL)));
+        return Err(Reason::SlowClient.wait());
     }
     loop {
         return match (transfer.next(cx)?, &*mark) {

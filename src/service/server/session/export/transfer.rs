@@ -2,15 +2,12 @@
 //! then takes the parts of the file from the thread that converts that snapshot. The other nodes
 //! write no snapshot for it.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use resp::Reply;
 
 use crate::export::Summary;
-use crate::server::blocking::waiters::Awaited;
 use crate::server::exports::{Order, Part, RunningExport};
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{Context, Reason, Wait};
 use crate::server::session::parked::save::{NOT_WRITTEN, SaveStep, Saving};
 
 /// The client hears from its export at least this often, so that it can detect a node that hangs.
@@ -78,9 +75,9 @@ impl Transfer {
         if let Err(error) = self.start_once_saved(cx) {
             return Ok(Next::Failed(error));
         }
-        let (part, awaited) = match &self.stage {
-            Stage::Saving(_) => (None, Some(Awaited::SnapshotFinished)),
-            Stage::Running(export) => (export.next(), None),
+        let (part, reason) = match &self.stage {
+            Stage::Saving(_) => (None, Reason::Snapshot),
+            Stage::Running(export) => (export.next(), Reason::Export),
         };
         let now_us = cx.now_us();
         let next = match (part, (self.sent_us + KEEPALIVE_US).saturating_sub(now_us)) {
@@ -90,7 +87,7 @@ impl Transfer {
             (Some(Part::End(Err(reason))), _) => Next::Failed(failure(reason)),
             (None, 0) => Next::Keepalive,
             (None, left_us) => {
-                return Err(Wait::Park(awaited, Some(Duration::from_micros(left_us))));
+                return Err(reason.wait_us(left_us));
             }
         };
         self.sent_us = now_us;

@@ -25,7 +25,7 @@ use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
 use crate::server::blocking::queues::{Found, WaiterId};
 use crate::server::clients::state::Unblock;
-use crate::server::session::context::{Context, Handled, Wait};
+use crate::server::session::context::{Context, Handled, Reason, Wait};
 use crate::server::session::data::reader::{NoResult, Observed};
 use crate::server::session::data::write::unless_deleting;
 use crate::server::session::data::{DataContext, dry_run};
@@ -147,12 +147,12 @@ impl BlockedCall {
                 Ok(None) => {
                     let until_us = self.yields_until_us.min(self.until_us.unwrap_or(u64::MAX));
                     if let left_us @ 1.. = until_us.saturating_sub(cx.now_us()) {
-                        return Err(Wait::Park(None, Some(Duration::from_micros(left_us))));
+                        return Err(Reason::Elements.wait_us(left_us));
                     }
                     let is_over = self.time_left(cx) == Some(Duration::ZERO);
                     self.rounds += 1;
                     cx.shared.blocked.serve(self.id, self.rounds - 1, is_over);
-                    return Err(Wait::Park(None, self.time_left(cx)));
+                    return Err(Wait::Park(Reason::Elements, self.time_left(cx)));
                 }
                 Ok(Some(error @ Reply::Error(_))) => return self.give_up(cx, error, key),
                 Ok(Some(_)) => self.found_empty = true,
@@ -203,9 +203,9 @@ impl BlockedCall {
             Found::Nothing => return None,
             Found::Proposed if self.time_left(cx) == Some(Duration::ZERO) => {
                 cx.shared.blocked.expire(self.id);
-                Err(Wait::Park(None, None))
+                Err(Reason::Elements.wait())
             }
-            Found::Proposed => Err(Wait::Park(None, self.time_left(cx))),
+            Found::Proposed => Err(Wait::Park(Reason::Elements, self.time_left(cx))),
             Found::Answer(reply) => Ok(reply.into()),
             Found::Refused(refusal) => Ok(cx.refuse(&refusal, key).into()),
         })
@@ -232,7 +232,7 @@ impl BlockedCall {
         if time_left != Some(Duration::ZERO) && unblock.is_none() {
             let retry =
                 self.retry_at_us.map(|at| Duration::from_micros(at.saturating_sub(cx.now_us())));
-            return Err(Wait::Park(None, time_left.into_iter().chain(retry).min()));
+            return Err(Wait::Park(Reason::Elements, time_left.into_iter().chain(retry).min()));
         }
         let serves = match cx.is_read_only() && !call.spec().is_write() {
             true => cx.backend.follows(),

@@ -1,22 +1,15 @@
 //! Makes a request wait while too many range deletions are running in the background. Each deletion
 //! needs one of a fixed number of slots, see `server/blocking/deletion_queue.rs`.
 
-use std::time::Duration;
-
 use super::counted::STALLED_MS;
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::keyspace::RangeDeletion;
 use crate::server::ClientRefusal;
 use crate::server::blocking::deletion_queue::Ticket;
-use crate::server::blocking::waiters::Awaited;
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{Context, Reason, Wait};
 use crate::server::session::pipeline::Pipeline;
 use crate::server::session::transaction::TransactionState;
-
-/// How often a session that waits to start a range deletion checks whether the running deletions
-/// have stalled or the node has lost its leadership.
-const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The current request's claim on the limited slots for background range deletions: first its
 /// position in the queue, and then the slots that it has reserved.
@@ -58,7 +51,7 @@ impl DeletionSlots {
             return Ok(());
         }
         pipeline.require_empty()?;
-        Err(Wait::Park(Some(Awaited::RangeDeletionEnded), Some(RECHECK_INTERVAL)))
+        Err(Reason::DeletionSlot.wait())
     }
 
     /// Leaves the queue for range deletions and releases any reserved slots.

@@ -13,7 +13,6 @@ pub mod save;
 pub mod wait;
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -22,7 +21,7 @@ use self::blocked::BlockedCall;
 use self::counted::IncompleteReply;
 use self::save::Saving;
 use self::wait::WaitTarget;
-use super::context::Wait;
+use super::context::{Reason, Wait};
 use crate::node::{ChangeError, ReplySlot};
 use crate::server::Shared;
 use crate::server::blocking::queues::{Blocked, Found, WaiterId};
@@ -67,11 +66,6 @@ impl Parking {
     /// Returns whether the client waits for the end of CLIENT PAUSE.
     pub fn is_paused(&self) -> bool {
         self.registered == Some(Awaited::Unpaused)
-    }
-
-    /// Returns whether the client is in WAIT or WAITAOF.
-    pub fn awaits_copies(&self) -> bool {
-        matches!(self.parked, Some(Parked::Wait(_)))
     }
 
     /// Returns whether the client is blocked on keys.
@@ -176,7 +170,7 @@ impl Parking {
         else {
             unreachable!("only AK.MEMBER can have parked this request")
         };
-        reply.get().cloned().ok_or(Wait::Park(None, None))
+        reply.get().cloned().ok_or(Reason::Members.wait())
     }
 
     /// Makes the request wait for DEBUG SLEEP. Once the duration has elapsed, returns the time at
@@ -188,7 +182,7 @@ impl Parking {
             unreachable!("only DEBUG SLEEP can have parked this request")
         };
         match now_us < until_us {
-            true => Err(Wait::Park(None, Some(Duration::from_micros(until_us - now_us)))),
+            true => Err(Reason::Sleep.wait_us(until_us - now_us)),
             false => Ok(since_us),
         }
     }

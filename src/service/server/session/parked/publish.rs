@@ -5,7 +5,6 @@
 //! a pipeline are sent together and share that round trip.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use resp::Reply;
 
@@ -15,7 +14,7 @@ use crate::keyspace::ChannelMessage;
 use crate::server::ClientRefusal;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::outgoing::{InFlight, Received};
-use crate::server::session::context::{Context, Handled, Lookahead, Response, Wait};
+use crate::server::session::context::{Context, Handled, Lookahead, Reason, Response, Wait};
 
 /// The maximum number of pipelined PUBLISH messages of one client that are sent to the other nodes
 /// together.
@@ -102,7 +101,7 @@ impl Publisher {
 }
 
 fn park(now_us: u64, until_us: u64) -> Wait {
-    Wait::Park(None, Some(Duration::from_micros(until_us.saturating_sub(now_us))))
+    Reason::Receivers.wait_us(until_us.saturating_sub(now_us))
 }
 
 fn check(cx: Context, call: Admitted) -> Result<(), Reply> {

@@ -2,7 +2,6 @@
 //! arguments, it waits for the RDB file.
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -10,9 +9,8 @@ use resp::Reply;
 use super::{Parked, Parking};
 use crate::command::parse::is;
 use crate::server::ClientRefusal;
-use crate::server::blocking::waiters::Awaited;
 use crate::server::dumps::Dumps;
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{Context, Reason, Wait};
 use crate::status::NodeInfo;
 
 /// SAVE requests a snapshot again if none has been in progress for this long. The earlier request
@@ -54,8 +52,7 @@ pub fn run(cx: Context, parking: &mut Parking) -> Result<Reply, Wait> {
     let step = saving.check(&info, now_us);
     let retry_in_us = (saving.quiet_since_us + SAVE_ASKS_EVERY_US).saturating_sub(now_us);
     parking.parked = Some(Parked::Save(saving));
-    let wait =
-        Wait::Park(Some(Awaited::SnapshotFinished), Some(Duration::from_micros(retry_in_us)));
+    let wait = Reason::Snapshot.wait_us(retry_in_us);
     match step {
         SaveStep::Wait => Err(wait),
         SaveStep::Ask => match cx.backend.write_snapshot() {
@@ -88,7 +85,7 @@ fn await_dump(dumps: &Dumps, parking: &mut Parking) -> Result<Result<(), String>
         _ => dumps.request(),
     };
     parking.parked = Some(Parked::Dump(request));
-    dumps.outcome(request).ok_or(Wait::Park(Some(Awaited::SnapshotFinished), None))
+    dumps.outcome(request).ok_or(Reason::Snapshot.wait())
 }
 
 /// The progress of a SAVE, or of an export that waits for its snapshot.

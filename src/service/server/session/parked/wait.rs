@@ -19,9 +19,8 @@ use crate::command::parse::{integer, integer_argument};
 use crate::command::spec::Kind;
 use crate::node::SubmissionReplies;
 use crate::server::Backend;
-use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::state::Unblock;
-use crate::server::session::context::{Context, Wait};
+use crate::server::session::context::{Context, Reason, Wait};
 use crate::server::statistics::experience::TOO_FEW_COPIES;
 
 /// What a WAIT or WAITAOF is waiting for.
@@ -199,7 +198,7 @@ fn poll(
         None => {
             parking.parked = Some(Parked::Wait(target));
             let longest = target.until_ms.map(|until_ms| Duration::from_millis(until_ms - now_ms));
-            Err(Wait::Park(Some(Awaited::Synced), longest))
+            Err(Wait::Park(Reason::Copies, longest))
         }
     }
 }

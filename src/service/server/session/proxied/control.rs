@@ -1,7 +1,5 @@
 //! Handles the messages with which a proxy finds the master, describes a client, and reuses a connection.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use resp::Reply;
 
@@ -10,22 +8,17 @@ use crate::command::users::DeniedIn;
 use crate::proxy::control::{Control, Origin};
 use crate::proxy::protocol::Message;
 use crate::server::ClientRefusal;
-use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::forwarded::may_vouch;
 use crate::server::clients::login::authenticate;
 use crate::server::clients::promotion::PROBE_NAME;
 use crate::server::discovery;
-use crate::server::session::context::{Context, Response, Wait, log_failure};
+use crate::server::session::context::{Context, Reason, Response, Wait, log_failure};
 use crate::server::session::respond::Responder;
 use crate::server::statistics::acl_log::Denied;
 use crate::status::hello::host_and_port;
 
 /// The longest time for which a probe is held back. A client has little more to log in.
 const WAIT_MS_MAX: u32 = 5_000;
-/// How often a probe checks whether a node without a master serves. No event reports the confirmation of a
-/// node's data, for example.
-const LEADERLESS_POLL_INTERVAL: Duration = Duration::from_millis(20);
-
 /// Handles a message on a connection that has no client yet.
 pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Result<Next, Wait> {
     let (reply, next) = match control {
@@ -37,8 +30,8 @@ pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Resul
                     .sleep(cx.now_us(), u64::from(longest_ms.min(WAIT_MS_MAX)) * 1000)
             {
                 let follows = matches!(refusal, ClientRefusal::Moved { .. });
-                let longest = if follows { left } else { left.min(LEADERLESS_POLL_INTERVAL) };
-                return Err(Wait::Park(Some(Awaited::MasterChanged), Some(longest)));
+                let reason = if follows { Reason::MasterChange } else { Reason::Master };
+                return Err(Wait::Park(reason, Some(left)));
             }
             (probe(cx), Next::Continue)
         }

@@ -1,7 +1,5 @@
 //! Handles the requests that a proxy sends on its own behalf.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use resp::Reply;
 
@@ -13,14 +11,11 @@ use crate::proxy::protocol::{Message, Note, ROUND_REQUESTS_MAX};
 use crate::proxy::resumption::InDoubt;
 use crate::server::clients::Attached;
 use crate::server::session::attachment::{Attachment, Phase};
-use crate::server::session::context::{Context, Response, Wait};
+use crate::server::session::context::{Context, Reason, Response, Wait};
 use crate::server::session::data::scripts::SHORT_TEXT_BYTES_MAX;
 use crate::server::session::dispatch;
 use crate::server::session::respond::Responder;
 use crate::status::hello::TOOL_GREETING;
-
-/// How often a new connection checks whether the one that it replaces has ended.
-const REPLACE_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<Next, Wait> {
     let state = &mut *responder.state;
@@ -110,7 +105,7 @@ fn attach(cx: Context, responder: &mut Responder, token: &[u8; 16]) -> Result<Ne
     let mut attachment = Box::<Attachment>::default();
     match cx.shared.clients.attach(cx.client, 1 << 52 | hash >> 12) {
         Attached::Yes => (),
-        Attached::NotYet => return Err(Wait::Park(None, Some(REPLACE_POLL_INTERVAL))),
+        Attached::NotYet => return Err(Reason::Replacement.wait()),
         Attached::Dismissed => attachment.end_with(Note::Goodbye),
     }
     responder.state.attachment = Some(attachment);

@@ -18,7 +18,7 @@ use resp::{Reply, Request, encode_request};
 
 use self::mirror::Change;
 use super::attachment::Phase;
-use super::context::{Context, Response, Wait};
+use super::context::{Context, Reason, Response, Wait};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
@@ -34,9 +34,6 @@ use crate::server::clients::tally::Harm;
 
 /// How long a command is blocked before its round is first confirmed.
 const FIRST_CONFIRMATION_US: u64 = 250_000;
-/// How often a session checks whether other nodes have its CONFIG SET.
-const SETTINGS_POLL_INTERVAL: Duration = Duration::from_millis(1);
-
 /// What the session does with its first queued request.
 pub enum Next {
     /// The request is a command, and is dispatched.
@@ -133,10 +130,10 @@ pub fn before_request(
     Ok(Next::Dispatch(Some(Before { spec, change, blocks })))
 }
 
-/// Returns how long to sleep if the client's CONFIG SET has not reached a majority. Its reply is held
+/// Makes the session wait until the client's CONFIG SET has reached a majority. Its reply is held
 /// meanwhile, so that the proxy repeats the request if this master fails.
 #[inline]
-pub fn await_settings(cx: Context, state: &mut SessionState) -> Option<Duration> {
+pub fn await_settings(cx: Context, state: &mut SessionState) -> Option<Wait> {
     let attachment = state.attachment.as_mut()?;
     let version = cx.client.pending_settings().filter(|_| state.pipeline.is_empty())?;
     if cx.shared.parameters.is_acknowledged(version) {
@@ -146,7 +143,7 @@ pub fn await_settings(cx: Context, state: &mut SessionState) -> Option<Duration>
     if cx.check_master().is_err() || cx.client.connection().is_some_and(|it| it.must_finish()) {
         attachment.refuse(ClientRefusal::Uncertain);
     }
-    Some(SETTINGS_POLL_INTERVAL)
+    Some(Reason::Settings.wait())
 }
 
 /// Removes the first queued request without running it.
