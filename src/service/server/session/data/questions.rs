@@ -127,7 +127,7 @@ pub fn view<T>(
     asker: Asker,
     read: &mut ReadAt<T>,
 ) -> Result<T, NoResult> {
-    reader.has_scripts = asker == Asker::Script;
+    reader.attempt.has_scripts = asker == Asker::Script;
     if asker == Asker::None {
         return reader.view(cx, read);
     }

@@ -147,26 +147,32 @@ struct Retry {
     refusal: Option<ClientRefusal>,
 }
 
+/// What a request keeps between its repeats. It ends with the request.
+#[derive(Default)]
+pub(super) struct Attempt {
+    retry: Option<Retry>,
+    /// Whether the read has dropped a large reply, for which the node had no room.
+    needs_room: bool,
+    /// Whether the read has made way for the client's pending invalidations.
+    has_sent_pushes: bool,
+    /// Whether the read runs scripts.
+    pub has_scripts: bool,
+    /// The rows that were loaded from disk for the read.
+    loads: Loads,
+    /// See [`Reader::seed`].
+    seed: Option<u64>,
+}
+
 /// The state of a session's reads.
 pub struct Reader {
-    retry: Option<Retry>,
-    /// Whether the current read has dropped a large reply, for which the node had no room.
-    needs_room: bool,
+    pub(super) attempt: Attempt,
     /// The memory that the current read has reserved for its reply, or waits for.
     reply_bytes: usize,
     /// The strings of the latest reply that are in files, until the connection takes them.
     pub spooled: Spooled,
-    /// Whether the current read has made way for the client's pending invalidations.
-    has_sent_pushes: bool,
-    /// Whether the current read runs scripts.
-    pub(super) has_scripts: bool,
-    /// The rows that were loaded from disk for the current read.
-    loads: Loads,
     pub(super) ahead: ReadAhead,
     pub(super) replica: ReplicaRead,
     random: fastrand::Rng,
-    /// The random seed of the current request, see [`Reader::seed`].
-    seed: Option<u64>,
     /// The commands that the current request's scripts called while running locally, without a log
     /// entry. Recorded only for MONITOR.
     script_calls: trace::Calls,
@@ -177,17 +183,12 @@ pub struct Reader {
 impl Reader {
     pub fn new(seed: u64) -> Reader {
         Reader {
-            retry: None,
-            needs_room: false,
+            attempt: Attempt::default(),
             reply_bytes: 0,
             spooled: Spooled::default(),
-            has_sent_pushes: false,
-            has_scripts: false,
-            loads: Loads::default(),
             ahead: ReadAhead::default(),
             replica: ReplicaRead::default(),
             random: fastrand::Rng::with_seed(seed),
-            seed: None,
             script_calls: Vec::new(),
             lookups: (0, 0),
         }
@@ -201,8 +202,7 @@ impl Reader {
 
     pub fn end_request(&mut self) {
         self.replica.end_request();
-        (self.needs_room, self.has_scripts, self.has_sent_pushes) = (false, false, false);
-        (self.retry, self.seed, self.loads) = (None, None, Loads::default());
+        self.attempt = Attempt::default();
     }
 
     pub fn end_turn(&mut self, counters: &Counters) {
@@ -219,24 +219,24 @@ impl Reader {
 
     /// Returns whether the current read is being retried because it found an expired key.
     pub fn is_retrying(&self) -> bool {
-        self.retry.is_some()
+        self.attempt.retry.is_some()
     }
 
     /// Records that the current read's request to advance the replicated clock was refused.
     pub fn clock_refused(&mut self, refusal: ClientRefusal) {
-        if let Some(retry) = &mut self.retry {
+        if let Some(retry) = &mut self.attempt.retry {
             retry.refusal = Some(refusal);
         }
     }
 
     /// Returns the random seed of the current request, which is the same for all its attempts.
     pub fn seed(&mut self) -> u64 {
-        *self.seed.get_or_insert_with(|| self.random.u64(..))
+        *self.attempt.seed.get_or_insert_with(|| self.random.u64(..))
     }
 
     /// Sets the random seed of the next request, which has been handled before.
     pub fn repeat_request(&mut self, seed: Option<u64>) {
-        (self.retry, self.seed) = (None, seed);
+        (self.attempt.retry, self.attempt.seed) = (None, seed);
     }
 
     pub fn take_script_calls(&mut self) -> trace::Calls {
@@ -254,7 +254,7 @@ impl Reader {
         self.check_room(cx, &Observed::default())?;
         // A master has queued the invalidations of every write that was acknowledged before the request.
         // They must precede the reply, and later ones must follow it.
-        let may_have_pushes = cx.shared.tracking.count() > 0 && !self.has_sent_pushes;
+        let may_have_pushes = cx.shared.tracking.count() > 0 && !self.attempt.has_sent_pushes;
         let was_master = may_have_pushes && cx.check_master().is_ok();
         if was_master {
             self.send_pushes_first(cx)?;
@@ -271,13 +271,13 @@ impl Reader {
         if cx.client.mailbox().count_pending() == 0 {
             return Ok(());
         }
-        self.has_sent_pushes = true;
+        self.attempt.has_sent_pushes = true;
         Err(retry_after_pushes(cx))
     }
 
     /// Returns whether the current read waits for memory.
     pub fn needs_room(&self) -> bool {
-        self.needs_room
+        self.attempt.needs_room
     }
 
     /// Ends the current read's reservation. `output_bytes` is the size of the encoded replies.
@@ -296,12 +296,12 @@ impl Reader {
         if has_reply && observed.reply_bytes > UNCOUNTED_BYTES as u64 {
             self.reply_bytes = observed.reply_bytes as usize;
         }
-        self.needs_room = self.reply_bytes > 0 && !reserve(cx, self.reply_bytes);
+        self.attempt.needs_room = self.reply_bytes > 0 && !reserve(cx, self.reply_bytes);
         // A node that can no longer serve the read must say so at once.
-        if self.needs_room && !cx.backend.offers_replica_reads() {
+        if self.attempt.needs_room && !cx.backend.offers_replica_reads() {
             cx.check_serves_reads().map_err(NoResult::Refused)?;
         }
-        match self.needs_room {
+        match self.attempt.needs_room {
             true => Err(NoResult::Retry(Reason::Memory.wait())),
             false => Ok(()),
         }
@@ -334,10 +334,15 @@ impl Reader {
 
     fn view_on_replica<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         let required = self.replica.index(cx)?;
-        let result =
-            read_on_suitable_view(cx, required.stamp_ms, &mut self.loads, self.has_scripts, read);
+        let result = read_on_suitable_view(
+            cx,
+            required.stamp_ms,
+            &mut self.attempt.loads,
+            self.attempt.has_scripts,
+            read,
+        );
         if !matches!(result, Err(NoResult::Retry(_))) {
-            self.loads = Loads::default();
+            self.attempt.loads = Loads::default();
         }
         let Viewed { value, observed, view_index, is_confirmed } = result?;
         self.check_room(cx, &observed)?;
@@ -361,7 +366,7 @@ impl Reader {
         }
         let had_set_clock = cx.backend.has_set_clock();
         let (mut now_ms, mut attempts) = (cx.backend.stamp_ms(), 0);
-        let retry = self.retry.take();
+        let retry = self.attempt.retry.take();
         if let Some(retry) = &retry {
             (now_ms, attempts) = (retry.now_ms, retry.attempts);
             match &retry.refusal {
@@ -370,10 +375,16 @@ impl Reader {
                 Some(refusal) => return Err(NoResult::Refused(refusal.clone())),
             }
         }
-        let result = read_on_suitable_view(cx, now_ms, &mut self.loads, self.has_scripts, read);
+        let result = read_on_suitable_view(
+            cx,
+            now_ms,
+            &mut self.attempt.loads,
+            self.attempt.has_scripts,
+            read,
+        );
         match result {
-            Err(NoResult::Retry(_)) => self.retry = retry,
-            _ => self.loads = Loads::default(),
+            Err(NoResult::Retry(_)) => self.attempt.retry = retry,
+            _ => self.attempt.loads = Loads::default(),
         }
         let Viewed { value, observed, view_index, is_confirmed } = result?;
         self.check_room(cx, &observed)?;
@@ -387,7 +398,8 @@ impl Reader {
         let serves = match may_be_stale {
             true => cx.backend.follows(),
             false => confirm(cx, view_index, is_confirmed).map_err(|wait| {
-                self.retry = (attempts > 0).then_some(Retry { now_ms, attempts, refusal: None });
+                self.attempt.retry =
+                    (attempts > 0).then_some(Retry { now_ms, attempts, refusal: None });
                 NoResult::Retry(wait)
             })?,
         };
@@ -404,7 +416,7 @@ impl Reader {
             Err(refusal) if only_stops_writes(&refusal) => return Ok(value),
             Err(refusal) => return Err(NoResult::Refused(refusal)),
         }
-        self.retry = Some(Retry { now_ms, attempts: attempts + 1, refusal: None });
+        self.attempt.retry = Some(Retry { now_ms, attempts: attempts + 1, refusal: None });
         Err(NoResult::Retry(Wait::ReplicatedClock))
     }
 }
