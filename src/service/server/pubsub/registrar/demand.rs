@@ -2,11 +2,12 @@
 //!
 //! The master collects the needed scopes, and opens those that the table lacks. At each review it
 //! replaces the table's scopes by the collected ones, so a wide scope shrinks to the part in use.
-//! A scope therefore stays for at least one interval after a request has found it counting.
+//! A scope therefore stays for at least one interval after a request has found it counting. Opening a
+//! scope logs each of its subscriptions, so the interval grows with the rows of the table.
 
 use std::collections::BTreeMap;
 
-use super::{BrokerTimes, Local, Registrar};
+use super::{Local, Registrar};
 use crate::command::scopes::ScopeSet;
 use crate::keyspace::V7;
 use crate::keyspace::subscribers::{Group, Scope, ScopeState, Update};
@@ -19,6 +20,8 @@ const REPEAT_US: u64 = 500_000;
 const MESSAGE_GAP_US: u64 = 100_000;
 /// A replica repeats its revision this often, in case the message was lost or the master is new.
 const CONFIRM_EVERY_US: u64 = 500_000;
+/// So many rows of the table make the time between two reviews one interval longer.
+const ROWS_PER_INTERVAL: u64 = 1000;
 /// The master remembers the times of so many revisions.
 const REVISIONS_MAX: usize = 1024;
 
@@ -28,7 +31,7 @@ pub(super) struct Demand {
     needed: ScopeSet,
     /// The scopes that this master has proposed for the next revision.
     proposed: Option<Vec<Scope>>,
-    review_at_us: u64,
+    reviewed_us: u64,
     /// When the next update or message may be sent.
     send_at_us: u64,
     /// When a replica next tells the master which revision it has reported.
@@ -40,8 +43,8 @@ pub(super) struct Demand {
 }
 
 impl Demand {
-    pub fn new(now_us: u64, times: BrokerTimes) -> Demand {
-        Demand { review_at_us: now_us + times.review_us, ..Demand::default() }
+    pub fn new(now_us: u64) -> Demand {
+        Demand { reviewed_us: now_us, ..Demand::default() }
     }
 
     /// Records a change of the scopes.
@@ -155,6 +158,13 @@ impl Registrar {
         self.has_reported().then_some(start)
     }
 
+    fn review_at_us(&self) -> u64 {
+        let groups = self.summary.iter().flat_map(|summary| &summary.groups);
+        let rows: u64 = groups.map(|(_, state)| state.rows).sum();
+        let interval_us = self.times.review_us.saturating_mul(1 + rows / ROWS_PER_INTERVAL);
+        self.demand.reviewed_us.saturating_add(interval_us)
+    }
+
     /// Returns the scopes that the table should have, if it has others.
     fn next_scopes(&mut self, status: &Status) -> Option<Vec<Scope>> {
         let present = || self.scopes().iter().map(|state| &state.scope);
@@ -165,11 +175,11 @@ impl Registrar {
             Some(Refusal::Misconf(_)) => Vec::new(),
             Some(_) => return None,
             None if !missing.is_empty() => present().chain(missing).cloned().collect(),
-            None if self.now_us < self.demand.review_at_us || self.opening().next().is_some() => {
+            None if self.now_us < self.review_at_us() || self.opening().next().is_some() => {
                 return None;
             }
             None => {
-                self.demand.review_at_us = self.now_us + self.times.review_us;
+                self.demand.reviewed_us = self.now_us;
                 self.demand.needed.take()
             }
         };

@@ -48,7 +48,8 @@ const ENDED_SCOPES_MAX: usize = 1024;
 pub struct BrokerTimes {
     /// The cluster's lease. A shorter pause of a node closes no subscriber.
     pub lease_us: u64,
-    /// How often the master ends the scopes that no request has needed since the last time.
+    /// How often the master ends the scopes that no request has needed since the last time, if they
+    /// have few subscriptions.
     pub review_us: u64,
     /// How long a new scope waits for a node or a proxy from which no subscriber is expected.
     pub settle_us: u64,
@@ -321,7 +322,7 @@ impl Registrar {
         let (status, now_us) = (local.links.node.get()?.status()?, self.now_us);
         let own = (status.role == Role::Master).then_some(status.ballot);
         if own != self.leadership.as_ref().map(|it| it.ballot) {
-            self.demand = Demand::new(now_us, self.times);
+            self.demand = Demand::new(now_us);
             // The last master has been silent for a lease, or has handed over and reports at once.
             let former = self.last_master.map(|NodeId(node)| node);
             self.leadership = own.map(|ballot| Leadership {
