@@ -5,6 +5,7 @@ mod counts;
 mod documents;
 mod failover;
 mod more_databases;
+mod order;
 mod own;
 mod scopes;
 mod scripts;

@@ -15,8 +15,16 @@ impl Relay {
         self.output_bytes_max
     }
 
+    /// A subscriber may send requests long before it reads its messages, so those must not hold the
+    /// requests back. Their replies follow the messages, which the relay must therefore take too.
     pub(in crate::proxy) fn is_output_full(&self) -> bool {
-        self.to_client.len() >= self.output_bytes_max
+        let may_grow = || {
+            self.output_bytes_max == OUTPUT_BYTES_MAX
+                && self.to_client.len() < self.context.whole_output_bytes_max
+                && self.is_subscriber()
+                && !self.requests.is_exhausted()
+        };
+        self.to_client.len() >= self.output_bytes_max && !may_grow()
     }
 
     pub(in crate::proxy) fn is_blocked(&self) -> bool {

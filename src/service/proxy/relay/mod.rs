@@ -40,7 +40,7 @@ use super::symptoms::{Trouble, Troubles};
 use crate::command::scripting::Name;
 use crate::keyspace::Round;
 
-/// A relay adds nothing to output that has reached this size.
+/// A relay adds nothing to output that has reached this size, unless a subscriber has requests.
 pub const OUTPUT_BYTES_MAX: usize = 256 << 10;
 /// The most output of a frame that a relay collects.
 const WHOLE_OUTPUT_BYTES_MAX: usize = 32 << 20;

@@ -119,6 +119,19 @@ pub trait ConnectionHandler: Send + 'static {
         OutputLimit::default()
     }
 
+    /// Returns how many bytes of unread messages must not keep the client's requests from running.
+    #[doc(hidden)]
+    fn unread_message_bytes_max(&self) -> usize {
+        0
+    }
+
+    /// Returns whether the handler waits for a change of subscriptions. It must then see each further
+    /// request as that arrives.
+    #[doc(hidden)]
+    fn is_subscribing(&self) -> bool {
+        false
+    }
+
     /// Called after bytes were read from the client.
     fn on_read(&self, _bytes: usize) {}
 

@@ -435,6 +435,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 outcome = &mut ticket => return Ok(outcome),
                 transferred = self.transfer(urgency) => {
                     transferred.inspect_err(|_| self.state.registration.client().note_unanswered())?;
+                    self.state.show_further_subscriptions();
                 }
                 () = until(half_closed_end) => return Err(End::Immediate),
             }
@@ -583,6 +584,17 @@ impl<H: ConnectionHandler> State<H> {
         self.handler.handle(&mut self.input.requests, &mut self.out)
     }
 
+    /// Wakes a handler that waits for its subscriptions, if further requests have arrived.
+    fn show_further_subscriptions(&mut self) {
+        let before = self.input.requests.len();
+        if self.handler.is_subscribing() {
+            self.input.decode();
+        }
+        if self.input.requests.len() > before {
+            self.registration.client().notify();
+        }
+    }
+
     /// Returns whether a proxy has ended its client, and nothing of that client is left in the buffers.
     fn is_released(&self) -> bool {
         self.handler.is_released()
@@ -705,9 +717,13 @@ impl<H: ConnectionHandler> State<H> {
         if self.memory().is_short() {
             return 0;
         }
-        let limit = self.handler.output_limit();
+        let (limit, input_bytes) = (self.handler.output_limit(), self.input.undecoded_bytes());
+        // While no request waits, a subscriber's messages stay in its mailbox, which shares them.
+        let has_requests =
+            input_bytes > 0 || !self.input.requests.is_empty() || self.handler.is_subscribing();
         match limit.hard_bytes.max(limit.soft_bytes) {
-            0 => self.input.undecoded_bytes(),
+            0 if has_requests => input_bytes.max(self.handler.unread_message_bytes_max()),
+            0 => 0,
             bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
         }
     }

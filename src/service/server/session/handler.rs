@@ -20,6 +20,7 @@ use crate::server::backend::refusal::ClientRefusal;
 use crate::server::clients::registry::Client;
 use crate::server::connection::{self, ConnectionHandler, SpooledOutput};
 use crate::server::node_backend::NodeBackend;
+use crate::server::session::wait::Reason;
 use crate::server::session::{Session, Step};
 use crate::server::shared::Shared;
 use crate::server::statistics::experience::Wait;
@@ -255,6 +256,18 @@ impl ConnectionHandler for SessionHandler {
             true => OutputLimit::default(),
             false => self.shared.parameters.output_limits.get().normal,
         }
+    }
+
+    fn unread_message_bytes_max(&self) -> usize {
+        match self.shared.parameters.output_limits.get().pubsub.hard_bytes {
+            _ if !self.session.client.is_subscribed() => 0,
+            0 => usize::MAX,
+            bytes => usize::try_from(bytes).unwrap_or(usize::MAX),
+        }
+    }
+
+    fn is_subscribing(&self) -> bool {
+        self.session.state.waits_for == Some(Reason::Subscription)
     }
 
     fn on_read(&self, bytes: usize) {
