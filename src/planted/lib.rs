@@ -438,6 +438,16 @@ pub enum Bug {
     FastClockOutvotesSlowOne,
     /// A node that starts while the time is in doubt takes that time for certain.
     DoubtNotPassedOn,
+    /// A write whose rows are being loaded is passed by a later write to the same key.
+    ColdWriteOvertaken,
+    /// A write is answered without the log, although an earlier one to its key is not applied yet.
+    DryRunOvertakesWrite,
+    /// A message passes an earlier SUBSCRIBE that waits for the log.
+    SubscriptionOvertaken,
+    /// A message is published between the reads of a transaction and its SUBSCRIBE.
+    TransactionMissesMessage,
+    /// A proxy sends writes while another client's earlier SUBSCRIBE waits for a connection.
+    SubscriptionOvertakenInProxy,
 }
 
 /// Whether this build can plant faults. A debug build can if it is made in the repository, whose

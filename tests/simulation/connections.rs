@@ -13,7 +13,6 @@ use std::time::Duration;
 use arakoon::config::Config;
 use arakoon::directory::ServerOptions;
 use arakoon::node::{Handle, Inbox, Outcome, ReadWaiter};
-use arakoon::server::blocking::phases::Permit;
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::node_backend::{NodeBackend, NodeServices};
 use arakoon::server::registry::{ClientRegistry, Registration};
@@ -32,8 +31,8 @@ use crate::blocked_clients::is_for_idle_client;
 use crate::checker::Role;
 use crate::features::Feature;
 use crate::machine::client_address;
-use crate::outcomes::Ticket;
 use crate::plan::Plan;
+use crate::submissions::Submissions;
 use crate::world::{Event, World};
 
 /// The client side and the network state of one connection.
@@ -108,9 +107,8 @@ pub struct Sessions {
     /// The writes, such as the pop of a BLPOP, that must be proposed to the log on behalf of
     /// blocked clients.
     waiter_submissions: Arc<Mutex<Vec<(arakoon::server::ClientSubmission, Respond)>>>,
-    /// Writes that no longer have to wait for conflicting commands and can be submitted, each with
-    /// its connection number.
-    admitted: Arc<Mutex<Vec<(usize, arakoon::server::ClientSubmission, Permit)>>>,
+    /// The writes on their way from the sessions to the log.
+    pub submissions: Submissions,
     /// The open connections, by connection number.
     pub ends: std::collections::BTreeMap<usize, Box<ServerEnd>>,
     /// The connections whose sessions may be parked. Every step looks at those.
@@ -154,7 +152,7 @@ impl Sessions {
         shared.blocked.propose_with(Arc::new(move |submission, respond| {
             proposals.lock().push((submission, respond));
         }));
-        let (ends, parked, admitted) = Default::default();
+        let (ends, parked, submissions) = Default::default();
         let registry = Arc::new(ClientRegistry::new(usize::MAX));
         Sessions {
             shared,
@@ -165,7 +163,7 @@ impl Sessions {
             clock_us,
             fatal,
             waiter_submissions,
-            admitted,
+            submissions,
             ends,
             parked,
         }
@@ -366,7 +364,8 @@ impl World {
         let network = self.plan.network;
         let late_us =
             if self.chance(network.late) { self.rng.u64(..=network.late_us_max) } else { 0 };
-        20 + self.delay_us(1_000) + late_us
+        let usual_us_max = if self.plan.has(Feature::Order) { network.delay_us_max } else { 1_000 };
+        20 + self.delay_us(usual_us_max) + late_us
     }
 
     fn arrival_at_server(&mut self, connection: usize) -> u64 {
@@ -537,8 +536,9 @@ impl World {
             step = end.session.handle(&mut end.requests, &mut out, &turn);
         }
         let (closing, more, access) = (end.closing, !end.requests.is_empty(), end.session.access());
-        let (shared, admitted) = (sessions.shared.clone(), Arc::downgrade(&sessions.admitted));
+        let claim = matches!(step, Step::Submit(_)).then(|| end.session.take_claim());
         self.forward_inputs(node);
+        self.propose_for_blocked_clients(node);
         self.send_to_client(connection, out.freeze());
         match step {
             Step::Idle if closing => self.close_by_server(node, connection),
@@ -547,18 +547,13 @@ impl World {
             Step::Park(longest) => self.park(node, connection, longest),
             Step::Long => unreachable!("a long read was already run above"),
             Step::Close => self.close_by_server(node, connection),
-            Step::Submit(submission) => match access {
-                None => self.submit(node, connection, submission, None),
-                Some(access) => {
-                    shared.blocked.phases.enter(access, move |permit| {
-                        if let Some(admitted) = admitted.upgrade() {
-                            admitted.lock().push((connection, submission, permit));
-                        }
-                    });
-                    self.submit_admitted(node);
-                }
-            },
+            Step::Submit(submission) => {
+                let claim = claim.expect("a submission has a claim");
+                self.pass_on(node, connection, (submission, claim, access));
+            }
         }
+        // The session may have let the requests of others pass.
+        self.wake_parked(node);
         if let Some(why) = self.process(node).and_then(|process| process.sessions.failure()) {
             self.fail(node, why);
             self.end_if_failed(node);
@@ -614,16 +609,6 @@ impl World {
         self.submit_admitted(node);
     }
 
-    /// Submits the writes that were held back so as not to overtake blocked clients, and that
-    /// `server::blocking::phases` has now released.
-    fn submit_admitted(&mut self, node: usize) {
-        let Some(process) = self.process(node) else { return };
-        let admitted = std::mem::take(&mut *process.sessions.admitted.lock());
-        for (connection, submission, permit) in admitted {
-            self.submit(node, connection, submission, Some(permit));
-        }
-    }
-
     /// Suspends a session until it is woken or `longest` has passed.
     fn park(&mut self, node: usize, connection: usize, longest: Option<Duration>) {
         let generation = self.machines[node].generation;
@@ -657,6 +642,7 @@ impl World {
         if self.plan.has(Feature::Proxy) {
             self.end_replaced_connections(node);
         }
+        self.submit_admitted(node);
         let Some(process) = self.process(node) else { return };
         let Sessions { ends, parked, .. } = &mut process.sessions;
         let mut woken = Vec::new();
@@ -696,23 +682,6 @@ impl World {
                 ends.iter().filter(|it| is_woken(it.1)).map(|it| *it.0).collect();
             woken.into_iter().for_each(|connection| self.schedule_turn(node, connection));
         }
-    }
-
-    fn submit(
-        &mut self,
-        node: usize,
-        connection: usize,
-        submission: arakoon::server::ClientSubmission,
-        permit: Option<Permit>,
-    ) {
-        let read_at_us = self.machines[node].clock.now_us(self.now_us);
-        let ticket = Ticket { connection, read_at_us, submitted_at_us: self.now_us };
-        let respond = self.outcomes.respond(ticket);
-        let respond = Box::new(move |outcome| {
-            respond(outcome);
-            drop(permit);
-        });
-        self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
     }
 
     /// Delivers the result of a submitted write to its session.

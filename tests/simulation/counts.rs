@@ -81,7 +81,7 @@ fn ends_scopes(plan: &Plan) -> bool {
 /// Returns the times of a run's brokers. This scenario must open scopes between its failovers.
 pub fn broker_times(plan: &Plan) -> BrokerTimes {
     let mut times = BrokerTimes::for_lease(Duration::from_micros(plan.lease_us));
-    if plan.features.contains(&Feature::Counts) {
+    if plan.has(Feature::Counts) || plan.has(Feature::Order) {
         (times.settle_us, times.return_us) = (100_000, 100_000);
     }
     if ends_scopes(plan) {

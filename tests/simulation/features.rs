@@ -48,10 +48,12 @@ pub enum Feature {
     Outage,
     /// Kept libraries, the schedule of CLAIM, and large deletions of texts with their debts.
     DeferredWork,
+    /// Races between requests that name the same key or channel.
+    Order,
 }
 
 impl Feature {
-    pub const ALL: [Feature; 27] = [
+    pub const ALL: [Feature; 28] = [
         Feature::Proxy,
         Feature::Upgrade,
         Feature::Members,
@@ -79,6 +81,7 @@ impl Feature {
         Feature::Repair,
         Feature::Outage,
         Feature::DeferredWork,
+        Feature::Order,
     ];
 
     /// The features whose clients write data of their own, and check it.
@@ -117,6 +120,8 @@ impl Feature {
             Feature::Subscribers => other != Feature::Proxy,
             // It connects the brokers itself, and expects one cluster of the newest version.
             Feature::Counts => other != Feature::Proxy,
+            // It connects the brokers itself, and expects one master.
+            Feature::Order => other != Feature::Proxy,
             // The simulated connections between versions, and the simulated backup, know only the first
             // members.
             Feature::Upgrade | Feature::Backup => other == Feature::Members,
@@ -167,6 +172,7 @@ impl Feature {
             Feature::Dispute => Box::new(Script(World::run_dispute)),
             Feature::Repair => Box::new(Script(World::run_repairs)),
             Feature::Outage => Box::new(Script(World::run_outages)),
+            Feature::Order => Box::new(Script(World::run_races)),
         }
     }
 }

@@ -39,7 +39,7 @@ pub fn plan(seed: u64) -> Plan {
             features.push(feature);
         }
     }
-    plan_with(seed, &features)
+    Plan { cold_writes: [0.0, 0.2][rng.usize(..2)], ..plan_with(seed, &features) }
 }
 
 /// Returns the parameters of a run in which these features share the cluster.
@@ -99,7 +99,7 @@ fn features_work_together() {
 
 #[test]
 fn exactly_the_allowed_pairs_of_features_occur() {
-    let scenarios: [fn(u64) -> Plan; 17] = [
+    let scenarios: [fn(u64) -> Plan; 18] = [
         Plan::new,
         plan,
         crate::operated::plan,
@@ -117,6 +117,7 @@ fn exactly_the_allowed_pairs_of_features_occur() {
         crate::outages::plan,
         crate::deferred_work::plan,
         crate::repair::plan,
+        crate::order::plan,
     ];
     let mut pairs = BTreeSet::new();
     for Plan { features, .. } in scenarios.into_iter().flat_map(|plan| (0..200).map(plan)) {

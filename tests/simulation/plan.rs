@@ -171,6 +171,8 @@ pub struct Plan {
     pub early_views: f64,
     /// The longest delay between a client connection becoming ready and the server processing it.
     pub turn_us_max: u64,
+    /// The share of the submissions that wait for their rows to be loaded.
+    pub cold_writes: f64,
     /// Whether log writes stay queued until the sync in progress ends, as in the real log thread.
     /// Killing the process loses the queued writes.
     pub saves_wait: bool,
@@ -251,6 +253,7 @@ impl Plan {
             promise_interrupts: [0.0, 0.0, 0.1][rng.usize(..3)],
             early_views: 0.1,
             turn_us_max: 2_000,
+            cold_writes: 0.0,
             saves_wait: seed % 2 == 1,
             ingests: true,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },

@@ -159,6 +159,11 @@ pub const BUGS: &[Bug] = &[
     Bug::DoubtNotPassedOn,
     Bug::SnapshotNotChecked,
     Bug::DamagedLogDroppedEarly,
+    Bug::ColdWriteOvertaken,
+    Bug::DryRunOvertakesWrite,
+    Bug::SubscriptionOvertaken,
+    Bug::TransactionMissesMessage,
+    Bug::SubscriptionOvertakenInProxy,
 ];
 
 /// Returns the bug that has this name in `planted_seeds.txt` and `ARAKOON_BUG`.
@@ -479,6 +484,11 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::FastClockOutvotesSlowOne
         | Bug::DoubtNotPassedOn => crate::outages::plan(seed),
         Bug::SnapshotNotChecked | Bug::DamagedLogDroppedEarly => crate::repair::plan(seed),
+        Bug::ColdWriteOvertaken
+        | Bug::DryRunOvertakesWrite
+        | Bug::SubscriptionOvertaken
+        | Bug::TransactionMissesMessage
+        | Bug::SubscriptionOvertakenInProxy => crate::order::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);
             (plan.member_count, plan.zones, plan.lease_us) = (5, Vec::new(), 100_000);

@@ -123,6 +123,12 @@ pub enum Event {
         connection: usize,
         earlier: Option<Box<EarlierView>>,
     },
+    /// The rows of a connection's submission have been loaded.
+    Loaded {
+        node: usize,
+        generation: u64,
+        connection: usize,
+    },
     /// The timeout of a suspended session expires.
     ParkEnds {
         node: usize,
@@ -414,6 +420,7 @@ impl World {
             | Event::LogRead { node, generation, .. }
             | Event::Flush { node, generation }
             | Event::ParkEnds { node, generation }
+            | Event::Loaded { node, generation, .. }
             | Event::Serve { node, generation, .. } => Some((*node, Some(*generation))),
             _ => None,
         }
@@ -532,6 +539,7 @@ impl World {
             }
             Event::ClosedToServer { node, connection } => self.closed_at_server(node, connection),
             Event::Serve { node, connection, earlier, .. } => self.serve(node, connection, earlier),
+            Event::Loaded { node, connection, .. } => self.loaded(node, connection),
             Event::ParkEnds { node, .. } => self.wake_parked(node),
             Event::ToClient { connection, bytes } => self.receive_at_client(connection, &bytes),
             Event::ClosedToClient { connection } => self.closed_at_client(connection),

@@ -51,6 +51,8 @@ pub use backend::handover::{FailoverRefused, FailoverRequest, Target};
 pub use backend::refusal::ClientRefusal;
 pub use backend::{Backend, ClientSubmission, NodeSettings, Synced};
 pub use clients::{limits, registry};
+#[doc(hidden)]
+pub use session::Claim;
 pub use session::{Session, Step};
 pub use shared::Shared;
 pub use startup::Server;

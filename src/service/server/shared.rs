@@ -31,6 +31,7 @@ use crate::keyspace::ClusterRecord;
 use crate::node::Eviction;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::proxy;
+use crate::server::blocking::order::Order;
 use crate::server::threads::relay::Relay;
 use crate::status::description::Description;
 use crate::status::exposure::UnauthenticatedPorts;
@@ -64,6 +65,9 @@ pub struct Shared {
     pub(super) user_warnings: Mutex<UserWarnings>,
     pub(super) audit: Audit,
     pub(super) tracking: Tracking,
+    /// The order of the requests that wait.
+    #[doc(hidden)]
+    pub order: Arc<Order>,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
     pub(super) exports: Exports,
@@ -107,6 +111,7 @@ impl Shared {
             user_warnings: Mutex::default(),
             audit: Audit::default(),
             tracking: Tracking::default(),
+            order: Arc::default(),
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
             exports: Exports::default(),

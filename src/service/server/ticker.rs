@@ -27,6 +27,7 @@ pub async fn run(shared: Arc<Shared>, on_tick: impl Fn() + Send + 'static) {
         let now_us = shared.clock.now_us();
         shared.pubsub.sequence().tick(now_us);
         shared.audit.tick(now_us);
+        shared.order.expire(now_us);
         if now_us >= last_shrink_us + SHRINK_INTERVAL_US
             && let Some(registry) = shared.clients.registry()
         {

@@ -241,7 +241,7 @@ impl World {
         let end = self.proxy.ends.get_mut(&front).expect("the client has a relay");
         let Some((upstream, generation)) = end.upstream else { return };
         let is_dead = self.machines[self.connections[upstream].node].generation != generation;
-        if (is_dead || !self.healed)
+        if (is_dead || !self.healed && !self.plan.has(Feature::Order))
             && self.rng.u8(..100) == 0
             && self.now_us >= end.stopped_until_us
         {
@@ -251,6 +251,14 @@ impl World {
             }
             self.close_by_client(upstream);
         }
+    }
+
+    /// Breaks the connection of a relay to its node.
+    pub fn break_upstream(&mut self, front: usize) {
+        let end = self.proxy.ends.get_mut(&front).expect("the client has a relay");
+        let Some((upstream, _)) = end.upstream else { return };
+        end.relay.lose_node(self.now_us, "broken");
+        self.close_by_client(upstream);
     }
 
     fn poll_steady_client(&mut self, number: usize) {

@@ -29,7 +29,7 @@ use bytes::{Bytes, BytesMut};
 use resp::Protocol;
 
 use self::kept::Kept;
-use self::precedence::{Claim, Precedence, Rank};
+use self::precedence::{Claim, Precedence, Rank, Unsent, UnsentSubscriptions};
 use self::requests::{Class, Requests};
 use self::scripts::{Holder, Scripts};
 use self::sessions::Sessions;
@@ -39,6 +39,7 @@ use super::resumption::{Place, Position};
 use super::symptoms::{Trouble, Troubles};
 use crate::command::scripting::Name;
 use crate::keyspace::Round;
+use crate::planted::{Bug, plants};
 
 /// A relay adds nothing to output that has reached this size, unless a subscriber has requests.
 pub const OUTPUT_BYTES_MAX: usize = 256 << 10;
@@ -66,6 +67,7 @@ pub struct Context {
     sessions: Sessions,
     scripts: Scripts,
     precedence: Precedence,
+    unsent_subscriptions: Arc<UnsentSubscriptions>,
     /// When a client with precedence last reached a new master.
     moved_at_us: AtomicU64,
     timeout: Duration,
@@ -85,6 +87,7 @@ impl Context {
             sessions,
             scripts,
             precedence,
+            unsent_subscriptions: Arc::default(),
             moved_at_us,
             timeout,
             whole_output_bytes_max: WHOLE_OUTPUT_BYTES_MAX,
@@ -201,6 +204,10 @@ pub struct Relay {
     node_paces_changes: bool,
     /// Makes other clients wait for this one after a change of the master.
     claim: Option<Claim>,
+    /// Makes the writes of other clients wait until this one has sent its subscriptions.
+    unsent: Option<Unsent>,
+    /// Since when the client's writes wait for the subscriptions of others.
+    held_since_us: Option<u64>,
 
     upstream: Upstream,
     /// The master of the latest connection.
@@ -265,6 +272,8 @@ impl Relay {
             subscribing_since: None,
             node_paces_changes: false,
             claim: None,
+            unsent: None,
+            held_since_us: None,
             upstream: Upstream::Down(0),
             master: 0,
             process: None,
@@ -389,6 +398,7 @@ impl Relay {
             }
         }
         self.update_claim(now_us);
+        self.update_unsent(now_us);
         if self.must_reconnect_for_script() {
             self.fail(now_us, "CLUSTERDOWN the proxy cannot send a script".to_owned(), true);
         }
@@ -401,20 +411,23 @@ impl Relay {
         if std::mem::take(&mut self.must_disconnect) {
             return Action::Disconnect;
         }
-        let mut connect_at_us = None;
+        let mut retry_at_us = None;
         match (self.upstream, route.master) {
             (Upstream::Down(since_us), Some(master)) => {
-                connect_at_us = Some(self.connect_at_us(now_us, since_us, route));
-                if connect_at_us <= Some(now_us) {
+                retry_at_us = Some(self.connect_at_us(now_us, since_us, route));
+                if retry_at_us <= Some(now_us) {
                     self.attach(master);
                     return Action::Connect;
                 }
+            }
+            (Upstream::Ready(_), Some(_)) if self.yields_to_subscriptions(now_us) => {
+                retry_at_us = Some(now_us + PRECEDENCE_POLL_US);
             }
             (Upstream::Ready(_), Some(_)) => self.send_requests(now_us, route.since),
             _ => (),
         }
         Action::Wait(
-            [deadline_us, close_at_us, connect_at_us, listens_until_us].into_iter().flatten().min(),
+            [deadline_us, close_at_us, retry_at_us, listens_until_us].into_iter().flatten().min(),
         )
     }
 
@@ -524,7 +537,7 @@ impl Relay {
         let is_idle = self.requests.is_empty() && !self.requests.has_input();
         let is_listener = self.flags.is_some_and(|flags| flags.is_listener);
         match is_new_master {
-            true if is_listener || self.blocked.is_some() => 0,
+            true if is_listener || self.blocked.is_some() || self.unsent.is_some() => 0,
             true if is_idle && self.flags.is_some() => {
                 let spread_us = u64::from(self.token[0]) * IDLE_RECONNECT_US / 256;
                 route.changed_at_us + IDLE_DELAY_US + spread_us
@@ -562,6 +575,39 @@ impl Relay {
                 self.context.moved_at_us.fetch_max(now_us, Ordering::Relaxed);
             }
         }
+    }
+
+    /// Records whether the client's next requests subscribe, and wait for a connection. They count as
+    /// unsent until the node answers, because a write on another connection could pass them on the way.
+    fn update_unsent(&mut self, now_us: u64) {
+        let mut changes = self.requests.unanswered().iter().take_while(|it| it.joins_changes());
+        let is_unsent = (self.unsent.is_some() || !matches!(self.upstream, Upstream::Ready(_)))
+            && changes.any(|request| request.subscribes())
+            && !plants(Bug::SubscriptionOvertakenInProxy);
+        match is_unsent {
+            true if self.unsent.is_none() => {
+                self.unsent = Some(self.context.unsent_subscriptions.add(now_us))
+            }
+            true => (),
+            false => self.unsent = None,
+        }
+    }
+
+    /// Returns whether the client's next round must wait for the earlier subscriptions of others. A
+    /// blocked command that is sent again has arrived before them.
+    fn yields_to_subscriptions(&mut self, now_us: u64) -> bool {
+        let ready_us = self.held_since_us.take().unwrap_or(now_us);
+        let yields = self.sent == 0
+            && self.context.unsent_subscriptions.holds_back(
+                ready_us,
+                now_us,
+                self.context.timeout_us(),
+            )
+            && self.blocked.is_none()
+            && !self.requests.first().is_some_and(|it| it.changes_subscriptions())
+            && self.requests.unanswered().iter().any(|it| it.class == Class::MayWrite);
+        self.held_since_us = yields.then_some(ready_us);
+        yields
     }
 
     /// Drops the connection to the node, if there is one. `is_uncertain` says that requests which it was

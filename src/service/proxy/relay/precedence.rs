@@ -1,10 +1,12 @@
 //! Lets some clients reach a new master before the others.
 //!
 //! Blocked clients must be back in their queues before another client pushes or pops an element. Listeners
-//! should be back before PUBLISH or PUBSUB counts them.
+//! should be back before PUBLISH or PUBSUB counts them. A SUBSCRIBE must reach the master before the writes
+//! that follow it, or it would miss their messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use parking_lot::Mutex;
 
@@ -54,5 +56,44 @@ impl Drop for Claim {
         if let Some(count @ 2..) = counts.remove(&self.key) {
             counts.insert(self.key, count - 1);
         }
+    }
+}
+
+/// Writes wait for at most this long for a subscription that has no connection.
+const SUBSCRIPTION_HEAD_START_US: u64 = 1_000_000;
+
+/// The subscriptions that wait for a connection to the master, by the time since which they do.
+#[derive(Default)]
+pub struct UnsentSubscriptions {
+    since_us: Mutex<BTreeMap<u64, usize>>,
+    /// Their number, which spares writes the lock.
+    count: AtomicUsize,
+}
+
+/// Counts one client's unsent subscriptions until it is dropped.
+pub struct Unsent(Arc<UnsentSubscriptions>, u64);
+
+impl UnsentSubscriptions {
+    pub fn add(self: &Arc<Self>, now_us: u64) -> Unsent {
+        *self.since_us.lock().entry(now_us).or_default() += 1;
+        self.count.fetch_add(1, SeqCst);
+        Unsent(self.clone(), now_us)
+    }
+
+    /// Returns whether a write that could first have been sent at `ready_us` must still wait.
+    pub fn holds_back(&self, ready_us: u64, now_us: u64, timeout_us: u64) -> bool {
+        self.count.load(SeqCst) > 0
+            && now_us < ready_us + SUBSCRIPTION_HEAD_START_US.min(timeout_us / 2)
+            && self.since_us.lock().range(..=ready_us).next().is_some()
+    }
+}
+
+impl Drop for Unsent {
+    fn drop(&mut self) {
+        let mut since_us = self.0.since_us.lock();
+        if let Some(count @ 2..) = since_us.remove(&self.1) {
+            since_us.insert(self.1, count - 1);
+        }
+        self.0.count.fetch_sub(1, SeqCst);
     }
 }

@@ -161,6 +161,7 @@ impl Relay {
         for left in (0..answered).rev() {
             let Some(request) = self.requests.pop() else { break };
             self.keep_scripts(&request, may_have_flushed);
+            self.unsent.take_if(|_| request.subscribes());
             has_unsubscribed |= request.changes_subscriptions() && !request.subscribes();
             if left < queued {
                 self.kept.add_to_transaction(&request);

@@ -60,6 +60,11 @@ impl Queued {
         self.subscribes() || matches!(self.command, Some(Unsubscribe | PUnsubscribe | SUnsubscribe))
     }
 
+    /// Returns whether the request can be in a batch of changes of subscriptions.
+    pub fn joins_changes(&self) -> bool {
+        self.changes_subscriptions() || self.command == Some(Connection::Ping)
+    }
+
     /// Returns true if the request may begin subscriptions, and false if it can only end them.
     fn subscription_change(&self) -> Option<bool> {
         use Connection::{Exec, PUnsubscribe, Reset, SUnsubscribe, Unsubscribe};

@@ -88,10 +88,7 @@ impl Relay {
         }
         let (scripts, holder) = (&self.context.scripts, self.open_holder());
         // The node must get a repeated batch of changes whole, however small the window is.
-        let joins = |request: &&Queued| {
-            request.changes_subscriptions() || request.command == Some(Connection::Ping)
-        };
-        let batch = self.requests.unanswered().iter().take_while(joins);
+        let batch = self.requests.unanswered().iter().take_while(|it| it.joins_changes());
         let window = self.window.max(if self.begins_with_change() { batch.count() } else { 0 });
         let unsent = self.requests.unanswered().iter().take(window).skip(self.sent);
         for request in

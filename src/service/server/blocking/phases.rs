@@ -7,7 +7,8 @@
 //! blocked clients have been served.
 //!
 //! There is one sequence of phases for all keys. A phase admits every waiting write of its kind, so
-//! writes are still batched and none starves. Writes to other keys bypass this module.
+//! writes are still batched and none starves. Writes to other keys bypass this module. A write gets here
+//! only once the earlier ones with its keys are submitted ([`super::order`]).
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -101,7 +102,10 @@ impl Phases {
     /// thread that completes the last conflicting write.
     pub fn enter(self: &Arc<Self>, access: Access, start: impl FnOnce(Permit) + Send + 'static) {
         let mut state = self.0.lock();
-        if !state.held.is_empty() || state.running > 0 && state.access != Some(access) {
+        // A phase that is starting also admits the writes that have waited behind one of its own.
+        let is_admitted = state.is_starting && state.access == Some(access);
+        let must_wait = !state.held.is_empty() || state.running > 0 && state.access != Some(access);
+        if must_wait && !is_admitted {
             return state.held.push_back((access, Box::new(start)));
         }
         state.access = Some(access);

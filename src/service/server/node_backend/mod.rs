@@ -138,21 +138,23 @@ impl NodeBackend {
     /// is unknown.
     ///
     /// `permit` keeps list pushes and pops from overlapping while clients are blocked on keys. It
-    /// is released when the outcome is known.
+    /// is released when the outcome is known, and so is `claim`.
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
         thread: usize,
         to: oneshot::Sender<node::Outcome>,
-        permit: Option<Permit>,
-        was_loaded: bool,
+        (claim, permit): (impl Send + 'static, Option<Permit>),
+        is_delayed: bool,
     ) {
         // Wake the consensus loop immediately if this submission holds a permit, instead of
         // batching the wakeup. Other list pushes or pops are waiting for the permit, and the
         // submission may come from another thread, as one that was loaded ahead does.
-        let is_urgent = permit.is_some() || was_loaded;
+        let is_urgent = permit.is_some() || is_delayed;
         let outcomes = self.services.outcomes.clone();
         let respond = Box::new(move |outcome| {
+            // The client's next request must not find this write unapplied.
+            drop(claim);
             outcomes.send(thread, to, outcome);
             drop(permit);
         });

@@ -231,7 +231,7 @@ impl Sequence {
 }
 
 /// Returns whether a subscription can match the channel of a keyspace notification.
-fn may_match_events(kind: Kind, name: &[u8]) -> bool {
+pub(in crate::server) fn may_match_events(kind: Kind, name: &[u8]) -> bool {
     match kind {
         Kind::Channel => name.starts_with(EVENT_PREFIX),
         Kind::Pattern => literal_prefix(name).iter().zip(EVENT_PREFIX).all(|(byte, it)| byte == it),

@@ -16,12 +16,13 @@ use crate::client_memory::{Buffer, Urgency};
 use crate::command::spec::Flag;
 use crate::config::OutputLimit;
 use crate::node::{self, Outcome};
+use crate::server::backend::ClientSubmission;
 use crate::server::backend::refusal::ClientRefusal;
 use crate::server::clients::registry::Client;
 use crate::server::connection::{self, ConnectionHandler, SpooledOutput};
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::wait::Reason;
-use crate::server::session::{Session, Step};
+use crate::server::session::{Claim, Session, Step};
 use crate::server::shared::Shared;
 use crate::server::statistics::experience::Wait;
 
@@ -91,6 +92,38 @@ impl SessionHandler {
         }
     }
 
+    /// Passes a submission on. It may first wait for its rows, then for earlier requests with its keys,
+    /// and then for its phase, because the writes of other phases would wait for whatever came later.
+    fn submit(&mut self, submission: ClientSubmission) -> oneshot::Receiver<Outcome> {
+        let (to, outcome) = oneshot::channel();
+        let (thread, access) = (self.thread, self.session.access());
+        let (mut claim, cold) = (self.session.take_claim(), self.backend.load_ahead(&submission));
+        let was_loaded = cold.is_some();
+        if was_loaded || access.is_some() {
+            claim.keep_place();
+        }
+        let (backend, phase) = (self.backend.clone(), access.map(|it| (it, self.shared.clone())));
+        let when_first = move |claim: Claim, has_waited: bool| {
+            let is_delayed = was_loaded || has_waited;
+            let submit = move |permit| {
+                claim.submit(|claim| {
+                    backend.submit(submission, thread, to, (claim, permit), is_delayed)
+                });
+            };
+            match phase {
+                None => submit(None),
+                Some((access, shared)) => {
+                    shared.blocked.phases.enter(access, |permit| submit(Some(permit)));
+                }
+            }
+        };
+        match cold {
+            Some(cold) => self.client.set_loading(cold.load(move || claim.when_first(when_first))),
+            None => claim.when_first(when_first),
+        }
+        outcome
+    }
+
     fn wait(&mut self, step: Step) -> connection::Step<Ticket> {
         self.note_wait(&step);
         match step {
@@ -98,27 +131,7 @@ impl SessionHandler {
             Step::Close => connection::Step::Close,
             Step::Long => connection::Step::Long,
             Step::Submit(submission) => {
-                let (to, outcome) = oneshot::channel();
-                let (thread, access) = (self.thread, self.session.access());
-                // A load precedes the phase, because the writes of other phases would wait for it.
-                let cold = self.backend.load_ahead(&submission);
-                let was_loaded = cold.is_some();
-                let submit = move |backend: &Arc<NodeBackend>, shared: &Shared| match access {
-                    None => backend.submit(submission, thread, to, None, was_loaded),
-                    Some(access) => {
-                        let backend = backend.clone();
-                        shared.blocked.phases.enter(access, move |permit| {
-                            backend.submit(submission, thread, to, Some(permit), was_loaded);
-                        });
-                    }
-                };
-                if let Some(cold) = cold {
-                    let (backend, shared) = (self.backend.clone(), self.shared.clone());
-                    self.client.set_loading(cold.load(move || submit(&backend, &shared)));
-                } else {
-                    submit(&self.backend, &self.shared);
-                }
-                connection::Step::Wait(Ticket::Outcome(outcome))
+                connection::Step::Wait(Ticket::Outcome(self.submit(submission)))
             }
             Step::Park(_) if self.client.must_finish() && self.awaits_outcome() => {
                 connection::Step::Wait(Ticket::Pop(self.client.clone()))
@@ -267,7 +280,8 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn is_subscribing(&self) -> bool {
-        self.session.state.waits_for == Some(Reason::Subscription)
+        let state = &self.session.state;
+        state.waits_for == Some(Reason::Subscription) || state.pipeline.arrivals.has_subscriptions()
     }
 
     fn on_read(&self, bytes: usize) {

@@ -13,7 +13,8 @@
 //!    ([`crate::command::admission`]), and calls its handler.
 //! 3. The handler is in `data` (reads and writes), `transaction`, `parked` (commands that wait),
 //!    `export` or `commands` (all others). It gets a `Context` and the parts of `SessionState` that
-//!    it needs, and returns a response or a reason to wait.
+//!    it needs, and returns a response or a reason to `wait`. `order` keeps the later requests of other
+//!    clients behind a request that waits.
 //! 4. `respond` encodes the reply, at once or when the submission before it has completed.
 //!
 //! The client of a proxy takes the same path. `proxied` adds the steps around it, `round` marks its writes,
@@ -38,6 +39,7 @@ mod key_use;
 mod large_reply;
 mod maxmemory;
 mod monitor;
+mod order;
 mod parked;
 mod pipeline;
 mod proxied;
@@ -65,6 +67,8 @@ use resp::{Protocol, Request};
 
 use self::audit::Reporter;
 use self::context::Context;
+#[doc(hidden)]
+pub use self::order::Claim;
 pub(super) use self::parked::save::{SaveStep, Saving};
 use self::respond::Responder;
 use self::rights::Rights;
@@ -180,6 +184,13 @@ impl Session {
         self.state.pipeline.access()
     }
 
+    /// Returns the claim of the submission that [`Session::handle`] has just returned. It keeps the
+    /// submission in order with the requests of other clients.
+    #[doc(hidden)]
+    pub fn take_claim(&mut self) -> Claim {
+        self.state.pipeline.arrivals.take_claim(&self.shared)
+    }
+
     /// Handles requests from the front of the queue and appends their replies to `out`. It returns
     /// when the queue is empty or the caller has to act. A request that must wait stays queued.
     pub fn handle(
@@ -263,6 +274,7 @@ impl Session {
     /// Reports an unfinished change of the members, and runs the deferred commands of an applied
     /// transaction whose reply has not been sent. Call it when the connection ends.
     pub fn close(&mut self, backend: &dyn Backend) {
+        self.state.pipeline.arrivals = Default::default();
         self.responder(&mut BytesMut::new()).complete_held();
         let (shared, client, rights) = (&*self.shared, &*self.client, &self.rights);
         let cx = Context { shared, client, rights, backend, is_long_step: false };

@@ -8,6 +8,7 @@ use resp::Reply;
 use super::context::{Context, Wait};
 use super::data::legacy::PredictedCounts;
 use super::data::questions::{Asking, Inquiry, is_about_subscribers};
+use super::order::Arrivals;
 use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
 use super::round::CurrentRound;
@@ -90,6 +91,7 @@ pub struct Pipeline {
     in_flight: Option<ClientSubmission>,
     /// Whether the batch may hold a call that the audit trail records.
     pub may_be_audited: bool,
+    pub arrivals: Arrivals,
     pub rewind: Rewind,
     pub round: CurrentRound,
     pub counts: PredictedCounts,
@@ -432,6 +434,7 @@ impl Pipeline {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
         (self.inquiry, self.function_load, self.waits) = (None, None, None);
         self.counts.end_submission();
+        self.arrivals.end_batch();
         (submission, std::mem::take(&mut self.pending))
     }
 

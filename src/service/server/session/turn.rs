@@ -13,7 +13,7 @@ use super::proxied::{self, Next};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
-use super::{key_use, monitor, subscribing};
+use super::{key_use, monitor, order, subscribing};
 use crate::client_memory::PIECE_BYTES;
 use crate::command::apply::NotRun;
 use crate::proxy::protocol::Note;
@@ -86,6 +86,7 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
     // The last request may have logged in, or subscribed just as its channel was revoked.
     cx.renew_rights();
     let state = responder.state;
+    order::end_turn(cx, state, requests);
     // A read keeps its reservation while it waits for the node, but not while it waits for keys.
     if requests.is_empty() || state.parking.is_blocked() && !state.reader.needs_room() {
         state.reader.release_room(cx, responder.out.len());
@@ -191,6 +192,7 @@ fn handle_requests(
         }
         let closes = matches!(response, Response::Close(_)) || state.exporting.is_syncing();
         let ends_submission = matches!(response, Response::Batched { is_last: true });
+        state.pipeline.arrivals.end_request(matches!(response, Response::Batched { .. }));
         responder.respond(response);
 
         let state = &mut *responder.state;
@@ -278,6 +280,7 @@ fn is_output_full(cx: Context, bytes: usize) -> bool {
 /// be tried once more first.
 fn begin_wait(cx: Context, responder: &mut Responder, wait: Wait) -> Option<Step> {
     let state = &mut *responder.state;
+    order::before_wait(cx, state, &wait);
     Some(match wait {
         Wait::Submission => submit(cx, state),
         Wait::NewRound => {

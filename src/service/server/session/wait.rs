@@ -38,6 +38,8 @@ pub enum Wait {
 /// What a sleeping session waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
+    /// An earlier request that names the same key or channel.
+    EarlierRequest,
     /// The renewal of the master's read lease.
     ReadLease,
     /// The master's read index, on a replica.
@@ -123,10 +125,29 @@ impl Reason {
             Output => Some(Duration::ZERO),
             Expiry | Users | Version | SlowClient | Replacement | Settings => Some(SOON),
             Counts | Master => Some(OFTEN),
-            ReadLease | Memory | Subscription | DeletionSlot => Some(SELDOM),
+            EarlierRequest | ReadLease | Memory | Subscription | DeletionSlot => Some(SELDOM),
             ReadIndex | ColdRows | Pause | Messages | Receivers | DeletedCount | Elements
             | Copies | Snapshot | Export | Members | Sleep | MasterChange => None,
         }
+    }
+
+    /// Returns whether later requests with the same names must wait too. Otherwise the request has
+    /// taken effect, or its wait could depend on theirs.
+    pub fn keeps_place(self) -> bool {
+        use Reason::*;
+        matches!(
+            self,
+            EarlierRequest
+                | ReadLease
+                | ColdRows
+                | Users
+                | Output
+                | Pause
+                | Version
+                | Counts
+                | Subscription
+                | DeletionSlot
+        )
     }
 
     /// Returns how the diagnosis counts the wait, unless the client has asked for it.

@@ -12,7 +12,9 @@ use crate::command::admission::{Action, Admitted};
 use crate::command::connection::Connection;
 use crate::command::glob::matches_channel;
 use crate::command::parse::is;
+use crate::command::spec::{self, Spec};
 use crate::command::subscribers::Query;
+use crate::command::table;
 use crate::keyspace::subscribers::Name;
 use crate::server::clients::mailbox::{Changing, Kind};
 use crate::server::clients::state::ClientState;
@@ -22,15 +24,26 @@ use crate::server::session::context::Context;
 
 /// Returns the kind of the subscriptions that a command changes, and whether they begin.
 fn effect_of(call: Admitted) -> (Kind, bool) {
-    match call.action() {
-        Action::Connection(Connection::Subscribe) => (Kind::Channel, true),
-        Action::Connection(Connection::PSubscribe) => (Kind::Pattern, true),
-        Action::Connection(Connection::SSubscribe) => (Kind::ShardChannel, true),
-        Action::Connection(Connection::Unsubscribe) => (Kind::Channel, false),
-        Action::Connection(Connection::PUnsubscribe) => (Kind::Pattern, false),
-        Action::Connection(Connection::SUnsubscribe) => (Kind::ShardChannel, false),
-        _ => unreachable!("{} does not change subscriptions", call.spec().name),
-    }
+    effect_of_spec(call.spec()).expect("the command changes subscriptions")
+}
+
+fn effect_of_spec(spec: &Spec) -> Option<(Kind, bool)> {
+    let spec::Kind::Connection(command) = spec.kind else { return None };
+    Some(match command {
+        Connection::Subscribe => (Kind::Channel, true),
+        Connection::PSubscribe => (Kind::Pattern, true),
+        Connection::SSubscribe => (Kind::ShardChannel, true),
+        Connection::Unsubscribe => (Kind::Channel, false),
+        Connection::PUnsubscribe => (Kind::Pattern, false),
+        Connection::SUnsubscribe => (Kind::ShardChannel, false),
+        _ => return None,
+    })
+}
+
+/// Returns the subscriptions that a request names, if it changes subscriptions.
+pub fn changed_by(args: &[Bytes]) -> Option<impl Iterator<Item = Name>> {
+    let (kind, _) = effect_of_spec(table::find_call(args)?)?;
+    Some(args[1..].iter().map(move |name| (kind, name.clone())))
 }
 
 /// Returns the subscription that a command of a transaction changes, and whether it begins.

@@ -35,7 +35,8 @@ pub fn on_view(call: Admitted, context: &ReadContext) -> Option<Outcome> {
 /// Replies to a write command without replicating it, if a dry run shows that it changes nothing.
 /// Returns `None` if the command must go through the log.
 pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
-    Some(match reply(data, call).transpose()? {
+    let follows_write = call.dry_run().is_some() && data.pipeline.arrivals.follows_write(data.cx);
+    Some(match run(data, call, follows_write).transpose()? {
         Ok(reply) => {
             data.tracking.end_command();
             Ok(reply.into())
@@ -46,6 +47,10 @@ pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
 
 /// Opens a read-only view of the store and dry-runs a write on it, see [`on_view`].
 pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, NoResult> {
+    run(data, call, false)
+}
+
+fn run(data: &mut DataContext, call: Admitted, must_log: bool) -> Result<Option<Reply>, NoResult> {
     if call.dry_run().is_none() {
         return Ok(None);
     }
@@ -74,6 +79,10 @@ pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, No
             let (write, needs_log) = (scripts.tried_write(), reply.is_none());
             Ok((reply, Observed { write, needs_log, ..Observed::of(&view) }))
         })?;
+    if must_log && reply.is_some() {
+        data.pipeline.arrivals.log_without_count();
+        return Ok(None);
+    }
     let reply = reply.filter(|_| !published.iter().any(|message| cx.must_log(message)));
     let reply = reply.filter(|_| scripts::keep_open_cursors(cx, call, open));
     // If the dry run produced no reply, the script runs again as a log entry, and its pub/sub

@@ -99,7 +99,9 @@ fn saves_round(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> 
     }
     // A command that was blocked on an earlier connection of its proxy keeps its place and its timeout.
     let round = &data.pipeline.round;
-    pops && round.place.is_none() && round.waited_ms == 0 && is_before_write(data, lookahead)
+    let is_new = pops && round.place.is_none() && round.waited_ms == 0;
+    // Behind an unapplied push, a later pop would be in the log before this one is woken.
+    is_new && (is_before_write(data, lookahead) || data.pipeline.arrivals.follows_write(data.cx))
 }
 
 /// Adds a command to the batch as a tentative item. Returns `None` if it must run alone.
@@ -122,8 +124,8 @@ fn join(data: &mut DataContext, call: Admitted) -> Option<Handled> {
     if !joins {
         return None;
     }
-    // Waiting writes nothing to the log, so a pop begins a batch only if it would find something.
-    if !data.pipeline.has_items() {
+    // Waiting writes nothing to the log, so a pop begins a batch only if it may find something.
+    if !data.pipeline.has_items() && !data.pipeline.arrivals.follows_write(cx) {
         match dry_run::reply(data, call) {
             Ok(None) => (),
             Ok(Some(_)) => return None,

@@ -39,7 +39,9 @@ pub fn try_script(data: &mut DataContext, call: Admitted, check: Check) -> Handl
     if let Some(handled) = dry_run::handle(data, call) {
         return handled;
     }
-    scripts::remember_writer(data.cx, call);
+    if !data.pipeline.arrivals.is_uncounted() {
+        scripts::remember_writer(data.cx, call);
+    }
     run(data, call, check)
 }
 

@@ -32,7 +32,7 @@ use super::data::{DataContext, read, scripts, tentative, write};
 use super::parked::blocked;
 use super::raising::Raised;
 use super::state::SessionState;
-use super::{key_use, transaction};
+use super::{key_use, order, transaction};
 use crate::command::admission::{Action, Admitted};
 use crate::command::audit::AuditedCall;
 use crate::command::connection::Connection;
@@ -62,12 +62,14 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         let AdmittedRequest { call, origin, once_id } =
             admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
         audited = preparation::mark_for_audit(state, call);
+        order::note_names(state, call);
         gates::users_are_known(cx, state, call)?;
         gates::wait_while_paused(cx, state, *call)?;
         gates::raise_version_for_exec(cx, state, call)?;
         gates::resume_blocked(cx, state, call)?;
         gates::log_is_not_busy(cx, state, call)?;
         gates::memory_suffices(cx, state, call, once_id.is_some())?;
+        order::wait_for_earlier(cx, state, call)?;
         gates::wait_for_messages(cx, state, call)?;
         gates::wait_for_counts(cx, state, call)?;
         gates::wait_for_resources(cx, state, call)?;

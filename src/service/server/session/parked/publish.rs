@@ -15,6 +15,7 @@ use crate::server::ClientRefusal;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::outgoing::{InFlight, Received};
 use crate::server::session::context::{Context, Handled, Lookahead, Reason, Response, Wait};
+use crate::server::session::order::may_publish_ahead;
 
 /// The maximum number of pipelined PUBLISH messages of one client that are sent to the other nodes
 /// together.
@@ -44,8 +45,11 @@ impl Publisher {
             if let Err(error) = check(cx, call) {
                 return Ok(error.into());
             }
+            // The first message has already waited for its turn.
+            let calls = lookahead.calls().enumerate();
+            let calls = calls.take_while(|(at, call)| *at == 0 || may_publish_ahead(cx, *call));
             let messages: Vec<_> =
-                lookahead.calls().map_while(valid_message).take(RUN_MAX).collect();
+                calls.map_while(|(_, call)| valid_message(call)).take(RUN_MAX).collect();
             let mut rest = &messages[..];
             while !rest.is_empty() {
                 match broker.publish(rest, cx.client.connection().cloned(), now_us) {

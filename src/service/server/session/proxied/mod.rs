@@ -107,6 +107,7 @@ pub fn before_request(
         attachment.phase = Phase::Skipping;
     }
     if attachment.phase == Phase::Skipping {
+        pipeline.arrivals.note_skipped(args);
         skip(responder, requests);
         return Ok(Next::Continue);
     }
@@ -153,6 +154,7 @@ fn skip(responder: &mut Responder, requests: &mut VecDeque<Request>) {
     // The reader counts the queued requests.
     state.reader.begin_request(requests.len());
     state.reader.end_request();
+    state.pipeline.arrivals.end_request(false);
     let request = requests.pop_front().expect("a request is queued");
     state.pipeline.rewind.end_request(request, Recorded::default());
     state.accounting.count_skipped();

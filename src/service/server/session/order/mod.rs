@@ -1,0 +1,299 @@
+//! A session's part in the order of arrival (`server/blocking/order.rs`).
+//!
+//! A write waits for earlier ones as a part of its submission ([`Claim`]), so that its rows are loaded
+//! meanwhile. A request that takes effect outside of the log waits in [`wait_for_earlier`]. Either keeps
+//! its place while it waits for anything else. [`names`] says which requests conflict.
+
+mod claim;
+mod names;
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::atomic::Ordering::SeqCst;
+
+use bytes::Bytes;
+use resp::Request;
+
+pub use self::claim::Claim;
+use self::names::{Names, awaited_by_change, marks_of_change};
+use super::attachment::Phase;
+use super::commands::subscribe::{changed_by, queued_change};
+use super::context::{Context, Reason, Wait};
+use super::state::SessionState;
+use crate::command::admission::Admitted;
+use crate::command::connection::Connection;
+use crate::command::spec::{Kind, Spec};
+use crate::command::table;
+use crate::keyspace::subscribers::Name;
+use crate::planted::{Bug, plants};
+use crate::server::Shared;
+use crate::server::blocking::order::{Mark, Place};
+
+/// A request holds later ones back for at most this long, which is more than its rows may take to load.
+const PLACE_US: u64 = 15_000_000;
+/// The same for a change of subscriptions, which holds back all scripts and depends on the client's proxy.
+const SUBSCRIPTION_PLACE_US: u64 = 2_000_000;
+
+/// The names and places of a session's requests.
+#[derive(Default)]
+pub struct Arrivals {
+    /// Those of the current request.
+    request: (Names, Option<Place>),
+    /// Those of the requests in the next submission.
+    batch: (Names, Option<Place>),
+    /// See [`Arrivals::log_without_count`].
+    uncounted: usize,
+    /// The changes of subscriptions that have arrived and are not in effect, oldest first.
+    subscriptions: Vec<(BTreeSet<Name>, Place)>,
+    /// The changes that the client's proxy must send again.
+    skipped: Vec<Name>,
+    /// The place of the current transaction's changes.
+    transaction: Option<Place>,
+    /// The same for the previous request, until those changes are in effect.
+    last_transaction: Option<Place>,
+}
+
+impl Arrivals {
+    /// Returns the number below which earlier requests are.
+    fn rank(&self) -> u64 {
+        let oldest = self.subscriptions.first().map(|(_, place)| place);
+        let own = [self.request.1.as_ref(), self.transaction.as_ref(), oldest];
+        own.into_iter().flatten().map(Place::number).min().unwrap_or(u64::MAX)
+    }
+
+    /// Gives the current request a place if it has none. It lasts for `extra_us` beyond the usual time.
+    fn keep_place(&mut self, cx: Context, extra_us: u64) {
+        let (names, place) = &mut self.request;
+        let deadline_us = cx.now_us().saturating_add(PLACE_US).saturating_add(extra_us);
+        match place {
+            Some(place) if extra_us > 0 => place.extend(names.marks(), deadline_us),
+            Some(_) => (),
+            None => *place = Some(cx.shared.order.enter(names.marks(), deadline_us)),
+        }
+    }
+
+    /// Returns whether the log must place the current request even if it would change nothing now, because
+    /// an earlier write to one of its keys may be unapplied. A long read would hold up all writes there.
+    pub fn follows_write(&self, cx: Context) -> bool {
+        let (order, names) = (&cx.shared.order, &self.request.0);
+        if names.keys.is_empty() || cx.is_long_step || plants(Bug::DryRunOvertakesWrite) {
+            return false;
+        }
+        let marks = || names.keys.iter().copied().map(Mark::Key).chain([Mark::AllKeys]);
+        let is_behind = order.has_waiting()
+            && order.has_earlier(&marks().collect::<Vec<_>>(), self.rank())
+            || names.keys.iter().any(|key| order.unapplied(*key).load(SeqCst) > 0);
+        is_behind && cx.check_writable().is_ok()
+    }
+
+    /// Records that the current request begins a batch only because it follows a write. If it counted
+    /// as one itself, the attempts on a held lock would keep each other in the log for ever.
+    pub fn log_without_count(&mut self) {
+        self.uncounted = self.request.0.keys.len();
+    }
+
+    /// Returns whether [`Arrivals::log_without_count`] applies to the current request.
+    pub fn is_uncounted(&self) -> bool {
+        self.uncounted > 0 && self.batch.0.keys.is_empty()
+    }
+
+    /// Returns whether any change of subscriptions has arrived and is not in effect.
+    pub fn has_subscriptions(&self) -> bool {
+        !self.subscriptions.is_empty()
+    }
+
+    /// Ends the current request. If it has joined the batch, that takes over its place.
+    #[inline]
+    pub fn end_request(&mut self, is_batched: bool) {
+        if self.transaction.is_some() {
+            self.last_transaction = self.transaction.take();
+        }
+        let (names, place) = &mut self.request;
+        if is_batched {
+            self.batch.0.append(names);
+            self.batch.1 = self.batch.1.take().or(place.take());
+        } else {
+            names.clear();
+            *place = None;
+            self.uncounted = self.uncounted.min(self.batch.0.keys.len());
+        }
+    }
+
+    /// Returns the claim of the batch that has just been submitted.
+    pub fn take_claim(&mut self, shared: &Shared) -> Claim {
+        let (names, place) = std::mem::take(&mut self.batch);
+        let uncounted = std::mem::take(&mut self.uncounted).min(names.keys.len());
+        Claim::new(
+            &shared.order,
+            (names, uncounted),
+            place,
+            shared.clock.now_us().saturating_add(PLACE_US),
+        )
+    }
+
+    /// Forgets the batch, if the caller of the session has submitted it without its claim.
+    pub fn end_batch(&mut self) {
+        self.batch.0.clear();
+        (self.batch.1, self.uncounted) = (None, 0);
+    }
+
+    /// Records a request that is dropped because the client's proxy will send it again.
+    pub fn note_skipped(&mut self, args: &[Bytes]) {
+        self.skipped.extend(changed_by(args).into_iter().flatten());
+    }
+}
+
+fn is_exec(call: Admitted) -> bool {
+    matches!(call.spec().kind, Kind::Connection(Connection::Exec))
+}
+
+/// Records the keys and channels that the current request writes to.
+#[inline]
+pub fn note_names(state: &mut SessionState, call: Admitted) {
+    state.pipeline.arrivals.last_transaction = None;
+    let names = &mut state.pipeline.arrivals.request.0;
+    names.clear();
+    if !state.transaction.is_open() {
+        names.add(call);
+    } else if is_exec(call) {
+        state.transaction.calls(0).for_each(|(_, call)| names.add(call));
+    }
+}
+
+/// Makes a request that takes effect outside of the log wait for the earlier ones that it must not pass.
+#[inline]
+pub fn wait_for_earlier(cx: Context, state: &mut SessionState, call: Admitted) -> Result<(), Wait> {
+    if is_exec(call) && state.transaction.has_queued(Spec::changes_subscriptions) {
+        return hold_messages_for_transaction(cx, state);
+    }
+    if cx.shared.order.is_empty() || state.transaction.is_open() {
+        return Ok(());
+    }
+    let (spec, names) = (call.spec(), &state.pipeline.arrivals.request.0);
+    let is_logged = state.pipeline.round.is_active() || state.pipeline.has_items();
+    let awaited = if spec.changes_subscriptions() {
+        call.args()[1..].iter().flat_map(|channel| awaited_by_change(channel)).collect()
+    } else if spec.publishes() && !is_logged && state.publisher.is_idle()
+        || spec.waits(call.args()).is_some()
+    {
+        names.awaited_outside_log()
+    } else {
+        return Ok(());
+    };
+    wait_for(cx, state, awaited)
+}
+
+/// Keeps all messages away from the time between a transaction's reads and its changes of subscriptions.
+fn hold_messages_for_transaction(cx: Context, state: &mut SessionState) -> Result<(), Wait> {
+    state.pipeline.require_empty()?;
+    if cx.check_master().is_err() || plants(Bug::TransactionMissesMessage) {
+        return Ok(());
+    }
+    let arrivals = &mut state.pipeline.arrivals;
+    if arrivals.transaction.is_none() {
+        // The transaction's own submission gets the lower number, so it does not wait for these marks.
+        arrivals.keep_place(cx, 0);
+        let changes = state.transaction.calls(0).filter_map(|(_, call)| queued_change(call));
+        let marks = changes.flat_map(|(name, _)| marks_of_change(&name)).collect();
+        arrivals.transaction = Some(cx.shared.order.enter(marks, cx.now_us() + PLACE_US));
+    }
+    wait_for(cx, state, vec![Mark::AnyUndelivered])
+}
+
+fn wait_for(cx: Context, state: &mut SessionState, awaited: Vec<Mark>) -> Result<(), Wait> {
+    let order = &cx.shared.order;
+    // A request that CLIENT PAUSE lets through must not wait for those that it holds.
+    let is_exempt = || {
+        cx.shared.pause.left_ms(|| true, || cx.backend.stamp_ms()).is_some()
+            || state.attachment.as_ref().is_some_and(|it| it.phase == Phase::Restoring)
+            || cx.check_master().is_err()
+    };
+    if !order.has_earlier(&awaited, state.pipeline.arrivals.rank()) || is_exempt() {
+        return Ok(());
+    }
+    state.pipeline.require_empty()?;
+    let arrivals = &mut state.pipeline.arrivals;
+    arrivals.keep_place(cx, 0);
+    let connection = cx.client.connection().cloned();
+    order.after_earlier(awaited, arrivals.rank(), move || {
+        connection.iter().for_each(|it| it.notify())
+    });
+    Err(Reason::EarlierRequest.wait())
+}
+
+/// Returns whether a PUBLISH that follows the current one in its pipeline may be sent along with it.
+pub fn may_publish_ahead(cx: Context, call: Admitted) -> bool {
+    cx.shared.order.is_empty() || {
+        let mut names = Names::default();
+        names.add(call);
+        !cx.shared.order.has_earlier(&names.awaited_outside_log(), u64::MAX)
+    }
+}
+
+/// Keeps or gives up the place of the current request, which is about to wait.
+pub fn before_wait(cx: Context, state: &mut SessionState, wait: &Wait) {
+    let (keeps_place, extra) = match wait {
+        Wait::Park(Reason::Pause, left) => (true, *left),
+        Wait::Park(reason, _) => (reason.keeps_place(), None),
+        Wait::ReplicatedClock => (true, None),
+        // A script that reads for long must not hold up the writes to its keys.
+        Wait::LongStep => (!state.reader.has_scripts(), None),
+        Wait::Submission | Wait::NewRound | Wait::Output(_) => (false, None),
+    };
+    // The batch has earlier requests, which must not get a later place.
+    let keeps_place = keeps_place && !state.pipeline.has_items();
+    let arrivals = &mut state.pipeline.arrivals;
+    if keeps_place && !arrivals.request.0.is_empty() && cx.check_master().is_ok() {
+        arrivals.keep_place(cx, extra.map_or(0, |left| left.as_micros() as u64));
+    } else if !keeps_place && arrivals.transaction.is_none() {
+        arrivals.request.1 = None;
+    }
+}
+
+/// Gives a place to the changes of subscriptions that have arrived, and releases those that are in effect.
+#[inline]
+pub fn end_turn(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) {
+    let arrivals = &mut state.pipeline.arrivals;
+    let has_places = !arrivals.subscriptions.is_empty() || arrivals.last_transaction.is_some();
+    if has_places
+        || !arrivals.skipped.is_empty()
+        || state.waits_for.is_some()
+        || cx.client.is_changing_subscriptions()
+    {
+        follow_subscriptions(cx, state, requests);
+    }
+}
+
+fn follow_subscriptions(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) {
+    let is_changing = cx.client.is_changing_subscriptions();
+    let has_ended = state.pipeline.is_empty() && state.applied.is_none() && !is_changing;
+    let is_skipping = state.attachment.as_ref().is_some_and(|it| it.phase == Phase::Skipping);
+    let arrivals = &mut state.pipeline.arrivals;
+    arrivals.last_transaction.take_if(|_| has_ended);
+    arrivals.skipped.retain(|_| is_skipping);
+    let mut pending: BTreeSet<Name> = arrivals.skipped.iter().cloned().collect();
+    if is_changing {
+        pending.extend(cx.client.mailbox().changed().iter().cloned());
+    }
+    // Behind any other request, a change waits for its own connection.
+    let is_ping = |args: &[Bytes]| {
+        table::find_call(args)
+            .is_some_and(|it| matches!(it.kind, Kind::Connection(Connection::Ping)))
+    };
+    if !state.transaction.is_open() && state.waits_for != Some(Reason::Pause) {
+        let queued = requests.iter().map(|it| &it.arguments[..]).filter(|args| !is_ping(args));
+        pending.extend(queued.map_while(changed_by).flatten());
+    }
+    let has_place = cx.rights.user().is_some() && !plants(Bug::SubscriptionOvertaken);
+    if pending.is_empty() || !has_place || cx.check_master().is_err() {
+        return arrivals.subscriptions.clear();
+    }
+    let is_new =
+        |name: &&Name| !arrivals.subscriptions.iter().any(|(names, _)| names.contains(*name));
+    let new: BTreeSet<Name> = pending.iter().filter(is_new).cloned().collect();
+    if !new.is_empty() {
+        let marks = new.iter().flat_map(marks_of_change).collect();
+        let place = cx.shared.order.enter(marks, cx.now_us() + SUBSCRIPTION_PLACE_US);
+        arrivals.subscriptions.push((new, place));
+    }
+    arrivals.subscriptions.retain(|(names, _)| !names.is_disjoint(&pending));
+}

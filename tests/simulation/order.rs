@@ -1,0 +1,271 @@
+//! Clients race on fresh keys and channels, directly or through the proxy, while many writes wait for
+//! their rows. Each request is sent just after the one before it has reached the server, and long before
+//! that is answered. The results must be those of Redis, which runs each request on arrival.
+
+use arakoon_state::planted::Bug;
+use resp::Reply;
+
+use crate::brokers::Brokers;
+use crate::features::Feature;
+use crate::link::{Link, Request, words};
+use crate::plan::{Network, Plan};
+use crate::runner::{run, run_seeds};
+use crate::world::World;
+
+const RACES: usize = 60;
+const DELAY_US_MAX: u64 = 100;
+/// A request has reached its session after a delay on the network, and one until the session runs.
+const ARRIVAL_US: u64 = 4 * DELAY_US_MAX;
+const POLL_US: u64 = 500;
+const TIMEOUT_US: u64 = 3_000_000;
+
+/// Returns the parameters of the run `seed` of this scenario.
+pub fn plan(seed: u64) -> Plan {
+    let features = [Feature::Order, Feature::Proxy];
+    let plan = crate::mixed::plan_with(seed, &features[..1 + (seed % 2) as usize]).only(&[]);
+    let plan = Plan { member_count: 3, zones: Vec::new(), faults_us: 0, cold_writes: 0.5, ..plan };
+    let plan =
+        Plan { snapshot_interrupts: 0.0, promise_interrupts: 0.0, late_prepares: 0.0, ..plan };
+    let plan = Plan { sync_us_max: 5_000, apply_us_max: 1_000, write_stall_us_max: 0, ..plan };
+    let plan = Plan { memtable_bytes: 256 << 10, memtables_bytes_max: 8 << 20, ..plan };
+    let network = Network { delay_us_max: DELAY_US_MAX, ..plan.network };
+    Plan { network, turn_us_max: DELAY_US_MAX, lease_us: 500_000, ..plan }
+}
+
+struct Races<'a> {
+    world: &'a mut World,
+    brokers: Brokers,
+    /// The connections of the current race.
+    links: Vec<Link>,
+    /// What it has sent, for the report of a failure.
+    sent: Vec<String>,
+}
+
+/// A race returns `None` once the run has failed.
+type Race = fn(&mut Races, &str) -> Option<()>;
+
+impl World {
+    pub fn run_races(&mut self) {
+        let all: [(&'static str, Race); 6] = [
+            ("writes", writes),
+            ("write without effect", write_without_effect),
+            ("blocking command", blocking_command),
+            ("subscription", subscription),
+            ("message before subscription", message_before_subscription),
+            ("transaction", transaction),
+        ];
+        let (brokers, links, sent) = Default::default();
+        let mut races = Races { world: self, brokers, links, sent };
+        races.pass(4 * races.world.plan.lease_us);
+        for number in 0..RACES {
+            let (name, race) = all[number % all.len()];
+            if races.connect().and_then(|()| race(&mut races, &format!("race:{number}"))).is_none()
+            {
+                return;
+            }
+            races.world.tally(name);
+            races.sent.clear();
+            for link in std::mem::take(&mut races.links) {
+                races.world.close_by_client(link.connection);
+            }
+        }
+    }
+}
+
+impl Races<'_> {
+    fn pass(&mut self, us: u64) {
+        let end_us = self.world.now_us + us;
+        while self.world.now_us < end_us {
+            self.world.run_until(end_us.min(self.world.now_us + POLL_US));
+            self.brokers.poll(self.world);
+            self.world.wake_listeners(true);
+        }
+    }
+
+    fn connect(&mut self) -> Option<()> {
+        for client in 0..3 {
+            let Some(master) = self.world.master() else { return self.expect(false, "a master") };
+            self.links.push(Link::new(match self.world.plan.has(Feature::Proxy) {
+                true => self.world.connect_to_proxy(None),
+                false => self.world.connect(None, master),
+            }));
+            self.call(client, "EXISTS nothing")?;
+        }
+        Some(())
+    }
+
+    /// Sends the commands between the semicolons, and lets them reach the server.
+    fn send(&mut self, client: usize, commands: &str) {
+        let requests: Vec<Request> = commands.split(';').map(words).collect();
+        self.sent.push(format!("{} us, client {client}: {commands}", self.world.now_us));
+        self.links[client].send(self.world, &requests, TIMEOUT_US);
+        // Short and long gaps find the first request in different waits.
+        let longest_us = [0, 1_000, 10_000][self.world.rng.usize(..3)];
+        let gap_us = ARRIVAL_US + self.world.rng.u64(..=longest_us);
+        self.pass(gap_us);
+    }
+
+    /// Sends one command, perhaps in a script or a transaction. Returns the number of its replies.
+    fn send_in_any_form(&mut self, client: usize, command: &str) -> usize {
+        let [name, key, rest] = command.splitn(3, ' ').collect::<Vec<_>>()[..] else {
+            panic!("{command} has too few words")
+        };
+        let script = format!("return\tredis.call('{name}',KEYS[1],unpack(ARGV))");
+        let single = match self.world.rng.bool() {
+            true => command.to_owned(),
+            false => format!("EVAL {script} 1 {key} {rest}"),
+        };
+        let commands = if self.world.rng.bool() { single } else { format!("MULTI;{single};EXEC") };
+        self.send(client, &commands);
+        commands.split(';').count()
+    }
+
+    /// Waits for the next `count` replies, and returns the last one.
+    fn reply(&mut self, client: usize, count: usize) -> Option<Reply> {
+        let until_us = self.world.now_us + TIMEOUT_US;
+        while self.received(client).len() < count {
+            self.expect(self.world.now_us < until_us, "a reply in time")?;
+            self.pass(POLL_US);
+        }
+        let reply = self.links[client].replies.drain(..count).next_back()?;
+        self.expect(!matches!(reply, Reply::Error(_)), &format!("no error such as {reply:?}"))?;
+        Some(reply)
+    }
+
+    fn received(&mut self, client: usize) -> &[Reply] {
+        let link = &mut self.links[client];
+        link.decode(self.world.connections[link.connection].received());
+        &link.replies
+    }
+
+    fn call(&mut self, client: usize, commands: &str) -> Option<Reply> {
+        self.send(client, commands);
+        self.reply(client, commands.split(';').count())
+    }
+
+    /// Returns the texts of the messages that `client` has got on `channel`, up to a last one sent now.
+    fn messages(&mut self, client: usize, channel: &str) -> Option<Vec<Reply>> {
+        self.call(2, &format!("MULTI;INCR sent;PUBLISH {channel} end;EXEC"))?;
+        let mut texts = Vec::new();
+        loop {
+            match self.reply(client, 1)? {
+                Reply::Array(parts) if parts.last() == Some(&Reply::bulk("end")) => {
+                    return Some(texts);
+                }
+                Reply::Array(mut parts) if parts[0] == Reply::bulk("message") => {
+                    texts.extend(parts.pop());
+                }
+                _ => (),
+            }
+        }
+    }
+
+    /// Makes the master count the subscribers of `channel`, so that subscriptions go through the log.
+    fn count_subscribers(&mut self, channel: &str) -> Option<Reply> {
+        self.call(2, &format!("MULTI;INCR sent;PUBLISH {channel} first;EXEC"))
+    }
+
+    fn expect(&mut self, holds: bool, what: &str) -> Option<()> {
+        if !holds {
+            self.world
+                .violate("order of arrival", format!("expected {what} after {:#?}", self.sent));
+        }
+        self.world.violation.is_none().then_some(())
+    }
+}
+
+fn writes(races: &mut Races, key: &str) -> Option<()> {
+    let send = |client| races.send_in_any_form(client, &format!("APPEND {key} {client}"));
+    for (client, count) in [0, 1, 2].map(send).into_iter().enumerate() {
+        races.reply(client, count)?;
+    }
+    let value = races.call(0, &format!("GET {key}"))?;
+    races.expect(value == Reply::bulk("012"), &format!("three writes in order, not {value:?}"))
+}
+
+/// The second write would change nothing if it came first, and so would not need the log.
+fn write_without_effect(races: &mut Races, key: &str) -> Option<()> {
+    let first = races.send_in_any_form(0, &format!("HSET {key} field value"));
+    let second = races.send_in_any_form(1, &format!("HDEL {key} field"));
+    races.reply(0, first)?;
+    races.reply(1, second)?;
+    let left = races.call(2, &format!("EXISTS {key}"))?;
+    races.expect(left == Reply::Integer(0), "that HDEL removes the field of an earlier HSET")
+}
+
+fn blocking_command(races: &mut Races, key: &str) -> Option<()> {
+    let mut commands = [(0, format!("RPUSH {key} job")), (1, format!("BLPOP {key} 1"))];
+    races.world.rng.shuffle(&mut commands);
+    commands.iter().for_each(|(client, command)| races.send(*client, command));
+    let late = races.call(2, &format!("RPOPLPUSH {key} {key}:taken"))?;
+    races.expect(late != Reply::bulk("job"), "that the blocked client gets the job")?;
+    races.reply(0, 1)?;
+    let job = races.reply(1, 1)?;
+    races
+        .expect(job == Reply::Array(vec![Reply::bulk(key.to_owned()), Reply::bulk("job")]), "a job")
+}
+
+/// As in Celery, the caller does not wait for the confirmation before its task runs.
+fn subscription(races: &mut Races, channel: &str) -> Option<()> {
+    races.count_subscribers(channel)?;
+    // The second subscription waits while the log has the first.
+    races.send(1, &format!("SUBSCRIBE {channel}"));
+    if races.world.plan.has(Feature::Proxy) && races.world.rng.bool() {
+        races.world.break_upstream(races.links[0].connection);
+    }
+    races.send(0, &format!("SUBSCRIBE {channel}"));
+    match races.world.rng.bool() {
+        true => races.call(2, &format!("PUBLISH {channel} result")),
+        false => races.call(2, &format!("MULTI;SET {channel} 1;PUBLISH {channel} result;EXEC")),
+    }?;
+    let texts = races.messages(0, channel)?;
+    races.expect(texts == [Reply::bulk("result")], &format!("one result, not {texts:?}"))
+}
+
+fn message_before_subscription(races: &mut Races, channel: &str) -> Option<()> {
+    races.send(1, &format!("MULTI;SET {channel} 1;PUBLISH {channel} early;EXEC"));
+    races.call(0, &format!("SUBSCRIBE {channel}"))?;
+    races.reply(1, 4)?;
+    let texts = races.messages(0, channel)?;
+    races.expect(texts.is_empty(), &format!("no earlier message, not {texts:?}"))
+}
+
+/// A transaction that reads a key and subscribes to its changes learns of a change exactly once.
+fn transaction(races: &mut Races, key: &str) -> Option<()> {
+    if races.world.rng.bool() {
+        races.count_subscribers(key)?;
+    }
+    let mut commands = [
+        (0, format!("MULTI;GET {key};SUBSCRIBE {key};EXEC")),
+        (1, format!("MULTI;SET {key} new;PUBLISH {key} new;EXEC")),
+    ];
+    races.world.rng.shuffle(&mut commands);
+    commands.iter().for_each(|(client, commands)| races.send(*client, commands));
+    let read = races.reply(0, 4)?;
+    races.reply(1, 4)?;
+    let has_read = matches!(&read, Reply::Array(replies) if replies[0] == Reply::bulk("new"));
+    let texts = races.messages(0, key)?;
+    let what = format!("the new value once, not {read:?} and {texts:?}");
+    races.expect(usize::from(has_read) + texts.len() == 1, &what)
+}
+
+#[test]
+fn no_request_is_overtaken_by_a_later_one() {
+    let Some(counts) = run_seeds(8, plan) else { return };
+    assert!(counts["cold write"] > 100 && counts["transaction"] >= 80, "{counts:?}");
+}
+
+#[test]
+fn each_way_of_overtaking_is_found() {
+    for bug in [
+        Bug::ColdWriteOvertaken,
+        Bug::DryRunOvertakesWrite,
+        Bug::SubscriptionOvertaken,
+        Bug::TransactionMissesMessage,
+        Bug::SubscriptionOvertakenInProxy,
+    ] {
+        let failure =
+            (0..8).find_map(|seed| run(Plan { planted: Some(bug), ..plan(seed) }).failure);
+        assert_eq!(failure.map(|it| it.check), Some("order of arrival"), "{bug:?}");
+    }
+}
