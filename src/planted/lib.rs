@@ -426,6 +426,8 @@ pub enum Bug {
     SnapshotNotChecked,
     /// A damaged log segment is removed before a snapshot covers it.
     DamagedLogDroppedEarly,
+    /// A node deletes its damaged snapshot before it has written another.
+    DamagedSnapshotRemovedEarly,
     /// A restarted node does not index the stored list of deleted keys.
     DeletedNamesNotIndexed,
     /// The master sends its time to consistent replicas before its own sessions have it.

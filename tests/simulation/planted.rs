@@ -159,6 +159,7 @@ pub const BUGS: &[Bug] = &[
     Bug::DoubtNotPassedOn,
     Bug::SnapshotNotChecked,
     Bug::DamagedLogDroppedEarly,
+    Bug::DamagedSnapshotRemovedEarly,
     Bug::ColdWriteOvertaken,
     Bug::DryRunOvertakesWrite,
     Bug::SubscriptionOvertaken,
@@ -483,7 +484,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::SlowClockNotDoubted
         | Bug::FastClockOutvotesSlowOne
         | Bug::DoubtNotPassedOn => crate::outages::plan(seed),
-        Bug::SnapshotNotChecked | Bug::DamagedLogDroppedEarly => crate::repair::plan(seed),
+        Bug::SnapshotNotChecked
+        | Bug::DamagedLogDroppedEarly
+        | Bug::DamagedSnapshotRemovedEarly => crate::repair::plan(seed),
         Bug::ColdWriteOvertaken
         | Bug::DryRunOvertakesWrite
         | Bug::SubscriptionOvertaken

@@ -12,6 +12,7 @@ use super::directory::SnapshotDirectory;
 use super::error::{SnapshotFileError, io_at, snapshot_at};
 use super::file_io::FileSource;
 use crate::node::message::SnapshotId;
+use crate::planted::{Bug, plants};
 use crate::snapshot::VerifiedFile;
 
 /// A snapshot's file. It stays readable after a newer snapshot has replaced it.
@@ -63,6 +64,9 @@ impl SnapshotDirectory {
         let unlist = || self.snapshots.lock().extract_if(.., |listed| listed.name == name).count();
         if !shows_damage(error) || unlist() == 0 {
             return false;
+        }
+        if plants(Bug::DamagedSnapshotRemovedEarly) {
+            let _ = self.remove_if_there(&self.path(name.index));
         }
         tracing::error!(%error, "a snapshot is damaged; writing a new one to replace it");
         self.findings.lock().add_unreadable(self.path(name.index));
