@@ -12,7 +12,7 @@ use crate::plan::{Network, Plan};
 use crate::runner::{run, run_seeds};
 use crate::world::World;
 
-const RACES: usize = 60;
+const RACES: usize = 70;
 const DELAY_US_MAX: u64 = 100;
 /// A request has reached its session after a delay on the network, and one until the session runs.
 const ARRIVAL_US: u64 = 4 * DELAY_US_MAX;
@@ -46,13 +46,14 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 6] = [
+        let all: [(&'static str, Race); 7] = [
             ("writes", writes),
             ("write without effect", write_without_effect),
             ("blocking command", blocking_command),
             ("subscription", subscription),
             ("message before subscription", message_before_subscription),
             ("transaction", transaction),
+            ("own subscription", own_subscription),
         ];
         let (brokers, links, sent) = Default::default();
         let mut races = Races { world: self, brokers, links, sent };
@@ -214,10 +215,12 @@ fn subscription(races: &mut Races, channel: &str) -> Option<()> {
         races.world.break_upstream(races.links[0].connection);
     }
     races.send(0, &format!("SUBSCRIBE {channel}"));
-    match races.world.rng.bool() {
-        true => races.call(2, &format!("PUBLISH {channel} result")),
-        false => races.call(2, &format!("MULTI;SET {channel} 1;PUBLISH {channel} result;EXEC")),
-    }?;
+    let publish = match races.world.rng.u8(..3) {
+        0 => format!("PUBLISH {channel} result"),
+        1 => format!("MULTI;SET {channel} 1;PUBLISH {channel} result;EXEC"),
+        _ => format!("EVAL redis.call('publish',ARGV[1],'result') 0 {channel}"),
+    };
+    races.call(2, &publish)?;
     let texts = races.messages(0, channel)?;
     races.expect(texts == [Reply::bulk("result")], &format!("one result, not {texts:?}"))
 }
@@ -249,6 +252,16 @@ fn transaction(races: &mut Races, key: &str) -> Option<()> {
     races.expect(usize::from(has_read) + texts.len() == 1, &what)
 }
 
+/// A script waits for the earlier subscriptions of its pipeline, but not for the later ones.
+fn own_subscription(races: &mut Races, channel: &str) -> Option<()> {
+    races.count_subscribers(channel)?;
+    races.call(0, "HELLO 3")?;
+    let began_us = races.world.now_us;
+    let script = "EVAL redis.call('incr','sent') 0";
+    races.call(0, &format!("SUBSCRIBE {channel};{script};UNSUBSCRIBE {channel}"))?;
+    races.expect(races.world.now_us < began_us + 1_000_000, "that no place had to expire")
+}
+
 #[test]
 fn no_request_is_overtaken_by_a_later_one() {
     let Some(counts) = run_seeds(8, plan) else { return };
@@ -264,8 +277,9 @@ fn each_way_of_overtaking_is_found() {
         Bug::TransactionMissesMessage,
         Bug::SubscriptionOvertakenInProxy,
     ] {
-        let failure =
-            (0..8).find_map(|seed| run(Plan { planted: Some(bug), ..plan(seed) }).failure);
-        assert_eq!(failure.map(|it| it.check), Some("order of arrival"), "{bug:?}");
+        let failure = |seed| Some((seed, run(Plan { planted: Some(bug), ..plan(seed) }).failure?));
+        let (seed, failure) = (0..8).find_map(failure).unwrap_or_else(|| panic!("{bug:?}"));
+        assert_eq!(failure.check, "order of arrival", "{bug:?}");
+        assert!(run(plan(seed)).failure.is_none(), "seed {seed} also fails without {bug:?}");
     }
 }

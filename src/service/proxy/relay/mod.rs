@@ -405,7 +405,7 @@ impl Relay {
         self.answer_quit();
         let close_at_us = self.close_at_us(now_us);
         if self.is_closing || close_at_us.is_some_and(|us| us <= now_us) {
-            self.is_closing = true;
+            (self.is_closing, self.unsent) = (true, None);
             return Action::Close;
         }
         if std::mem::take(&mut self.must_disconnect) {

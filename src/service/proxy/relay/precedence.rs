@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 
 use parking_lot::Mutex;
 
@@ -68,6 +68,8 @@ pub struct UnsentSubscriptions {
     since_us: Mutex<BTreeMap<u64, usize>>,
     /// Their number, which spares writes the lock.
     count: AtomicUsize,
+    /// The subscriptions before this time have had their head start, and hold back no further write.
+    overdue_before_us: AtomicU64,
 }
 
 /// Counts one client's unsent subscriptions until it is dropped.
@@ -82,9 +84,15 @@ impl UnsentSubscriptions {
 
     /// Returns whether a write that could first have been sent at `ready_us` must still wait.
     pub fn holds_back(&self, ready_us: u64, now_us: u64, timeout_us: u64) -> bool {
-        self.count.load(SeqCst) > 0
-            && now_us < ready_us + SUBSCRIPTION_HEAD_START_US.min(timeout_us / 2)
-            && self.since_us.lock().range(..=ready_us).next().is_some()
+        if self.count.load(SeqCst) == 0 {
+            return false;
+        }
+        if now_us >= ready_us + SUBSCRIPTION_HEAD_START_US.min(timeout_us / 2) {
+            self.overdue_before_us.fetch_max(ready_us + 1, SeqCst);
+        }
+        let since_us = self.since_us.lock();
+        let oldest = since_us.range(self.overdue_before_us.load(SeqCst)..).next();
+        oldest.is_some_and(|(since_us, _)| *since_us <= ready_us)
     }
 }
 
@@ -95,5 +103,22 @@ impl Drop for Unsent {
             since_us.insert(self.1, count - 1);
         }
         self.0.count.fetch_sub(1, SeqCst);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_subscription_that_stays_unsent_delays_writes_only_once() {
+        let (all, end_us) =
+            (Arc::<UnsentSubscriptions>::default(), 20 + SUBSCRIPTION_HEAD_START_US);
+        let holds_back = |ready_us, now_us| all.holds_back(ready_us, now_us, u64::MAX);
+        let _stuck = all.add(10);
+        assert_eq!([holds_back(9, 20), holds_back(20, end_us - 1)], [false, true]);
+        assert_eq!([holds_back(20, end_us), holds_back(end_us, end_us)], [false, false]);
+        let _later = all.add(end_us);
+        assert!(holds_back(end_us, end_us));
     }
 }

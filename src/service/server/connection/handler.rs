@@ -132,6 +132,10 @@ pub trait ConnectionHandler: Send + 'static {
         false
     }
 
+    /// Called before the connection waits for its client to read. No request is handled meanwhile.
+    #[doc(hidden)]
+    fn on_backlog_full(&mut self) {}
+
     /// Called after bytes were read from the client.
     fn on_read(&self, _bytes: usize) {}
 

@@ -470,6 +470,7 @@ impl<H: ConnectionHandler> Connection<H> {
             }
         }
         while self.state.is_backlog_full() {
+            self.state.handler.on_backlog_full();
             self.transfer(Urgency::Ordinary).await?;
         }
         Ok(())

@@ -106,9 +106,12 @@ impl Context<'_> {
     }
 
     /// Returns whether a script or transaction that publishes `message` must go through the log. Only the
-    /// log can tell a proxy whether a message has been sent, and keep it for a proxy's subscriber.
+    /// log can tell a proxy whether a message has been sent, and keep it for a proxy's subscriber. A submission
+    /// also waits for earlier subscriptions and messages.
     pub fn must_log(&self, message: &ChannelMessage) -> bool {
-        (self.client.is_proxied() || self.shared.pubsub.subscriptions().reaches_resumable(message))
+        (self.client.is_proxied()
+            || self.shared.pubsub.subscriptions().reaches_resumable(message)
+            || super::order::would_overtake(*self, &message.channel))
             && !self.lacks_disk_space()
     }
 

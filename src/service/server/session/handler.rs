@@ -284,6 +284,10 @@ impl ConnectionHandler for SessionHandler {
         state.waits_for == Some(Reason::Subscription) || state.pipeline.arrivals.has_subscriptions()
     }
 
+    fn on_backlog_full(&mut self) {
+        self.session.state.pipeline.arrivals.give_way();
+    }
+
     fn on_read(&self, bytes: usize) {
         self.shared.stats.counters().read(bytes);
         self.session.client.traffic.bytes_in.add(bytes);

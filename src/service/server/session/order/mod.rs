@@ -14,7 +14,7 @@ use bytes::Bytes;
 use resp::Request;
 
 pub use self::claim::Claim;
-use self::names::{Names, awaited_by_change, marks_of_change};
+use self::names::{Names, awaited_by_change, awaited_by_message, marks_of_change};
 use super::attachment::Phase;
 use super::commands::subscribe::{changed_by, queued_change};
 use super::context::{Context, Reason, Wait};
@@ -94,6 +94,11 @@ impl Arrivals {
     /// Returns whether [`Arrivals::log_without_count`] applies to the current request.
     pub fn is_uncounted(&self) -> bool {
         self.uncounted > 0 && self.batch.0.keys.is_empty()
+    }
+
+    /// Lets later requests pass the current one, which waits for its client to read.
+    pub fn give_way(&mut self) {
+        (self.request.1, self.transaction) = (None, None);
     }
 
     /// Returns whether any change of subscriptions has arrived and is not in effect.
@@ -196,7 +201,17 @@ fn hold_messages_for_transaction(cx: Context, state: &mut SessionState) -> Resul
         let marks = changes.flat_map(|(name, _)| marks_of_change(&name)).collect();
         arrivals.transaction = Some(cx.shared.order.enter(marks, cx.now_us() + PLACE_US));
     }
-    wait_for(cx, state, vec![Mark::AnyUndelivered])
+    let is_local = |call: Admitted| matches!(call.spec().kind, Kind::Connection(_));
+    let calls = || state.transaction.calls(0).map(|(_, call)| call);
+    // Without data to read, it needs only the order of a plain change.
+    let awaited = match calls().all(is_local) {
+        true => calls()
+            .filter_map(queued_change)
+            .flat_map(|((_, name), _)| awaited_by_change(&name))
+            .collect(),
+        false => vec![Mark::AnyUndelivered],
+    };
+    wait_for(cx, state, awaited)
 }
 
 fn wait_for(cx: Context, state: &mut SessionState, awaited: Vec<Mark>) -> Result<(), Wait> {
@@ -220,13 +235,10 @@ fn wait_for(cx: Context, state: &mut SessionState, awaited: Vec<Mark>) -> Result
     Err(Reason::EarlierRequest.wait())
 }
 
-/// Returns whether a PUBLISH that follows the current one in its pipeline may be sent along with it.
-pub fn may_publish_ahead(cx: Context, call: Admitted) -> bool {
-    cx.shared.order.is_empty() || {
-        let mut names = Names::default();
-        names.add(call);
-        !cx.shared.order.has_earlier(&names.awaited_outside_log(), u64::MAX)
-    }
+/// Returns whether a message would pass a waiting request if it were sent at once.
+pub fn would_overtake(cx: Context, channel: &[u8]) -> bool {
+    !cx.shared.order.is_empty()
+        && cx.shared.order.has_earlier(&awaited_by_message(channel), u64::MAX)
 }
 
 /// Keeps or gives up the place of the current request, which is about to wait.
@@ -267,6 +279,7 @@ fn follow_subscriptions(cx: Context, state: &mut SessionState, requests: &VecDeq
     let is_changing = cx.client.is_changing_subscriptions();
     let has_ended = state.pipeline.is_empty() && state.applied.is_none() && !is_changing;
     let is_skipping = state.attachment.as_ref().is_some_and(|it| it.phase == Phase::Skipping);
+    let is_submitting = !state.pipeline.is_empty();
     let arrivals = &mut state.pipeline.arrivals;
     arrivals.last_transaction.take_if(|_| has_ended);
     arrivals.skipped.retain(|_| is_skipping);
@@ -284,7 +297,8 @@ fn follow_subscriptions(cx: Context, state: &mut SessionState, requests: &VecDeq
         pending.extend(queued.map_while(changed_by).flatten());
     }
     let has_place = cx.rights.user().is_some() && !plants(Bug::SubscriptionOvertaken);
-    if pending.is_empty() || !has_place || cx.check_master().is_err() {
+    // The session's own submission would wait for these places, which only its next turn can release.
+    if pending.is_empty() || !has_place || is_submitting || cx.check_master().is_err() {
         return arrivals.subscriptions.clear();
     }
     let is_new =

@@ -18,7 +18,7 @@ use crate::keyspace::subscribers::{Kind, Name};
 use crate::server::blocking::order::Mark;
 use crate::server::pubsub::sequence::may_match_events;
 
-/// The hashes of the keys and channels that requests write to. Equal keys in different databases count as one.
+/// The hashes of the keys and channels that requests write to or block on. Equal keys in different databases count as one.
 #[derive(Default)]
 pub struct Names {
     pub keys: Vec<u64>,
@@ -40,7 +40,7 @@ impl Names {
     #[inline]
     pub fn add(&mut self, call: Admitted) {
         let spec = call.spec();
-        if spec.is_write() {
+        if spec.is_write() || spec.waits(call.args()).is_some() {
             self.keys.extend(call.keys().map(|key| xxh3_64(key)));
             self.has_script |= spec.runs_lua();
             self.has_flush |= spec.keys.is_empty() && is_flush(spec);
@@ -128,4 +128,9 @@ pub fn marks_of_change((kind, name): &Name) -> impl Iterator<Item = Mark> + use<
 /// Returns the marks that a change of the subscription to this channel must not pass.
 pub fn awaited_by_change(channel: &[u8]) -> [Mark; 2] {
     [Mark::Message, Mark::Undelivered].map(|mark| mark(xxh3_64(channel)))
+}
+
+/// Returns the marks that a message on this channel must not pass outside of the log.
+pub fn awaited_by_message(channel: &[u8]) -> Vec<Mark> {
+    Names { channels: vec![xxh3_64(channel)], ..Names::default() }.awaited_outside_log()
 }

@@ -15,7 +15,7 @@ use crate::server::ClientRefusal;
 use crate::server::pubsub::broker::Broker;
 use crate::server::pubsub::outgoing::{InFlight, Received};
 use crate::server::session::context::{Context, Handled, Lookahead, Reason, Response, Wait};
-use crate::server::session::order::may_publish_ahead;
+use crate::server::session::order::would_overtake;
 
 /// The maximum number of pipelined PUBLISH messages of one client that are sent to the other nodes
 /// together.
@@ -47,7 +47,9 @@ impl Publisher {
             }
             // The first message has already waited for its turn.
             let calls = lookahead.calls().enumerate();
-            let calls = calls.take_while(|(at, call)| *at == 0 || may_publish_ahead(cx, *call));
+            let calls = calls.take_while(|(at, call)| {
+                *at == 0 || call.args().get(1).is_some_and(|it| !would_overtake(cx, it))
+            });
             let messages: Vec<_> =
                 calls.map_while(|(_, call)| valid_message(call)).take(RUN_MAX).collect();
             let mut rest = &messages[..];

@@ -169,9 +169,7 @@ fn run_queued(
 ) -> Handled {
     let cx = data.cx;
     let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
-    let tries_view = may_only_read(cx, transaction)
-        && !must_log_changes(cx, transaction, watched)
-        && !data.pipeline.arrivals.follows_write(cx);
+    let tries_view = may_only_read(cx, transaction) && !must_log_changes(cx, transaction, watched);
     if transaction.calls().any(cluster::scans_all_keys) {
         cx.require_long_step()?;
     }

@@ -84,6 +84,7 @@ pub(super) fn run(
     // SUBSCRIBE and CONFIG SET can hold the reply back, which a spooled one does not allow.
     let may_spool = !transaction.any(|spec| spec.changes_subscriptions() || spec.has(Flag::Admin));
     let mut spooled = Spooled::default();
+    let follows_write = data.pipeline.arrivals.follows_write(cx);
     let viewed = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
         let spooling = Spooling::new(cx, budget == LONG);
         let mut views = Views {
@@ -104,6 +105,9 @@ pub(super) fn run(
         views.observed.reply_bytes += spooled.bytes();
         Ok((viewed?, views.observed))
     });
+    if follows_write && matches!(viewed, Ok(Viewed::Parts(_))) {
+        return None;
+    }
     if let Ok(Viewed::Parts(parts)) = &viewed
         && mixes_subscriptions(cx, transaction, watches)
         && failed_assertion(transaction, parts).is_none()
