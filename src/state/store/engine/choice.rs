@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use super::memory::MemoryEngine;
-use super::runs::Runs;
+use super::runs::{Runs, has_manifest};
 use super::sled_rows::{self, SledRows};
 use super::{Engine, allocated_bytes, empty_directory};
 use crate::store::disk_budget::DiskBudget;
@@ -91,7 +91,15 @@ impl EngineChoice {
         &self,
         budget: &DiskBudget,
     ) -> Result<Box<dyn Engine>, StoreError> {
+        // Without a control file, the other engine's store would pass for an empty one, and its files stay.
+        let foreign = || StoreError::Damaged("its files are those of another engine".into());
         Ok(match self {
+            EngineChoice::Tables { directory, .. } if holds_sled_rows(directory) => {
+                return Err(foreign());
+            }
+            EngineChoice::SledRows { directory, .. } if has_manifest(directory) => {
+                return Err(foreign());
+            }
             EngineChoice::Tables { directory, cache_bytes } => {
                 let engine = Runs::open(directory.clone(), *cache_bytes, budget);
                 Box::new(engine.map_err(in_directory(directory))?)
