@@ -35,6 +35,15 @@ impl Directory {
             _ => self.remove(name),
         }
     }
+
+    /// Removes the marker durably. If it returned, a lost manifest would make the files pass for scrap.
+    fn end_first_run(&self) -> io::Result<()> {
+        if self.exists(INCOMPLETE) {
+            self.remove(INCOMPLETE)?;
+            self.disk.sync_directory(&self.path)?;
+        }
+        Ok(())
+    }
 }
 
 impl Storage for Directory {
@@ -104,7 +113,7 @@ impl Storage for Directory {
         // before removing files, or a power cut could bring back an older manifest that lists them.
         self.disk.sync_directory(&self.path)?;
         if has_manifest {
-            self.remove_if_present(INCOMPLETE)?;
+            self.end_first_run()?;
         }
         self.remove_if_present(NEW_MANIFEST)
     }
@@ -121,7 +130,7 @@ impl Storage for Directory {
         self.disk.sync_directory(&self.path)?;
         self.disk.rename(&self.path.join(NEW_MANIFEST), &self.path.join(MANIFEST))?;
         self.disk.sync_directory(&self.path)?;
-        self.remove_if_present(INCOMPLETE)?;
+        self.end_first_run()?;
         Ok(revision_of(text.as_bytes()))
     }
 }
