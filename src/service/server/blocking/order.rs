@@ -1,7 +1,7 @@
 //! Keeps a request from being overtaken by later ones that name the same key or channel.
 //!
 //! Most requests take effect in the turn in which they arrive, and need nothing from this module. One
-//! that must wait first takes a [`Place`], which has a number and leaves [`Mark`]s. A later request names
+//! that must wait first takes a `Place`, which has a number and leaves `Mark`s. A later request names
 //! the marks that it must not pass, and waits while any of them has a lower number.
 //!
 //! Invariants:
