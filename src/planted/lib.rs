@@ -37,6 +37,10 @@ pub enum Bug {
     MessageOvertakesLoggedOne,
     /// A proxy takes the master for another node when it answers at a second address.
     MasterKnownByAddress,
+    /// Bytes that arrive for a closed stream of a shared connection go to the next stream.
+    LateBytesReachNextStream,
+    /// A stream of a shared connection sends more than its receiver has allowed.
+    StreamCreditIgnored,
     /// A node whose snapshot differs from the majority's goes on as before.
     DivergedNodeServes,
     /// A node sends its snapshot to another, although a third has different data and no majority decides.

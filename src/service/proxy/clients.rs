@@ -12,7 +12,7 @@ use atomic_waker::AtomicWaker;
 use parking_lot::Mutex;
 
 use super::metrics::Counters;
-use crate::client_memory::{Account, Budget, Limit, Signal};
+use crate::client_memory::{Account, Allowance, Budget, Limit, Signal};
 
 /// A client's buffers are counted in units of this size, so that ordinary requests touch no shared state.
 const UNIT_BYTES: usize = 16 << 10;
@@ -92,6 +92,10 @@ impl Clients {
     /// Closes stalled clients whose memory others are waiting for.
     pub fn evict_stalled(&self) {
         self.budget.evict_stalled(Instant::now());
+    }
+
+    pub fn allowance(&self) -> Arc<Allowance> {
+        self.budget.allowance().clone()
     }
 
     pub fn count_awaiting_memory(&self) -> usize {

@@ -20,8 +20,8 @@ use super::control::{Control, Origin};
 use super::nodes::{Nodes, Opened};
 use super::relay::{self, Action, Login, Relay};
 use super::symptoms::Trouble;
+use super::transport::Transport;
 use crate::client_memory::{Buffer, UNCOUNTED_BYTES};
-use crate::net::AnyStream;
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
 const FLUSH_TIMEOUT_US: u64 = 60_000_000;
@@ -59,7 +59,7 @@ enum Upstream {
     None,
     Connecting(Pin<Box<dyn Future<Output = io::Result<Opened>> + Send>>),
     /// The number is [`Opened::controlled`].
-    Open(Socket<AnyStream>, Option<u64>),
+    Open(Socket<Transport>, Option<u64>),
 }
 
 struct Connection<'a, S> {

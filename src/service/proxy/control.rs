@@ -2,18 +2,23 @@
 //!
 //! A proxy begins every connection with [`Message::Probe`], and uses it only if the expected node of the
 //! expected cluster answers. A node announces [`Control`] by appending [`Details`] to its [`Probe`]; release
-//! 0.3.0 appends none, and ignores them.
+//! 0.3.0 appends none, and ignores them. From 0.8.0 on, a further byte announces `SHARE`.
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 use serde::{Deserialize, Serialize};
 
-use super::protocol::{self, Message, Probe};
+use super::protocol::{self, Message, NAME, Probe};
 
 /// The reply to [`Control::Release`]. It is not in a frame.
 pub const RELEASED: &[u8] = b"+RELEASED\r\n";
 /// The longest text in an [`Origin`], in bytes.
 pub const ORIGIN_TEXT_BYTES_MAX: usize = 256;
+/// The request that makes a connection [shared](super::multiplex). Nothing else may be on its way. The reply
+/// is the number of the node's threads for clients, and only packets follow it.
+pub(crate) const SHARE: [&[u8]; 2] = [NAME, b"share"];
+/// The byte behind the [`Details`] of a node that takes [`SHARE`].
+const SHARES: u8 = 1;
 
 /// What a proxy may tell a node that has sent [`Details`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,8 +88,14 @@ impl Answer {
     /// Returns the reply that carries this answer.
     pub fn reply(&self) -> Reply {
         let mut bytes = protocol::encode(&self.probe);
-        bytes.extend(self.details.iter().flat_map(protocol::encode));
+        bytes.extend(self.details.iter().flat_map(|it| protocol::encode(&(it, SHARES))));
         Reply::bulk(bytes)
+    }
+
+    /// Returns whether the reply to a probe announces [`SHARE`].
+    pub(super) fn offers_sharing(reply: &Reply) -> bool {
+        let Reply::Bulk(bytes) = reply else { return false };
+        matches!(postcard::from_bytes::<(Probe, Details, u8)>(bytes), Ok((.., SHARES)))
     }
 
     /// Decodes the reply to a probe. The error says what is wrong with the node.
@@ -113,6 +124,7 @@ mod tests {
         for details in [None, Some(Details { node: 7, knows_master: true, lease_ms: 500 })] {
             let answer = Answer { probe: probe.clone(), details };
             assert_eq!(Answer::decode(&answer.reply()).as_ref(), Ok(&answer));
+            assert_eq!(Answer::offers_sharing(&answer.reply()), details.is_some());
             // This is how release 0.3.0 decodes it.
             let Reply::Bulk(bytes) = answer.reply() else { panic!("an answer is a bulk string") };
             assert_eq!(postcard::from_bytes(&bytes).as_ref(), Ok(&probe));

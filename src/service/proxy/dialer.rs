@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
-use resp::{Reply, ReplyDecoder};
+use resp::{Reply, ReplyDecoder, encode_request};
 use tokio::io::AsyncReadExt;
 use tokio::runtime::Handle;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::control::Answer;
+use super::control::{Answer, SHARE};
 use super::router::{Outcome, Question};
+use super::sharing::Agreed;
 use super::symptoms::Symptoms;
 use crate::net::{AnyStream, ClientTls, Stream};
 
@@ -56,6 +57,8 @@ pub struct Link {
     pub stream: AnyStream,
     received: BytesMut,
     decoder: ReplyDecoder,
+    /// Whether the latest answer has announced [`SHARE`].
+    may_share: bool,
 }
 
 impl Dialer {
@@ -89,7 +92,8 @@ impl Dialer {
             // A proxy closes a connection only if it needs nothing more from it, not even a delivery.
             stream.reset_on_close()?;
         }
-        Ok(Link { stream, received: BytesMut::new(), decoder: ReplyDecoder::new(1 << 20, 1 << 10) })
+        let decoder = ReplyDecoder::new(1 << 20, 1 << 10);
+        Ok(Link { stream, received: BytesMut::new(), decoder, may_share: false })
     }
 
     /// Keeps the certificates for new connections equal to their files. It returns only without TLS.
@@ -138,8 +142,27 @@ impl Link {
             Reply::Error(text) if text.starts_with("ERR max number of clients") => {
                 Outcome::Full(self.receive().await.ok().and_then(|it| Answer::decode(&it).ok()))
             }
-            reply => Answer::decode(&reply).map_or_else(Outcome::Failed, Outcome::Answered),
+            reply => {
+                self.may_share = Answer::offers_sharing(&reply);
+                Answer::decode(&reply).map_or_else(Outcome::Failed, Outcome::Answered)
+            }
         })
+    }
+
+    /// Makes the link a shared connection, if its node has offered that.
+    pub async fn share(mut self) -> io::Result<Option<Agreed>> {
+        if !self.may_share {
+            return Ok(None);
+        }
+        let mut request = BytesMut::new();
+        encode_request(&SHARE, &mut request);
+        self.stream.send(&request).await?;
+        match (self.receive().await?, self.stream) {
+            (Reply::Integer(threads @ 1..), AnyStream::Socket(socket)) => {
+                Ok(Some(Agreed { socket, node_threads: threads as usize }))
+            }
+            _ => Err(io::Error::other("it refuses to share a connection")),
+        }
     }
 
     /// Completes when the node closes a link that has no question pending. Cancel safe.

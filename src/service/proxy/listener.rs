@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use resp::encode_request;
 use tokio::io::AsyncReadExt;
-use tokio::net::{TcpListener, TcpStream, UnixListener};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -151,12 +151,15 @@ async fn serve_if_tool(
 
 async fn accept_unix(listener: UnixListener, services: Arc<Services>) {
     let (log_limit, origin) = (LogLimit::default(), unix_origin(&listener));
-    loop {
+    for (thread, runtime) in services.threads.iter().enumerate().cycle() {
         match listener.accept().await.map(|(socket, _)| (socket, services.clients.register())) {
             Ok((socket, Some(registration))) => {
-                let (services, origin) = (services.clone(), origin.clone());
-                tasks::spawn(async move {
-                    connection::serve(socket, origin, &services, registration, 0).await
+                let (services, origin, socket) =
+                    (services.clone(), origin.clone(), socket.into_std());
+                tasks::spawn_on(runtime, async move {
+                    if let Ok(socket) = socket.and_then(UnixStream::from_std) {
+                        connection::serve(socket, origin, &services, registration, thread).await;
+                    }
                 });
             }
             Ok((socket, None)) => refuse(&socket),

@@ -4,6 +4,7 @@
 //! A [`relay::Relay`] is the state machine for one client, and the [`router::Router`] the one that finds the
 //! master. They have no socket or clock, so the simulator runs them too. `connection` and `nodes` give them
 //! both, and [`Proxy`] starts all parts. The nodes' side of the [`protocol`] is in `server/session/proxied/`.
+//! Below that protocol, the clients share a few connections to the master ([`multiplex`]).
 
 pub(crate) mod argument_limit;
 mod clients;
@@ -14,13 +15,16 @@ mod dialer;
 mod http;
 mod listener;
 pub mod metrics;
+pub mod multiplex;
 mod nodes;
 pub mod protocol;
 pub mod relay;
 pub mod resumption;
 pub mod router;
+mod sharing;
 mod spares;
 pub(crate) mod symptoms;
+pub(crate) mod transport;
 
 use std::io;
 use std::sync::Arc;
@@ -28,7 +32,8 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use resp::RequestDecoder;
-use tokio::runtime::{Builder, Runtime};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use self::clients::Clients;
@@ -76,7 +81,8 @@ pub struct Proxy {
     accepting: Vec<JoinHandle<()>>,
     /// The tasks that go on while the proxy shuts down.
     tasks: Vec<JoinHandle<()>>,
-    own_threads: Option<Runtime>,
+    /// Dropping these ends the proxy's own threads.
+    _own_threads: Vec<oneshot::Sender<()>>,
 }
 
 impl Proxy {
@@ -95,17 +101,9 @@ impl Proxy {
             options.memory_bytes,
             context.counters.clone(),
         ));
-        let (threads, own_threads) = match &options.own_node {
-            Some(node) => (node.threads(), None),
-            None => {
-                let mut builder = Builder::new_multi_thread();
-                let runtime = builder
-                    .worker_threads(options.threads)
-                    .thread_name("proxy")
-                    .enable_all()
-                    .build()?;
-                (vec![runtime.handle().clone()], Some(runtime))
-            }
+        let (threads, _own_threads) = match &options.own_node {
+            Some(node) => (node.threads(), Vec::new()),
+            None => (0..options.threads).map(|_| start_thread()).collect::<io::Result<_>>()?,
         };
         let (started, counters, runtime) =
             (Instant::now(), context.counters.clone(), threads[0].clone());
@@ -126,7 +124,7 @@ impl Proxy {
             threads,
             started,
         });
-        let mut proxy = Proxy { services, accepting: Vec::new(), tasks: Vec::new(), own_threads };
+        let mut proxy = Proxy { services, accepting: Vec::new(), tasks: Vec::new(), _own_threads };
         let (_entered, tls) = (runtime.enter(), options.client_tls.map(Arc::new));
         proxy.tasks.push(tasks::spawn_on(&runtime, nodes.clone().run()));
         proxy
@@ -164,6 +162,25 @@ impl Proxy {
     }
 }
 
+/// Starts a thread with a runtime of its own, until the sender is dropped. Such a runtime runs its tasks in
+/// the order in which they are woken, on which the shared connections rely.
+fn start_thread() -> io::Result<(Handle, oneshot::Sender<()>)> {
+    let (started, handle) = std::sync::mpsc::channel();
+    let (stop, stopped) = oneshot::channel();
+    // The thread creates the runtime, because dropping one panics on the thread of another.
+    std::thread::Builder::new().name("proxy".to_owned()).spawn(move || {
+        match Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => {
+                let _ = started.send(Ok(runtime.handle().clone()));
+                let _ = runtime.block_on(stopped);
+                runtime.shutdown_background();
+            }
+            Err(error) => drop(started.send(Err(error))),
+        }
+    })?;
+    Ok((handle.recv().map_err(io::Error::other)??, stop))
+}
+
 /// Returns the arguments of an encoded AUTH.
 fn user_and_password(request: &[u8]) -> Option<(Bytes, Bytes)> {
     let mut request = BytesMut::from(Some(request).filter(|it| it.len() <= OWN_LOGIN_BYTES_MAX)?);
@@ -177,9 +194,5 @@ fn user_and_password(request: &[u8]) -> Option<(Bytes, Bytes)> {
 impl Drop for Proxy {
     fn drop(&mut self) {
         self.accepting.iter().chain(&self.tasks).for_each(JoinHandle::abort);
-        // Simply dropping a runtime blocks, which panics on the thread of another runtime.
-        if let Some(threads) = self.own_threads.take() {
-            threads.shutdown_background();
-        }
     }
 }

@@ -16,9 +16,11 @@ use super::clients::Clients;
 use super::dialer::{Dialer, Link};
 use super::metrics::Counters;
 use super::relay::{Login, Route};
-use super::router::{Outcome, Question, Router, Step};
+use super::router::{Outcome, Question, Router, Step, Target};
+use super::sharing::{Agreed, Sharing};
 use super::spares::Spares;
 use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
+use super::transport::Transport;
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
@@ -31,7 +33,8 @@ pub struct Nodes {
     pub dialer: Dialer,
     router: Mutex<Router>,
     symptoms: Mutex<Watch>,
-    /// The unused connections of each thread.
+    sharing: Arc<Sharing>,
+    /// The unused connections of each thread, if the master shares none.
     spares: Vec<Arc<Spares>>,
     connect_timeout: Duration,
     started: Instant,
@@ -50,7 +53,7 @@ pub struct Nodes {
 
 /// A connection to a master that is ready for a client.
 pub struct Opened {
-    pub stream: AnyStream,
+    pub stream: Transport,
     /// The number of that master, if it understands [`super::control::Control`].
     pub controlled: Option<u64>,
 }
@@ -74,6 +77,7 @@ impl Nodes {
                 options.own_node.is_none(),
                 troubles,
             )),
+            sharing: Sharing::new(threads, clients.allowance()),
             spares: (0..threads).map(|_| Arc::default()).collect(),
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,
@@ -103,40 +107,66 @@ impl Nodes {
         }
     }
 
-    /// Returns a connection to the latest master for a client on `thread`.
+    /// Returns a way to the latest master for a client on `thread`.
     pub async fn connect(self: Arc<Self>, thread: usize) -> io::Result<Opened> {
-        let target = self.router.lock().target().clone();
-        if let Some(stream) = self.spares[thread].take(target.number) {
-            return Ok(Opened { stream, controlled: Some(target.number) });
+        let (route, nodes) = (self.route(), &self);
+        let dial = || nodes.clone().connect_shared(thread);
+        match self.sharing.open(thread, route, dial).await? {
+            Some(stream) => Ok(Opened {
+                stream: Transport::Shared(stream),
+                controlled: Some(route.master.unwrap_or_default()),
+            }),
+            // The future is boxed, because most clients do not need its size.
+            None => Box::pin(self.connect_own(thread)).await,
         }
-        let opening = async {
-            let mut link = self.dialer.dial(&target.address, Some(thread)).await?;
-            if let AnyStream::Memory(_) = link.stream {
-                return Ok(Opened { stream: link.stream, controlled: Some(target.number) });
-            }
-            // The address may lead elsewhere by now. No password and no request may go there.
-            let problem = match link.ask(&Question::default(), None).await? {
-                Outcome::Answered(answer) if target.has_sent(&answer) => {
-                    let controlled = answer.details.map(|_| target.number);
-                    return Ok(Opened { stream: link.stream, controlled });
-                }
-                Outcome::Failed(problem) => problem,
-                Outcome::Full(_) => "it replies ERR max number of clients reached".to_owned(),
-                Outcome::Answered(_) | Outcome::Silent => {
-                    self.router.lock().note_misdirected(&target);
-                    "its address leads to another node".to_owned()
-                }
-            };
-            Err(io::Error::other(problem))
-        };
+    }
+
+    async fn connect_shared(self: Arc<Self>, thread: usize) -> io::Result<Option<Agreed>> {
+        let target = self.router.lock().target().clone();
+        let opening = async { self.dial_master(&target, thread).await?.0.share().await };
         timeout(self.connect_timeout, opening).await?
     }
 
-    /// Keeps the connection of a client that has left for the next one. No request may be unanswered.
+    /// Returns a pipe to the proxy's own node, or a socket to a master before release 0.8.0.
+    async fn connect_own(&self, thread: usize) -> io::Result<Opened> {
+        let target = self.router.lock().target().clone();
+        if let Some(stream) = self.spares[thread].take(target.number) {
+            return Ok(Opened { stream: Transport::Own(stream), controlled: Some(target.number) });
+        }
+        let (link, is_controlled) =
+            timeout(self.connect_timeout, self.dial_master(&target, thread)).await??;
+        let controlled = is_controlled.then_some(target.number);
+        Ok(Opened { stream: Transport::Own(link.stream), controlled })
+    }
+
+    /// Returns a link to `target`, and whether that node understands [`super::control::Control`].
+    async fn dial_master(&self, target: &Target, thread: usize) -> io::Result<(Link, bool)> {
+        let mut link = self.dialer.dial(&target.address, Some(thread)).await?;
+        if let AnyStream::Memory(_) = link.stream {
+            return Ok((link, true));
+        }
+        // The address may lead elsewhere by now. No password and no request may go there.
+        let problem = match link.ask(&Question::default(), None).await? {
+            Outcome::Answered(answer) if target.has_sent(&answer) => {
+                return Ok((link, answer.details.is_some()));
+            }
+            Outcome::Failed(problem) => problem,
+            Outcome::Full(_) => "it replies ERR max number of clients reached".to_owned(),
+            Outcome::Answered(_) | Outcome::Silent => {
+                self.router.lock().note_misdirected(target);
+                "its address leads to another node".to_owned()
+            }
+        };
+        Err(io::Error::other(problem))
+    }
+
+    /// Keeps the socket of a client that has left for the next one. No request may be unanswered.
     pub fn give_back(&self, thread: usize, opened: Opened) {
-        // A new connection in memory costs less than reusing one.
-        if let (AnyStream::Socket(_), Some(master)) = (&opened.stream, opened.controlled) {
-            self.spares[thread].give_back(opened.stream, master);
+        // A new pipe or stream costs less than reusing one.
+        if let (Transport::Own(stream @ AnyStream::Socket(_)), Some(master)) =
+            (opened.stream, opened.controlled)
+        {
+            self.spares[thread].give_back(stream, master);
         }
     }
 

@@ -1,4 +1,5 @@
-//! The connections to the master whose clients have left. They spare the next clients the handshakes.
+//! The connections whose clients have left, to a master that shares none. They spare the next clients the
+//! handshakes.
 //!
 //! The node ends a client's session before it confirms [`Control::Release`], and makes a new one for the next
 //! client. A connection on which anything else arrives is closed.
@@ -11,17 +12,18 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::control::{Control, RELEASED};
+use super::transport::Transport;
 use crate::net::AnyStream;
 use crate::net::tasks;
 
 /// The most spare connections.
 const SPARES_MAX: usize = 256;
-/// How long a spare connection is kept. It counts towards the master's `maxclients` meanwhile.
-const KEPT_FOR: Duration = Duration::from_secs(2);
+/// How long a connection without a client is kept. It counts towards the master's `maxclients` meanwhile.
+pub const KEPT_FOR: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub struct Spares(Mutex<State>);
@@ -88,14 +90,15 @@ impl Spares {
 
 /// Tells the master that a subscriber has gone for good, so that it stops counting it at once. Messages may
 /// still arrive, so the connection is not kept.
-pub fn release_subscriber(stream: AnyStream) {
+pub fn release_subscriber(stream: Transport) {
     tasks::spawn(async move { drop(timeout(KEPT_FOR, release(stream)).await) });
 }
 
-async fn release(mut stream: AnyStream) -> Option<AnyStream> {
+async fn release<S: AsyncRead + AsyncWrite + Unpin>(mut stream: S) -> Option<S> {
     let (mut request, mut reply) = (BytesMut::new(), [0; RELEASED.len()]);
     Control::Release.encode(&mut request);
-    stream.send(&request).await.ok()?;
+    stream.write_all(&request).await.ok()?;
+    stream.flush().await.ok()?;
     stream.read_exact(&mut reply).await.ok()?;
     (reply == RELEASED).then_some(stream)
 }

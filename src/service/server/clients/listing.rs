@@ -116,7 +116,7 @@ impl ClientState {
         }
         text.extend([" user=", &short(&without_password(&self.login().name()))]);
         if self.is_proxied() {
-            text += &self.forwarded().list_field(&self.address);
+            text += &self.forwarded().list_field(self.connection_address());
         }
         text
     }
@@ -165,7 +165,7 @@ impl ClientState {
         let of_port = connection.and_then(|it| it.is_tls());
         let is_tls = self.origin().map_or(of_port, |it| it.is_tls.or(of_port.map(|_| false)));
         let proxy = if self.is_proxied() {
-            self.forwarded().list_field(&self.address)
+            self.forwarded().list_field(self.connection_address())
         } else {
             String::new()
         };

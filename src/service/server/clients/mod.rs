@@ -4,6 +4,7 @@
 //! idle time, and the means to wake or close it. `state` has what its commands have set, such as
 //! the database and READONLY mode. The simulator runs sessions without connections.
 
+mod aliases;
 pub(super) mod announced;
 pub mod cursors;
 pub(super) mod forwarded;

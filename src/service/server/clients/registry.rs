@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
+use super::aliases::Aliases;
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
 use super::tally::{Event, Harm, Tally, UNANSWERED};
 use crate::client_memory::{Account, Budget, Limit, Signal};
@@ -52,6 +53,8 @@ pub struct Client {
 
     id: u64,
     address: SocketAddr,
+    /// The address of the connection that the client shares with others. `address` is then an alias.
+    via: Option<Arc<str>>,
     created: Instant,
     is_tls: OnceLock<bool>,
     /// Whether the client was seen to close its sending side during a long read.
@@ -155,6 +158,11 @@ impl Client {
     /// Returns the client's address.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Returns the address of the connection that the client shares with others, if it does.
+    pub(super) fn via(&self) -> Option<&str> {
+        self.via.as_deref()
     }
 
     /// Returns whether the connection uses TLS. It is `None` on a port without TLS, and until the
@@ -337,6 +345,8 @@ pub struct ClientRegistry {
     refused: AtomicU64,
     losses: Tally,
     clients: Mutex<BTreeMap<u64, Arc<Client>>>,
+    /// It is locked after `clients`.
+    aliases: Mutex<Aliases>,
     next_id: AtomicU64,
     removed: Notify,
     announced_bytes: Arc<AnnouncedBytes>,
@@ -354,6 +364,7 @@ impl ClientRegistry {
             refused: AtomicU64::new(0),
             losses: Tally::default(),
             clients: Mutex::default(),
+            aliases: Mutex::default(),
             next_id: AtomicU64::new(1),
             removed: Notify::new(),
             announced_bytes: Arc::default(),
@@ -419,6 +430,25 @@ impl ClientRegistry {
         clients_max: usize,
         address: SocketAddr,
     ) -> Option<Registration> {
+        self.add(clients_max, address, None)
+    }
+
+    /// Like [`ClientRegistry::register`], for one of the clients that share the connection from `address`.
+    /// `via` is that address as text.
+    pub(in crate::server) fn register_stream(
+        self: &Arc<Self>,
+        address: SocketAddr,
+        via: &Arc<str>,
+    ) -> Option<Registration> {
+        self.add(self.clients_max(), address, Some(via.clone()))
+    }
+
+    fn add(
+        self: &Arc<Self>,
+        clients_max: usize,
+        address: SocketAddr,
+        via: Option<Arc<str>>,
+    ) -> Option<Registration> {
         let mut clients = self.clients.lock();
         if clients.len() >= clients_max {
             self.losses.add(REFUSED, || None);
@@ -426,11 +456,13 @@ impl ClientRegistry {
             return None;
         }
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let address = if via.is_some() { self.aliases.lock().take(address) } else { address };
         let client = Arc::new_cyclic(|client| Client {
             memory: self.open_account(client.clone()),
             counts: self.counts.clone(),
             id,
             address,
+            via,
             created: Instant::now(),
             is_tls: OnceLock::new(),
             has_closed: AtomicBool::new(false),
@@ -547,6 +579,9 @@ impl Drop for Registration {
         self.count_unsent(0);
         self.client.memory.close();
         self.registry.clients.lock().remove(&self.client.id);
+        if self.client.via.is_some() {
+            self.registry.aliases.lock().give_back(self.client.address);
+        }
         self.registry.removed.notify_waiters();
     }
 }

@@ -213,7 +213,12 @@ impl ClientState {
         let is_from_node = self.connection().is_some_and(|it| it.is_from_node());
         let address = self.origin()?.address.parse::<std::net::SocketAddr>();
         let names_machine = address.is_ok_and(|it| !it.ip().to_canonical().is_loopback());
-        (!is_from_node || !names_machine).then_some(self.address.as_str())
+        (!is_from_node || !names_machine).then(|| self.connection_address())
+    }
+
+    /// Returns the address from which the client's connection comes, which it may share with others.
+    pub(super) fn connection_address(&self) -> &str {
+        self.connection().and_then(|it| it.via()).unwrap_or(&self.address)
     }
 
     /// Returns the address that the client connected to.

@@ -11,7 +11,7 @@ use tokio::io::AsyncReadExt;
 
 use super::thread_buffers;
 use super::wrong_protocol::WrongProtocol;
-use crate::net::AnyStream;
+use crate::proxy::transport::Transport;
 use crate::server::clients::announced::{Announced, AnnouncedBytes};
 
 /// The smallest read size. Reads normally use the thread's shared buffer; the rest of an incomplete
@@ -208,7 +208,7 @@ impl Input {
     }
 
     /// Waits for up to `bytes_max`, appends them to the buffer and returns their count. Cancel safe.
-    pub async fn read(&mut self, stream: &mut AnyStream, bytes_max: usize) -> io::Result<usize> {
+    pub async fn read(&mut self, stream: &mut Transport, bytes_max: usize) -> io::Result<usize> {
         match self.reads_shared(bytes_max) {
             true => {
                 poll_fn(|context| {
@@ -227,7 +227,7 @@ impl Input {
     /// without decoding. Cancel safe.
     pub async fn read_ahead(
         &mut self,
-        stream: &mut AnyStream,
+        stream: &mut Transport,
         bytes_max: usize,
     ) -> io::Result<usize> {
         if self.queued.is_empty() && self.buffer.len() < READ_AHEAD_BYTES {

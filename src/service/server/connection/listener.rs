@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -60,8 +61,14 @@ impl ClientListener {
         make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
     ) -> io::Result<ClientListener> {
         let registry = Arc::new(ClientRegistry::new(limits.clients_max));
-        let admission =
-            Admission { registry, limits, tls: tls.clone(), refusals: Arc::new(Refusals::new()) };
+        let admission = Admission {
+            registry,
+            limits,
+            tls: tls.clone(),
+            refusals: Arc::new(Refusals::new()),
+            threads: threads.clients().len(),
+            is_closed: Arc::default(),
+        };
         let port =
             Arc::new(Port { admission: admission.clone(), make_handler: Box::new(make_handler) });
         let accept_on = |socket| accept(socket, port.clone(), &threads);
@@ -121,10 +128,15 @@ impl ClientListener {
         self.admission.refusals.answer_probe.get_or_init(|| Box::new(answer));
     }
 
+    fn stop_accepting(&self) {
+        self.accepting.iter().for_each(JoinHandle::abort);
+        self.admission.is_closed.store(true, Ordering::SeqCst);
+    }
+
     /// Stops accepting clients and closes all connections. Requests that have already started get
     /// at most `grace_period` to finish.
     pub async fn shutdown(&self, grace_period: Duration) {
-        self.accepting.iter().for_each(JoinHandle::abort);
+        self.stop_accepting();
         *self.serve_nodes.lock() = None;
         self.registry().close_clients(|_| true);
         if timeout(grace_period, self.registry().wait_until_empty()).await.is_err() {
@@ -137,7 +149,7 @@ impl ClientListener {
 
 impl Drop for ClientListener {
     fn drop(&mut self) {
-        self.accepting.iter().for_each(JoinHandle::abort);
+        self.stop_accepting();
     }
 }
 

@@ -19,6 +19,7 @@
 //! one at a time, so that the usual limits apply to whatever follows its AUTH in a pipeline.
 //!
 //! [`listener`] accepts the connections, [`opening`] adds TLS to them, and `port` gives each its handler.
+//! `shared` does the same for the clients on a proxy's shared connection.
 
 mod backlog;
 mod handler;
@@ -29,6 +30,7 @@ pub mod node_links;
 pub mod opening;
 mod port;
 mod refusal;
+mod shared;
 pub(super) mod socket;
 mod spare_files;
 mod spooled_output;
@@ -58,8 +60,10 @@ use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
 use crate::client_memory::{Account, Buffer, Urgency};
-use crate::net::AnyStream;
-use crate::server::clients::tally::Harm;
+use crate::net::{AnyStream, Stream};
+use crate::proxy::control::SHARE;
+use crate::proxy::transport::Transport;
+use crate::server::clients::tally::{Event, Harm};
 use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 
 /// How long input is read and discarded before closing. Closing with unread input would reset the
@@ -71,6 +75,15 @@ const LINGER: Duration = Duration::from_secs(1);
 const WRITE_RETRIES: u32 = 60;
 /// The most input that is read ahead, and the most replies that are queued, before login.
 const BEFORE_LOGIN_BYTES_MAX: usize = 16 * 1024;
+const MALFORMED: Event = ("its request was malformed or too large", Harm::Always);
+
+/// A socket or pipe that outlives its client.
+enum Kept {
+    /// A proxy will use it for another client.
+    Released(AnyStream),
+    /// A proxy will use it for many clients at once.
+    Shared(Stream),
+}
 
 /// How a connection ends.
 enum End {
@@ -78,6 +91,8 @@ enum End {
     Graceful,
     /// The connection is broken or must be closed without delay.
     Immediate,
+    /// A proxy has sent [`SHARE`].
+    Shared,
 }
 
 impl From<io::Error> for End {
@@ -111,7 +126,7 @@ enum Sending {
 
 /// A client's stream and its handler.
 pub struct Connection<H: ConnectionHandler> {
-    stream: AnyStream,
+    stream: Transport,
     state: Box<State<H>>,
 }
 
@@ -141,12 +156,23 @@ struct State<H: ConnectionHandler> {
     login_deadline: Option<Instant>,
     /// The future that was pending when the connection broke, if the handler needs its outcome.
     unfinished: Option<H::Ticket>,
+    /// Whether the connection has a socket that can be shared.
+    may_share: bool,
 }
 
 impl<H: ConnectionHandler> Connection<H> {
     /// Creates the connection for a newly accepted client.
     pub fn new(
         stream: AnyStream,
+        handler: H,
+        registration: Registration,
+        limits: ConnectionLimits,
+    ) -> Connection<H> {
+        Connection::on(Transport::Own(stream), handler, registration, limits)
+    }
+
+    fn on(
+        stream: Transport,
         handler: H,
         registration: Registration,
         limits: ConnectionLimits,
@@ -166,12 +192,18 @@ impl<H: ConnectionHandler> Connection<H> {
             sending: Sending::Open,
             login_deadline: None,
             unfinished: None,
+            may_share: false,
         };
         Connection { stream, state: Box::new(state) }
     }
 
     /// Serves the client until it has gone. Returns the stream if a proxy keeps it for another client.
-    pub async fn run(mut self) -> Option<AnyStream> {
+    pub async fn run(self) -> Option<AnyStream> {
+        let Kept::Released(stream) = self.serve().await? else { return None };
+        Some(stream)
+    }
+
+    async fn serve(mut self) -> Option<Kept> {
         let mut pending_step = None;
         loop {
             let next = match pending_step.take() {
@@ -213,7 +245,15 @@ impl<H: ConnectionHandler> Connection<H> {
                 }
                 Err(End::Graceful) if self.state.is_released() => {
                     self.state.handler.on_close();
-                    return Some(self.stream);
+                    let Transport::Own(stream) = self.stream else { return None };
+                    return Some(Kept::Released(stream));
+                }
+                Err(End::Shared) => {
+                    self.state.handler.on_close();
+                    let Transport::Own(AnyStream::Socket(socket)) = self.stream else {
+                        return None;
+                    };
+                    return Some(Kept::Shared(socket));
                 }
                 Err(End::Graceful) => {
                     self.linger().await;
@@ -253,6 +293,9 @@ impl<H: ConnectionHandler> Connection<H> {
         self.decode_pipeline().await?;
         let state = &mut *self.state;
         if !state.input.requests.is_empty() {
+            if state.is_asked_to_share() {
+                return Err(End::Shared);
+            }
             state.registration.client().touch();
             state.publish_input_size();
             let step = state.handle();
@@ -260,10 +303,7 @@ impl<H: ConnectionHandler> Connection<H> {
         }
         match (state.input.undecodable, state.sending) {
             (Some(Undecodable::Malformed(error)), _) => {
-                state
-                    .registration
-                    .client()
-                    .note_loss(("its request was malformed or too large", Harm::Always));
+                state.registration.client().note_loss(MALFORMED);
                 match state.input.explain(error) {
                     Some(reply) => reply.encode(resp::Protocol::Resp2, &mut state.out),
                     None => state.handler.on_decode_error(error, &mut state.out),
@@ -454,7 +494,7 @@ impl<H: ConnectionHandler> Connection<H> {
             });
             let Poll::Ready(written) = written.await else { break };
             let count = state.record_write(written)?;
-            state.needs_flush = self.stream.is_tls();
+            state.needs_flush = self.stream.needs_flushes();
             state.out.advance(count);
         }
         state.backlog.push(&mut state.out);
@@ -569,7 +609,7 @@ impl<H: ConnectionHandler> State<H> {
     /// Reads behind earlier requests, as far as the memory for clients allows.
     fn poll_read_ahead(
         &mut self,
-        stream: &mut AnyStream,
+        stream: &mut Transport,
         urgency: Urgency,
         context: &mut Context,
     ) -> Poll<io::Result<usize>> {
@@ -602,6 +642,15 @@ impl<H: ConnectionHandler> State<H> {
             && !self.has_unsent_output()
             && self.input.undecoded_bytes() == 0
             && !self.registration.client().must_finish()
+    }
+
+    /// Returns whether [`SHARE`] is all that the buffers hold.
+    fn is_asked_to_share(&self) -> bool {
+        self.input.requests[0].arguments[..] == SHARE
+            && self.may_share
+            && self.input.requests.len() == 1
+            && self.input.undecoded_bytes() == 0
+            && !self.has_unsent_output()
     }
 
     fn keep_if_needed(&mut self, ticket: H::Ticket) {
@@ -660,14 +709,14 @@ impl<H: ConnectionHandler> State<H> {
     /// if there is nothing to do.
     fn poll_write(
         &mut self,
-        stream: &mut AnyStream,
+        stream: &mut Transport,
         context: &mut Context,
     ) -> Poll<Result<(), End>> {
         let Some(bytes) = self.backlog.front() else { return self.poll_flush(stream, context) };
-        let is_tls = stream.is_tls();
+        let needs_flush = stream.needs_flushes();
         Pin::new(stream).poll_write(context, bytes).map(|written| {
             let count = self.record_write(written)?;
-            self.needs_flush = is_tls;
+            self.needs_flush = needs_flush;
             self.backlog.advance(count);
             if let Sending::Closed(since) = &mut self.sending {
                 *since = Instant::now();
@@ -679,7 +728,7 @@ impl<H: ConnectionHandler> State<H> {
     /// Flushes the stream. Returns `Pending` if there is nothing to flush.
     fn poll_flush(
         &mut self,
-        stream: &mut AnyStream,
+        stream: &mut Transport,
         context: &mut Context,
     ) -> Poll<Result<(), End>> {
         if !self.needs_flush {

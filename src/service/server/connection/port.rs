@@ -1,18 +1,20 @@
 //! Serves the connections of one port, from their admission to their end.
 //!
-//! A proxy may use one connection for many clients in turn. Each of them gets a new registration and a new
-//! handler, so only the socket outlives a client.
+//! A proxy may use one connection for many clients, at once or, up to release 0.7.0, in turn. Each of them
+//! gets a new registration and a new handler, so only the socket outlives a client.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use tokio::time::timeout;
 
 use super::opening::{ClientPortTls, send_and_close};
 use super::refusal::Refusals;
-use super::{Connection, ConnectionHandler};
+use super::{Connection, ConnectionHandler, Kept};
 use crate::net::{AnyStream, Stream};
 use crate::proxy::control::RELEASED;
+use crate::proxy::transport::Transport;
 use crate::server::clients::tally::Harm;
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry, Registration};
@@ -24,6 +26,10 @@ pub(super) struct Admission {
     pub limits: ConnectionLimits,
     pub tls: Option<Arc<ClientPortTls>>,
     pub refusals: Arc<Refusals>,
+    /// The number of I/O threads.
+    pub threads: usize,
+    /// Whether the listener accepts no more clients.
+    pub is_closed: Arc<AtomicBool>,
 }
 
 /// Creates a handler from the client and the index of its I/O thread.
@@ -37,7 +43,7 @@ pub(super) struct Port<H> {
 impl<H: ConnectionHandler> Port<H> {
     /// Serves a connection that the port's socket has accepted.
     pub async fn serve_accepted(
-        &self,
+        self: &Arc<Self>,
         mut stream: Stream,
         mut handler: H,
         registration: Registration,
@@ -70,7 +76,12 @@ impl<H: ConnectionHandler> Port<H> {
     }
 
     /// Serves a connection from the own proxy of this node or of another member.
-    pub async fn serve_node(&self, stream: AnyStream, address: SocketAddr, thread: usize) {
+    pub async fn serve_node(
+        self: &Arc<Self>,
+        stream: AnyStream,
+        address: SocketAddr,
+        thread: usize,
+    ) {
         if let Some(connection) = Box::pin(self.admit(stream, address, true, thread)).await {
             self.serve(connection, thread).await;
         }
@@ -96,10 +107,20 @@ impl<H: ConnectionHandler> Port<H> {
         Connection::new(AnyStream::Socket(stream), handler, registration, *limits).run().await;
     }
 
-    async fn serve(&self, mut connection: Connection<H>, thread: usize) {
+    async fn serve(self: &Arc<Self>, mut connection: Connection<H>, thread: usize) {
         let client = connection.state.registration.client();
         let (address, is_from_node) = (client.address(), client.is_from_node());
-        while let Some(stream) = connection.run().await {
+        loop {
+            connection.state.may_share =
+                matches!(connection.stream, Transport::Own(AnyStream::Socket(_)));
+            let stream = match connection.serve().await {
+                Some(Kept::Released(stream)) => stream,
+                Some(Kept::Shared(socket)) => {
+                    return Box::pin(self.serve_shared(socket, address, is_from_node, thread))
+                        .await;
+                }
+                None => return,
+            };
             let next = async {
                 let stream = self.await_next_client(stream, address).await?;
                 self.admit(stream, address, is_from_node, thread).await
@@ -130,7 +151,7 @@ impl<H: ConnectionHandler> Port<H> {
         is_from_node: bool,
         thread: usize,
     ) -> Option<Connection<H>> {
-        let Admission { registry, limits, tls, refusals } = &self.admission;
+        let Admission { registry, limits, tls, refusals, .. } = &self.admission;
         let Some(registration) = registry.register(address) else {
             refusals.refuse(stream, true).await;
             return None;

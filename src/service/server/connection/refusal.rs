@@ -23,7 +23,7 @@ use crate::status::hello::TOOL_GREETING;
 const REFUSALS_MAX: usize = 32;
 /// The most tools beyond the limit.
 const TOOLS_MAX: usize = 8;
-const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
+pub(super) const TOO_MANY_CLIENTS: &[u8] = b"-ERR max number of clients reached\r\n";
 
 /// The refusals of the ports that share one limit.
 pub(super) struct Refusals {

@@ -14,7 +14,7 @@ use std::task::{Context, Poll, ready};
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, ReadBuf};
 
-use crate::net::AnyStream;
+use crate::proxy::transport::Transport;
 
 /// The size of the shared read buffer.
 pub(super) const SHARED_READ_BYTES: usize = 16 * 1024;
@@ -30,7 +30,7 @@ thread_local! {
 /// Reads up to `bytes_max` or [`SHARED_READ_BYTES`], and appends them to `into`. Returns the number of
 /// bytes, which is 0 at the end of the stream.
 pub(super) fn read(
-    stream: &mut AnyStream,
+    stream: &mut Transport,
     into: &mut BytesMut,
     bytes_max: usize,
     context: &mut Context<'_>,

@@ -1,0 +1,108 @@
+//! Moves the packets of a [`Multiplexer`] through its socket.
+//!
+//! The carrier's task runs on the thread of its streams, whose tasks run in the order in which they are
+//! woken. So the first stream that writes puts the carrier behind all others that are ready, and one
+//! system call sends the packets of them all. No timer delays a lone client.
+
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::{CLOSED, Multiplexer, Substream};
+use crate::net::Stream;
+
+/// After this many reads, the streams may run.
+const TURN_READS: usize = 4;
+
+thread_local! {
+    static RECEIVED: RefCell<Box<[u8]>> = RefCell::new(vec![0; 64 << 10].into());
+}
+
+/// The socket of a shared connection. Dropping it ends all streams.
+pub struct Carrier {
+    socket: Stream,
+    multiplexer: Multiplexer,
+    output: Vec<u8>,
+    /// How many bytes of `output` the socket has taken.
+    sent: usize,
+}
+
+impl Carrier {
+    pub fn new(socket: Stream, multiplexer: Multiplexer) -> Carrier {
+        Carrier { socket, multiplexer, output: Vec::new(), sent: 0 }
+    }
+
+    /// Carries packets until the connection has streams, or until it has none. `accept` gets each stream
+    /// that the other side opens. Cancel safe.
+    pub async fn run_until(
+        &mut self,
+        has_streams: bool,
+        mut accept: impl FnMut(Substream),
+    ) -> io::Result<()> {
+        let carry = |context: &mut Context| {
+            let _ = self.poll_write(context)?;
+            let _ = self.poll_read(context, &mut accept)?;
+            match self.multiplexer.has_streams() == has_streams {
+                true => Poll::Ready(Ok(())),
+                false => Poll::Pending,
+            }
+        };
+        poll_fn(carry).await.inspect_err(|error| self.multiplexer.end(error))
+    }
+
+    fn poll_write(&mut self, context: &mut Context) -> Poll<io::Result<()>> {
+        // A full socket must not keep the owner from noticing the end of the last stream.
+        self.multiplexer.0.lock().output.owner = Some(context.waker().clone());
+        ready!(self.poll_send(context))?;
+        self.multiplexer.take_output(&mut self.output, context.waker());
+        self.sent = 0;
+        self.poll_send(context)
+    }
+
+    fn poll_send(&mut self, context: &mut Context) -> Poll<io::Result<()>> {
+        while self.sent < self.output.len() {
+            let unsent = &self.output[self.sent..];
+            match ready!(Pin::new(&mut self.socket).poll_write(context, unsent))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                count => self.sent += count,
+            }
+        }
+        Pin::new(&mut self.socket).poll_flush(context)
+    }
+
+    fn poll_read(
+        &mut self,
+        context: &mut Context,
+        accept: &mut impl FnMut(Substream),
+    ) -> Poll<io::Result<()>> {
+        RECEIVED.with_borrow_mut(|buffer| {
+            for _ in 0..TURN_READS {
+                // The output that stops the reading also wakes this task.
+                if !self.multiplexer.wants_input() {
+                    return Poll::Pending;
+                }
+                let mut read = ReadBuf::new(buffer);
+                ready!(Pin::new(&mut self.socket).poll_read(context, &mut read))?;
+                let mut input = read.filled();
+                if input.is_empty() {
+                    return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, CLOSED)));
+                }
+                while let Some(stream) = self.multiplexer.receive(&mut input)? {
+                    accept(stream);
+                }
+            }
+            context.waker().wake_by_ref();
+            Poll::Pending
+        })
+    }
+}
+
+impl Drop for Carrier {
+    fn drop(&mut self) {
+        self.multiplexer.end(&io::Error::other(CLOSED));
+    }
+}

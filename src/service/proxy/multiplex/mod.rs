@@ -1,0 +1,342 @@
+//! Lets the clients of a proxy share one connection to the master, so that one system call carries many
+//! requests, and a failover opens few sockets.
+//!
+//! Each client has a [`Substream`], which its relay and its session use like a socket. The proxy opens
+//! one without a round trip. A [`Multiplexer`] turns the streams into `packet`s and back. It has no socket
+//! or clock, so the simulator runs it too, and a `Carrier` gives it a socket.
+//!
+//! Invariants:
+//! - A stream's number is never used again, so late bytes cannot reach another client.
+//! - A stream sends only what its receiver has given credit for (`window`). So the receiver can always
+//!   read the connection, and a client that does not read holds up no other.
+//! - The receiver's streams are woken in the order in which the sender's were written (`output`).
+//! - A reader gets all bytes that have arrived before it learns of the end of its stream.
+//! - Input that breaks a rule ends the connection, and with it all streams.
+
+mod carrier;
+mod output;
+mod packet;
+mod window;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+pub(crate) use self::carrier::Carrier;
+use self::output::Output;
+use self::packet::{Decoder, Header, Kind, Piece, violation};
+pub use self::window::WINDOW_BYTES_MIN;
+use self::window::Window;
+pub use crate::client_memory::Allowance;
+use crate::planted::{Bug, plants};
+
+const CLOSED: &str = "the connection was closed";
+
+/// An end of a shared connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    /// It opens the streams.
+    Proxy,
+    /// It accepts them.
+    Node,
+}
+
+/// The streams at one end of a shared connection. Clones refer to the same end.
+#[derive(Clone)]
+pub struct Multiplexer(Arc<Mutex<State>>);
+
+/// One client's part of a shared connection. Dropping it closes both directions.
+pub struct Substream {
+    multiplexer: Multiplexer,
+    number: u64,
+}
+
+struct State {
+    side: Side,
+    allowance: Arc<Allowance>,
+    /// The streams that have a [`Substream`].
+    streams: BTreeMap<u64, Box<Entry>>,
+    next_number: u64,
+    decoder: Decoder,
+    output: Output,
+    /// Why the connection has ended.
+    end: Option<String>,
+}
+
+struct Entry {
+    window: Window,
+    /// How many more bytes this side may send.
+    credit: usize,
+    turn: Turn,
+    has_sent_close: bool,
+    /// Whether the other side has closed the stream, or the connection has ended.
+    is_closed: bool,
+    reader: Option<Waker>,
+    writer: Option<Waker>,
+}
+
+/// A stream's place in the queue of [`Output`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Turn {
+    None,
+    Awaited,
+    Given,
+}
+
+impl Multiplexer {
+    /// Creates the end of a new connection, whose large buffers take their memory from `allowance`.
+    pub fn new(side: Side, allowance: Arc<Allowance>) -> Multiplexer {
+        let (streams, decoder) = Default::default();
+        let output = Output::new(allowance.empty_lease());
+        let state = State { side, allowance, streams, next_number: 0, decoder, output, end: None };
+        Multiplexer(Arc::new(Mutex::new(state)))
+    }
+
+    /// Opens a stream at the proxy's end. If the connection has ended, so has the stream.
+    pub fn open(&self) -> Substream {
+        let mut state = self.0.lock();
+        let number = state.add_stream();
+        state.output.push(Header::new(Kind::Open, number), &[]);
+        Substream { multiplexer: self.clone(), number }
+    }
+
+    /// Takes bytes from the front of `input` until they are used up, or have opened a stream.
+    ///
+    /// # Errors
+    /// The input breaks a rule, which has ended the connection.
+    pub fn receive(&self, input: &mut &[u8]) -> io::Result<Option<Substream>> {
+        let received = self.0.lock().receive(input);
+        let opened = received.inspect_err(|error| self.end(error))?;
+        Ok(opened.map(|number| Substream { multiplexer: self.clone(), number }))
+    }
+
+    /// Replaces bytes that have been sent with the next ones. `owner` is woken when there may be more, and
+    /// should let the streams run before it calls again.
+    pub fn take_output(&self, sent: &mut Vec<u8>, owner: &Waker) {
+        let State { output, streams, .. } = &mut *self.0.lock();
+        output.owner = Some(owner.clone());
+        output.take(sent, |number| {
+            if let Some(entry) = streams.get_mut(&number) {
+                entry.turn = Turn::Given;
+                wake(&mut entry.writer);
+            }
+        });
+    }
+
+    /// Ends the connection and all streams.
+    pub fn end(&self, cause: &io::Error) {
+        let mut state = self.0.lock();
+        state.end.get_or_insert_with(|| cause.to_string());
+        state.streams.values_mut().for_each(|entry| entry.close());
+    }
+
+    /// Returns whether the connection has ended.
+    pub fn has_ended(&self) -> bool {
+        self.0.lock().end.is_some()
+    }
+
+    fn has_streams(&self) -> bool {
+        !self.0.lock().streams.is_empty()
+    }
+
+    /// Returns whether to read from the socket. A proxy always does, so the two sides cannot wait for
+    /// each other.
+    fn wants_input(&self) -> bool {
+        let state = self.0.lock();
+        state.side == Side::Proxy || !state.output.is_flooded()
+    }
+}
+
+impl State {
+    fn add_stream(&mut self) -> u64 {
+        let entry = Entry {
+            window: Window::new(self.allowance.empty_lease()),
+            credit: WINDOW_BYTES_MIN,
+            turn: Turn::None,
+            has_sent_close: false,
+            is_closed: self.end.is_some(),
+            reader: None,
+            writer: None,
+        };
+        self.streams.insert(self.next_number, Box::new(entry));
+        self.next_number += 1;
+        self.next_number - 1
+    }
+
+    /// Returns the number of a stream that the input has opened.
+    fn receive(&mut self, input: &mut &[u8]) -> io::Result<Option<u64>> {
+        if let Some(cause) = &self.end {
+            return Err(io::Error::other(cause.clone()));
+        }
+        while let Some(piece) = self.decoder.next(input)? {
+            match piece {
+                Piece::Header(Header { kind: Kind::Open, stream, .. }) => {
+                    if self.side == Side::Proxy || stream != self.next_number {
+                        return Err(violation("a stream with the wrong number"));
+                    }
+                    return Ok(Some(self.add_stream()));
+                }
+                Piece::Header(header) => self.receive_header(header)?,
+                Piece::Bytes(number, bytes) => {
+                    let entry = match plants(Bug::LateBytesReachNextStream) {
+                        true => self.streams.range_mut(number..).next().map(|(_, entry)| entry),
+                        false => self.streams.get_mut(&number),
+                    };
+                    if let Some(entry) = entry {
+                        entry.window.receive(bytes);
+                        wake(&mut entry.reader);
+                    }
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn receive_header(&mut self, header: Header) -> io::Result<()> {
+        let entry = match self.streams.get_mut(&header.stream) {
+            Some(entry) if !entry.is_closed => entry,
+            // The packet was on its way when this side dropped the stream.
+            None if header.stream < self.next_number => return Ok(()),
+            _ => return Err(violation("a packet for a stream that is not open")),
+        };
+        if header.kind == Kind::Close {
+            entry.close();
+        }
+        if header.length > 0 {
+            entry.window.expect(&header)?;
+        }
+        entry.credit = entry.credit.saturating_add(header.credit as usize);
+        if header.credit > 0 && entry.turn != Turn::Awaited {
+            wake(&mut entry.writer);
+        }
+        Ok(())
+    }
+}
+
+impl Entry {
+    fn close(&mut self) {
+        self.is_closed = true;
+        wake(&mut self.reader);
+        wake(&mut self.writer);
+    }
+
+    fn send_close(&mut self, number: u64, output: &mut Output) {
+        if !std::mem::replace(&mut self.has_sent_close, true) {
+            output.push(Header::new(Kind::Close, number), &[]);
+        }
+    }
+}
+
+impl Substream {
+    /// Passes `work` the stream's entry, the output, and the cause for the error of a closed stream.
+    fn with<T>(&self, work: impl FnOnce(&mut Entry, &mut Output, &str) -> T) -> T {
+        let State { streams, output, end, .. } = &mut *self.multiplexer.0.lock();
+        let entry = streams.get_mut(&self.number).expect("a stream has an entry until its drop");
+        work(entry, output, end.as_deref().unwrap_or(CLOSED))
+    }
+
+    /// Completes once the other side has closed the stream, without consuming input.
+    pub(crate) fn poll_closed(&self, context: &mut Context) -> Poll<()> {
+        self.with(|entry, _, _| match entry.is_closed {
+            true => Poll::Ready(()),
+            false => sleep(&mut entry.reader, context),
+        })
+    }
+}
+
+impl AsyncRead for Substream {
+    /// The end of a stream is an error, as after a reset. No side closes only one direction.
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.with(|entry, output, cause| {
+            match (entry.window.is_empty(), entry.is_closed) {
+                (true, true) => return Poll::Ready(Err(reset(cause))),
+                (true, false) => return sleep(&mut entry.reader, context),
+                (false, _) => entry.window.read(into),
+            }
+            if !entry.is_closed && !entry.has_sent_close && entry.window.is_grant_due() {
+                let credit = entry.window.grant();
+                output.push(Header { credit, ..Header::new(Kind::Data, self.number) }, &[]);
+            }
+            Poll::Ready(Ok(()))
+        })
+    }
+}
+
+impl AsyncWrite for Substream {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.with(|entry, output, cause| {
+            if entry.is_closed || entry.has_sent_close {
+                return Poll::Ready(Err(reset(cause)));
+            }
+            let credit = if plants(Bug::StreamCreditIgnored) { usize::MAX } else { entry.credit };
+            if credit == 0 || entry.turn == Turn::Awaited {
+                return sleep(&mut entry.writer, context);
+            }
+            let allowed = bytes.len().min(credit);
+            let Some(count) = output.room_for(allowed, entry.turn == Turn::Given) else {
+                entry.turn = Turn::Awaited;
+                output.await_turn(self.number, allowed);
+                return sleep(&mut entry.writer, context);
+            };
+            (entry.turn, entry.credit) = (Turn::None, credit - count);
+            let header = Header {
+                length: count as u32,
+                waiting: u32::try_from(bytes.len() - count).unwrap_or(u32::MAX),
+                credit: entry.window.grant(),
+                ..Header::new(Kind::Data, self.number)
+            };
+            output.push(header, &bytes[..count]);
+            Poll::Ready(Ok(count))
+        })
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.with(|entry, output, _| entry.send_close(self.number, output));
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl Drop for Substream {
+    fn drop(&mut self) {
+        let State { streams, output, .. } = &mut *self.multiplexer.0.lock();
+        if let Some(mut entry) = streams.remove(&self.number) {
+            entry.send_close(self.number, output);
+        }
+        // The owner waits for the end of the last stream.
+        if streams.is_empty() {
+            wake(&mut output.owner);
+        }
+    }
+}
+
+fn wake(task: &mut Option<Waker>) {
+    task.take().into_iter().for_each(Waker::wake);
+}
+
+fn sleep<T>(task: &mut Option<Waker>, context: &Context) -> Poll<T> {
+    if !task.as_ref().is_some_and(|known| known.will_wake(context.waker())) {
+        *task = Some(context.waker().clone());
+    }
+    Poll::Pending
+}
+
+fn reset(cause: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::ConnectionReset, cause)
+}

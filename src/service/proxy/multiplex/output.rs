@@ -1,0 +1,95 @@
+//! The packets that wait for the socket, and the streams that wait to add theirs.
+//!
+//! Once the buffer is full, all streams take turns in the order in which they came. So no request passes
+//! an earlier one, and a large transfer delays another stream by one turn.
+
+use std::collections::VecDeque;
+use std::task::Waker;
+
+use super::packet::Header;
+use crate::client_memory::Lease;
+
+/// The size at which the buffer is full without a lease.
+const FULL_BYTES_MIN: usize = 16 << 10;
+/// The same with the largest lease.
+const FULL_BYTES_MAX: usize = 256 << 10;
+/// A turn can fill the buffer to twice that size, and the socket's owner has a second buffer.
+const COPIES: usize = 4;
+/// How many bytes of headers may wait beyond a full buffer.
+const HEADER_BYTES_MAX: usize = 64 << 10;
+
+pub struct Output {
+    packets: Vec<u8>,
+    lease: Lease,
+    /// The streams that wait for a turn, and how many bytes each has.
+    queue: VecDeque<(u64, usize)>,
+    /// Whether a stream needs a turn. It stays set until the last in the queue could use theirs.
+    is_congested: bool,
+    /// The task that owns the socket, if it has not been woken yet.
+    pub owner: Option<Waker>,
+}
+
+impl Output {
+    pub fn new(lease: Lease) -> Output {
+        let (packets, queue) = Default::default();
+        Output { packets, lease, queue, is_congested: false, owner: None }
+    }
+
+    fn full_bytes(&self) -> usize {
+        FULL_BYTES_MIN + self.lease.bytes() / COPIES
+    }
+
+    /// Returns how many of its `bytes` a stream may add now, or `None` if it must wait for a turn.
+    pub fn room_for(&mut self, bytes: usize, has_turn: bool) -> Option<usize> {
+        if self.packets.len() + bytes > self.full_bytes() {
+            self.lease.resize(COPIES * (FULL_BYTES_MAX - FULL_BYTES_MIN));
+        }
+        let is_free = !self.is_congested && self.packets.len() < self.full_bytes();
+        (has_turn || is_free).then(|| bytes.min(self.full_bytes()))
+    }
+
+    pub fn await_turn(&mut self, stream: u64, bytes: usize) {
+        self.queue.push_back((stream, bytes));
+        self.is_congested = true;
+        self.wake_owner();
+    }
+
+    pub fn push(&mut self, header: Header, bytes: &[u8]) {
+        self.packets.extend_from_slice(&header.encode());
+        self.packets.extend_from_slice(bytes);
+        self.wake_owner();
+    }
+
+    /// Returns whether the other side causes more headers than it reads.
+    pub fn is_flooded(&self) -> bool {
+        self.packets.len() > 2 * self.full_bytes() + HEADER_BYTES_MAX
+    }
+
+    /// Replaces `sent` with the waiting packets, and gives the next streams their turns.
+    pub fn take(&mut self, sent: &mut Vec<u8>, mut give_turn: impl FnMut(u64)) {
+        sent.clear();
+        if sent.capacity() > FULL_BYTES_MIN {
+            *sent = Vec::new();
+        }
+        std::mem::swap(sent, &mut self.packets);
+        self.is_congested = !self.queue.is_empty();
+        let mut room = self.full_bytes();
+        while room > 0
+            && let Some((stream, bytes)) = self.queue.pop_front()
+        {
+            room = room.saturating_sub(bytes);
+            give_turn(stream);
+        }
+        if sent.is_empty() && !self.is_congested {
+            self.lease.resize(0);
+        }
+        // A stream may leave its turn unused, and the lease ends only in a call that finds nothing.
+        if self.is_congested || self.lease.bytes() > 0 {
+            self.wake_owner();
+        }
+    }
+
+    fn wake_owner(&mut self) {
+        self.owner.take().into_iter().for_each(Waker::wake);
+    }
+}

@@ -1,0 +1,113 @@
+//! Serves a connection that the clients of a proxy share; see [`crate::proxy::multiplex`].
+//!
+//! Each stream is a client with its own registration, handler and limits. It inherits only what a new
+//! connection from the same proxy would have: the host, and the outcome of the TLS handshake. The
+//! connection itself counts towards the limit on clients only while it has no stream.
+
+use std::io::ErrorKind;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::{Context, Waker};
+
+use tokio::io::AsyncWrite;
+use tokio::time::timeout;
+
+use super::port::{Admission, Port};
+use super::refusal::TOO_MANY_CLIENTS;
+use super::{Connection, ConnectionHandler, MALFORMED};
+use crate::net::{Stream, tasks};
+use crate::proxy::multiplex::{Carrier, Multiplexer, Side, Substream};
+use crate::proxy::transport::Transport;
+use crate::server::registry::Registration;
+
+/// What the streams of a connection have in common.
+struct Source {
+    address: SocketAddr,
+    via: Arc<str>,
+    is_from_node: bool,
+    /// Whether the connection uses TLS, and the user in its certificate, if that counts for its clients.
+    tls: Option<(bool, Option<String>)>,
+    thread: usize,
+}
+
+impl<H: ConnectionHandler> Port<H> {
+    /// Confirms that a connection is shared, and serves it until it ends.
+    pub(super) async fn serve_shared(
+        self: &Arc<Self>,
+        mut socket: Stream,
+        address: SocketAddr,
+        is_from_node: bool,
+        thread: usize,
+    ) {
+        let admission = &self.admission;
+        let (registry, idle_max) = (&admission.registry, admission.limits.login_timeout);
+        let tls = admission.tls.as_ref().filter(|_| !is_from_node);
+        let tls = tls.map(|tls| (socket.is_tls(), tls.certified_user(&socket)));
+        let source = Source { address, via: address.to_string().into(), is_from_node, tls, thread };
+        // The connection takes the place of the client that has just left, so no limit applies.
+        let mut place = registry.register_below(usize::MAX, address);
+        let agreement = format!(":{}\r\n", admission.threads);
+        let Ok(Ok(())) = timeout(idle_max, socket.send(agreement.as_bytes())).await else { return };
+        let multiplexer = Multiplexer::new(Side::Node, registry.budget().allowance().clone());
+        let mut carrier = Carrier::new(socket, multiplexer);
+        let error = loop {
+            let idle = place.as_ref().map(|it| it.client().clone());
+            let Some(idle) = idle.filter(|_| !admission.is_closed.load(Ordering::SeqCst)) else {
+                return;
+            };
+            let accept = |stream| self.accept_stream(stream, &source, &mut place);
+            let used = tokio::select! {
+                biased;
+                used = timeout(idle_max, carrier.run_until(true, accept)) => used,
+                () = idle.finished() => return,
+            };
+            let accept = |stream| self.accept_stream(stream, &source, &mut None);
+            match used {
+                Ok(Ok(())) if let Err(error) = carrier.run_until(false, accept).await => {
+                    break error;
+                }
+                Ok(Ok(())) => place = registry.register_below(usize::MAX, address),
+                Ok(Err(error)) => break error,
+                Err(_) => return,
+            }
+        };
+        if error.kind() == ErrorKind::InvalidData {
+            registry.losses().add(MALFORMED, || None);
+            tracing::debug!("closed the connection from {address}: {error}");
+        }
+    }
+
+    /// Starts to serve a new stream, or refuses it. It takes the connection's own `place`, if there is one.
+    fn accept_stream(
+        &self,
+        mut stream: Substream,
+        source: &Source,
+        place: &mut Option<Registration>,
+    ) {
+        let Admission { registry, limits, is_closed, .. } = &self.admission;
+        let had_place = place.take().is_some();
+        let Some(registration) = registry.register_stream(source.address, &source.via) else {
+            // If the error cannot be sent at once, the proxy sees only a closed stream.
+            let mut context = Context::from_waker(Waker::noop());
+            let _ = Pin::new(&mut stream).poll_write(&mut context, TOO_MANY_CLIENTS);
+            *place =
+                had_place.then(|| registry.register_below(usize::MAX, source.address)).flatten();
+            return;
+        };
+        let client = registration.client();
+        // A shutdown sets the flag before it closes the registered clients, so it misses none.
+        if is_closed.load(Ordering::SeqCst) {
+            client.finish();
+        }
+        client.set_from_node(source.is_from_node);
+        let mut handler = (self.make_handler)(client.clone(), source.thread);
+        if let Some((is_tls, certified)) = &source.tls {
+            client.set_tls(*is_tls);
+            certified.iter().for_each(|user| handler.on_certificate(user.as_bytes()));
+        }
+        let connection = Connection::on(Transport::Shared(stream), handler, registration, *limits);
+        tasks::spawn(async move { drop(connection.serve().await) });
+    }
+}
