@@ -222,7 +222,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             }
             match action {
                 Action::Connect => {
-                    self.node = Upstream::Connecting(Box::pin(nodes.clone().connect(self.thread)))
+                    let connecting = nodes.clone().connect(self.thread, self.relay.only_listens());
+                    self.node = Upstream::Connecting(Box::pin(connecting))
                 }
                 Action::Disconnect => {
                     self.node = Upstream::None;

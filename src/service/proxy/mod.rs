@@ -17,6 +17,7 @@ mod listener;
 pub mod metrics;
 pub mod multiplex;
 mod nodes;
+pub(crate) mod pacing;
 pub mod protocol;
 pub mod relay;
 pub mod resumption;

@@ -11,7 +11,6 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep_until, timeout};
 
-use super::Options;
 use super::clients::Clients;
 use super::dialer::{Dialer, Link};
 use super::metrics::Counters;
@@ -21,6 +20,7 @@ use super::sharing::{Agreed, Sharing};
 use super::spares::Spares;
 use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
 use super::transport::Transport;
+use super::{Options, pacing};
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
@@ -107,13 +107,16 @@ impl Nodes {
         }
     }
 
-    /// Returns a way to the latest master for a client on `thread`.
-    pub async fn connect(self: Arc<Self>, thread: usize) -> io::Result<Opened> {
+    /// Returns a way to the latest master for a client on `thread`. With `is_deferred`, other clients go first.
+    pub async fn connect(self: Arc<Self>, thread: usize, is_deferred: bool) -> io::Result<Opened> {
+        if is_deferred {
+            pacing::await_turn().await;
+        }
         let (route, nodes) = (self.route(), &self);
         let dial = || nodes.clone().connect_shared(thread);
-        match self.sharing.open(thread, route, dial).await? {
-            Some(stream) => Ok(Opened {
-                stream: Transport::Shared(stream),
+        match self.sharing.connect(thread, route, dial).await? {
+            Some(multiplexer) => Ok(Opened {
+                stream: Transport::Shared(multiplexer.open(is_deferred)),
                 controlled: Some(route.master.unwrap_or_default()),
             }),
             // The future is boxed, because most clients do not need its size.
@@ -325,6 +328,8 @@ impl Nodes {
             self.counters.master_changes.set(router.master_changes());
             self.schedule_changed.notify_waiters();
             self.stop_reported.notify_waiters();
+            // This comes first, so that each client learns of both changes at once.
+            self.sharing.route_changed.notify_waiters();
             self.clients.wake_all();
         }
         if !router.addresses().into_iter().eq(&addresses) {

@@ -6,18 +6,22 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::SetOnce;
+use tokio::sync::{Notify, SetOnce};
 use tokio::time::timeout;
 
-use super::multiplex::{Allowance, Carrier, Multiplexer, Side, Substream};
+use super::multiplex::{Allowance, Carrier, Multiplexer, Side};
 use super::relay::Route;
 use super::spares::KEPT_FOR;
 use crate::net::{Stream, tasks};
 
 /// The most shared connections of one thread.
 const CONNECTIONS_MAX: usize = 32;
+/// How long the router may take to find out whether the master is lost, before the clients of a failed
+/// connection learn of that failure. They would otherwise all try the dead node, and delay the router.
+const ROUTER_HEAD_START: Duration = Duration::from_millis(15);
 
 /// A connection on which the master has agreed to [`super::control::SHARE`].
 pub struct Agreed {
@@ -31,6 +35,8 @@ pub struct Sharing {
     /// How many connections each thread uses.
     count: AtomicUsize,
     allowance: Arc<Allowance>,
+    /// It is notified when the router loses or finds a master.
+    pub route_changed: Notify,
 }
 
 #[derive(Default)]
@@ -49,17 +55,22 @@ type Attempt = SetOnce<io::Result<Option<Multiplexer>>>;
 impl Sharing {
     pub fn new(threads: usize, allowance: Arc<Allowance>) -> Arc<Sharing> {
         let threads = (0..threads).map(|_| Mutex::default()).collect();
-        Arc::new(Sharing { threads, count: AtomicUsize::new(1), allowance })
+        Arc::new(Sharing {
+            threads,
+            count: AtomicUsize::new(1),
+            allowance,
+            route_changed: Notify::new(),
+        })
     }
 
-    /// Opens a stream for a client on the current thread, whose index is `thread`. Returns `None` if the
+    /// Returns the connection for a new client on the current thread, whose index is `thread`. Returns `None` if the
     /// client needs a connection of its own. `dial` must end in bounded time.
-    pub async fn open<F>(
+    pub async fn connect<F>(
         self: &Arc<Self>,
         thread: usize,
         route: Route,
         dial: impl FnOnce() -> F,
-    ) -> io::Result<Option<Substream>>
+    ) -> io::Result<Option<Multiplexer>>
     where
         F: Future<Output = io::Result<Option<Agreed>>> + Send + 'static,
     {
@@ -82,7 +93,7 @@ impl Sharing {
             slot.get_or_insert_with(start).clone()
         };
         match attempt.wait().await {
-            Ok(multiplexer) => Ok(multiplexer.as_ref().map(Multiplexer::open)),
+            Ok(multiplexer) => Ok(multiplexer.clone()),
             Err(error) => Err(match error.raw_os_error() {
                 Some(code) => io::Error::from_raw_os_error(code),
                 None => io::Error::new(error.kind(), error.to_string()),
@@ -104,10 +115,13 @@ impl Sharing {
         self.count.store(count, Ordering::Relaxed);
         let multiplexer = Multiplexer::new(Side::Proxy, self.allowance.clone());
         let _ = attempt.set(Ok(Some(multiplexer.clone())));
-        let mut carrier = Carrier::new(socket, multiplexer);
-        while let Ok(Ok(())) = timeout(KEPT_FOR, carrier.run_until(true, drop)).await
-            && carrier.run_until(false, drop).await.is_ok()
-        {}
+        let mut carrier = Carrier::new(socket, multiplexer.clone());
+        while let Ok(Ok(())) = timeout(KEPT_FOR, carrier.run_until(true, drop)).await {
+            if let Err(error) = carrier.run_until(false, drop).await {
+                let _ = timeout(ROUTER_HEAD_START, self.route_changed.notified()).await;
+                return multiplexer.end(&error);
+            }
+        }
     }
 }
 

@@ -51,7 +51,7 @@ impl Carrier {
                 false => Poll::Pending,
             }
         };
-        poll_fn(carry).await.inspect_err(|error| self.multiplexer.end(error))
+        poll_fn(carry).await
     }
 
     fn poll_write(&mut self, context: &mut Context) -> Poll<io::Result<()>> {

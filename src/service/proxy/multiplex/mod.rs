@@ -54,6 +54,7 @@ pub struct Multiplexer(Arc<Mutex<State>>);
 pub struct Substream {
     multiplexer: Multiplexer,
     number: u64,
+    is_deferred: bool,
 }
 
 struct State {
@@ -98,11 +99,13 @@ impl Multiplexer {
     }
 
     /// Opens a stream at the proxy's end. If the connection has ended, so has the stream.
-    pub fn open(&self) -> Substream {
+    /// `is_deferred` asks the node to serve other streams first.
+    pub fn open(&self, is_deferred: bool) -> Substream {
         let mut state = self.0.lock();
         let number = state.add_stream();
-        state.output.push(Header::new(Kind::Open, number), &[]);
-        Substream { multiplexer: self.clone(), number }
+        let kind = if is_deferred { Kind::OpenDeferred } else { Kind::Open };
+        state.output.push(Header::new(kind, number), &[]);
+        Substream { multiplexer: self.clone(), number, is_deferred }
     }
 
     /// Takes bytes from the front of `input` until they are used up, or have opened a stream.
@@ -112,7 +115,11 @@ impl Multiplexer {
     pub fn receive(&self, input: &mut &[u8]) -> io::Result<Option<Substream>> {
         let received = self.0.lock().receive(input);
         let opened = received.inspect_err(|error| self.end(error))?;
-        Ok(opened.map(|number| Substream { multiplexer: self.clone(), number }))
+        Ok(opened.map(|header| Substream {
+            multiplexer: self.clone(),
+            number: header.stream,
+            is_deferred: header.kind == Kind::OpenDeferred,
+        }))
     }
 
     /// Replaces bytes that have been sent with the next ones. `owner` is woken when there may be more, and
@@ -168,18 +175,19 @@ impl State {
         self.next_number - 1
     }
 
-    /// Returns the number of a stream that the input has opened.
-    fn receive(&mut self, input: &mut &[u8]) -> io::Result<Option<u64>> {
+    /// Returns the header that has opened a stream, if there is one.
+    fn receive(&mut self, input: &mut &[u8]) -> io::Result<Option<Header>> {
         if let Some(cause) = &self.end {
             return Err(io::Error::other(cause.clone()));
         }
         while let Some(piece) = self.decoder.next(input)? {
             match piece {
-                Piece::Header(Header { kind: Kind::Open, stream, .. }) => {
-                    if self.side == Side::Proxy || stream != self.next_number {
+                Piece::Header(header @ Header { kind: Kind::Open | Kind::OpenDeferred, .. }) => {
+                    if self.side == Side::Proxy || header.stream != self.next_number {
                         return Err(violation("a stream with the wrong number"));
                     }
-                    return Ok(Some(self.add_stream()));
+                    self.add_stream();
+                    return Ok(Some(header));
                 }
                 Piece::Header(header) => self.receive_header(header)?,
                 Piece::Bytes(number, bytes) => {
@@ -238,6 +246,11 @@ impl Substream {
         let State { streams, output, end, .. } = &mut *self.multiplexer.0.lock();
         let entry = streams.get_mut(&self.number).expect("a stream has an entry until its drop");
         work(entry, output, end.as_deref().unwrap_or(CLOSED))
+    }
+
+    /// Returns whether the proxy has asked the node to serve other streams first.
+    pub(crate) fn is_deferred(&self) -> bool {
+        self.is_deferred
     }
 
     /// Completes once the other side has closed the stream, without consuming input.

@@ -19,6 +19,8 @@ pub enum Kind {
     Data,
     /// Ends the sender's side of a stream.
     Close,
+    /// Like `Open`, for a client that waits for no reply. The node serves the others first.
+    OpenDeferred,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +51,9 @@ impl Header {
     fn decode(mut bytes: &[u8]) -> io::Result<Header> {
         let (tag, stream) = (bytes.get_u8(), bytes.get_u64());
         let [length, waiting, credit] = [(); 3].map(|()| bytes.get_u32());
-        let kind = [Kind::Open, Kind::Data, Kind::Close].into_iter().find(|it| *it as u8 == tag);
+        let kind = [Kind::Open, Kind::Data, Kind::Close, Kind::OpenDeferred]
+            .into_iter()
+            .find(|it| *it as u8 == tag);
         match kind {
             Some(kind) if kind == Kind::Data || length | waiting | credit == 0 => {
                 Ok(Header { kind, stream, length, waiting, credit })

@@ -371,6 +371,11 @@ impl Relay {
         self.flags.is_some_and(|flags| flags.is_listener) && self.kept.has_subscriptions()
     }
 
+    /// Returns whether the client waits for messages or invalidations, and for no reply.
+    pub(super) fn only_listens(&self) -> bool {
+        self.flags.is_some_and(|flags| flags.is_listener) && self.requests.is_exhausted()
+    }
+
     /// Takes the client's login if it is new.
     pub fn take_login(&mut self) -> Option<Login> {
         self.new_login.take()

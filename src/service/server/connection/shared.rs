@@ -19,6 +19,7 @@ use super::refusal::TOO_MANY_CLIENTS;
 use super::{Connection, ConnectionHandler, MALFORMED};
 use crate::net::{Stream, tasks};
 use crate::proxy::multiplex::{Carrier, Multiplexer, Side, Substream};
+use crate::proxy::pacing;
 use crate::proxy::transport::Transport;
 use crate::server::registry::Registration;
 
@@ -45,7 +46,8 @@ impl<H: ConnectionHandler> Port<H> {
         let (registry, idle_max) = (&admission.registry, admission.limits.login_timeout);
         let tls = admission.tls.as_ref().filter(|_| !is_from_node);
         let tls = tls.map(|tls| (socket.is_tls(), tls.certified_user(&socket)));
-        let source = Source { address, via: address.to_string().into(), is_from_node, tls, thread };
+        let via = address.to_string().into();
+        let source = Arc::new(Source { address, via, is_from_node, tls, thread });
         // The connection takes the place of the client that has just left, so no limit applies.
         let mut place = registry.register_below(usize::MAX, address);
         let agreement = format!(":{}\r\n", admission.threads);
@@ -81,12 +83,12 @@ impl<H: ConnectionHandler> Port<H> {
 
     /// Starts to serve a new stream, or refuses it. It takes the connection's own `place`, if there is one.
     fn accept_stream(
-        &self,
+        self: &Arc<Self>,
         mut stream: Substream,
-        source: &Source,
+        source: &Arc<Source>,
         place: &mut Option<Registration>,
     ) {
-        let Admission { registry, limits, is_closed, .. } = &self.admission;
+        let Admission { registry, is_closed, .. } = &self.admission;
         let had_place = place.take().is_some();
         let Some(registration) = registry.register_stream(source.address, &source.via) else {
             // If the error cannot be sent at once, the proxy sees only a closed stream.
@@ -96,18 +98,30 @@ impl<H: ConnectionHandler> Port<H> {
                 had_place.then(|| registry.register_below(usize::MAX, source.address)).flatten();
             return;
         };
-        let client = registration.client();
         // A shutdown sets the flag before it closes the registered clients, so it misses none.
         if is_closed.load(Ordering::SeqCst) {
-            client.finish();
+            registration.client().finish();
         }
+        let (port, source) = (self.clone(), source.clone());
+        if stream.is_deferred() {
+            tasks::spawn(async move {
+                pacing::await_turn().await;
+                port.start_stream(stream, registration, &source);
+            });
+        } else {
+            port.start_stream(stream, registration, &source);
+        }
+    }
+
+    fn start_stream(&self, stream: Substream, registration: Registration, source: &Source) {
+        let (client, limits) = (registration.client(), self.admission.limits);
         client.set_from_node(source.is_from_node);
         let mut handler = (self.make_handler)(client.clone(), source.thread);
         if let Some((is_tls, certified)) = &source.tls {
             client.set_tls(*is_tls);
             certified.iter().for_each(|user| handler.on_certificate(user.as_bytes()));
         }
-        let connection = Connection::on(Transport::Shared(stream), handler, registration, *limits);
+        let connection = Connection::on(Transport::Shared(stream), handler, registration, limits);
         tasks::spawn(async move { drop(connection.serve().await) });
     }
 }
