@@ -5,7 +5,7 @@
 //! connection sends, but not how the connections interleave. `docs/internals/testing.md` lists the
 //! environment variables.
 //!
-//! [`acl_rules`], [`client_port`] and [`peer_port`] are further fuzzers, which test access control.
+//! [`acl_rules`], [`client_port`], [`packets`] and [`peer_port`] are further fuzzers, which test access control.
 
 mod acl_rules;
 mod calls;
@@ -24,6 +24,7 @@ mod import_files;
 mod json;
 mod mutation;
 mod nodes;
+mod packets;
 mod peer_port;
 mod queries;
 mod scripts;

@@ -23,6 +23,7 @@ use arakoon::server::{
 use arakoon::status::NodeInfo;
 use arakoon::store::{FrozenView, Rows, Store, StoreError};
 use arakoon_replication::node::Input;
+use arakoon_service::proxy::multiplex::Side;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
@@ -387,6 +388,9 @@ impl World {
         if self.proxy.serves(connection) {
             return self.send_to_proxy(connection, &bytes);
         }
+        if self.proxy.sharing.send(Side::Proxy, connection, Some(&bytes)) {
+            return;
+        }
         let node = self.connections[connection].node;
         if bytes.len() > 1 && self.rng.u8(..4) == 0 {
             let first = bytes.split_to(self.rng.usize(1..bytes.len()));
@@ -402,7 +406,9 @@ impl World {
         if self.proxy.serves(connection) {
             return self.close_relay(connection);
         }
-        if std::mem::replace(&mut self.connections[connection].open, false) {
+        if std::mem::replace(&mut self.connections[connection].open, false)
+            && !self.proxy.sharing.send(Side::Proxy, connection, None)
+        {
             let node = self.connections[connection].node;
             let at_us = self.arrival_at_server(connection) + self.rng.u64(..2_000_000);
             self.at(at_us, Event::ClosedToServer { node, connection });
@@ -414,8 +420,7 @@ impl World {
         if let Some(process) = self.process(node) {
             process.sessions.ends.remove(&connection);
         }
-        let at_us = self.arrival_at_client(connection);
-        self.at(at_us, Event::ClosedToClient { connection });
+        self.refuse_connection(connection);
     }
 
     pub fn accept(&mut self, node: usize, connection: usize) {
@@ -446,6 +451,9 @@ impl World {
 
     /// Resets a connection because the node is down or the process that accepted it has ended.
     pub fn refuse_connection(&mut self, connection: usize) {
+        if self.proxy.sharing.send(Side::Node, connection, None) {
+            return;
+        }
         let at_us = self.arrival_at_client(connection);
         self.at(at_us, Event::ClosedToClient { connection });
     }
@@ -707,7 +715,7 @@ impl World {
     }
 
     pub fn send_to_client(&mut self, connection: usize, bytes: Bytes) {
-        if !bytes.is_empty() {
+        if !bytes.is_empty() && !self.proxy.sharing.send(Side::Node, connection, Some(&bytes)) {
             let at_us = self.arrival_at_client(connection);
             self.at(at_us, Event::ToClient { connection, bytes });
         }

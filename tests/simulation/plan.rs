@@ -188,6 +188,8 @@ pub struct Plan {
     pub users: Option<FirstUsers>,
     /// Whether the proxy's relays stop for so long that their sessions expire.
     pub expires_sessions: bool,
+    /// Whether the proxy's relays share their connections.
+    pub shares_connections: bool,
     pub planted: Option<arakoon_state::planted::Bug>,
 }
 
@@ -263,6 +265,7 @@ impl Plan {
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             users: None,
             expires_sessions: false,
+            shares_connections: false,
             planted: None,
         };
         plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));

@@ -20,6 +20,7 @@ pub const BUGS: &[Bug] = &[
     Bug::ResumedSubscriberGetsMessageTwice,
     Bug::MessageOvertakesLoggedOne,
     Bug::MasterKnownByAddress,
+    Bug::LateBytesReachNextStream,
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
@@ -395,6 +396,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::BlockedPopUnmarked
         | Bug::MasterKnownByAddress
         | Bug::DatabaseNotRestored => crate::proxy::plan(4 * seed),
+        Bug::LateBytesReachNextStream => crate::proxy::sharing::plan(seed),
+        // `proxy/packets.rs` finds this.
+        Bug::StreamCreditIgnored => plan,
         Bug::RoundBeginsBeforeLogin => Plan {
             users: Some(crate::users::FirstUsers::Config),
             ..crate::mixed::plan_with(seed, &[Feature::Proxy, Feature::Users, Feature::Json])

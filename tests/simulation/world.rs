@@ -394,6 +394,9 @@ impl World {
                 }
                 (None, None) => break,
             }
+            if self.plan.shares_connections {
+                self.send_packets();
+            }
             if self.now_us > self.ends_at_us {
                 self.violate(CUT_SHORT, String::new());
             }
@@ -472,6 +475,9 @@ impl World {
                 self.machines[node].deferred_events.push((self.current, event));
                 return;
             }
+        }
+        if self.plan.shares_connections && self.receive_packets(&event) {
+            return;
         }
         match event {
             Event::Deliver { to, from, .. }

@@ -14,14 +14,14 @@ use super::{Proxy, ask, connect, own_address};
 use crate::http;
 
 /// Returns a field of CLIENT INFO.
-fn field(client: &mut Client, name: &str) -> String {
+pub(super) fn field(client: &mut Client, name: &str) -> String {
     let Ok(Reply::Bulk(line)) = client.call(&["CLIENT", "INFO"]) else { panic!("no CLIENT INFO") };
     let line = String::from_utf8_lossy(&line).into_owned();
     let value = line.split_whitespace().find_map(|it| it.strip_prefix(name)?.strip_prefix('='));
     value.unwrap_or_default().to_owned()
 }
 
-fn node_with_users() -> (Cluster, Client) {
+pub(super) fn node_with_users() -> (Cluster, Client) {
     let mut cluster = Cluster::stopped(1, "[auth]\npassword = 'secret'\n");
     cluster.set_access(Access::default().with_login("default", "secret"));
     cluster.start_all();

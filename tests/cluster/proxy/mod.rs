@@ -9,6 +9,7 @@ mod order;
 mod own;
 mod scopes;
 mod scripts;
+mod sharing;
 mod sockets;
 mod subscribers;
 

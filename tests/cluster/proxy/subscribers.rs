@@ -13,7 +13,7 @@ use test_support::{
 
 use super::{Proxy, ask, connect};
 
-fn start_proxy(program: &Path, cluster: &Cluster) -> Proxy {
+pub(super) fn start_proxy(program: &Path, cluster: &Cluster) -> Proxy {
     let (address, nodes) = (format!("127.0.0.1:{}", free_ports(1)), cluster.addresses().join(","));
     let mut command = Command::new(program);
     command.args(["proxy", "--listen", &address, "--connect", &nodes, "--timeout", "1m"]);
@@ -21,7 +21,7 @@ fn start_proxy(program: &Path, cluster: &Cluster) -> Proxy {
 }
 
 /// Returns the text of the next message.
-fn next_message(subscriber: &mut Client) -> String {
+pub(super) fn next_message(subscriber: &mut Client) -> String {
     match subscriber.receive().expect("a message") {
         Reply::Array(parts) => text::of(&parts[2]).replace('"', ""),
         other => panic!("{other:?} is no message"),
@@ -65,7 +65,7 @@ fn a_subscriber_hears_of_each_key_that_is_evicted_or_expires_while_the_proxy_is_
 }
 
 /// Returns an earlier release that has a proxy.
-fn released_with_proxy() -> Option<PathBuf> {
+pub(super) fn released_with_proxy() -> Option<PathBuf> {
     let has_proxy = |it: &PathBuf| run(Command::new(it).args(["proxy", "--help"])).status.success();
     let released = released_program().filter(has_proxy);
     if released.is_none() {

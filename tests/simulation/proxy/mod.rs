@@ -4,8 +4,10 @@
 //! them may see a failover, although the relays' connections also break at random. In some runs a relay then
 //! stops for longer than the nodes keep its session. Requests may fail there, but none may run twice.
 
+mod packets;
 mod router_cases;
 mod routing;
+pub mod sharing;
 mod steady;
 pub mod subscribers;
 
@@ -64,6 +66,7 @@ pub struct Proxy {
     context: Arc<Context>,
     route: Route,
     routing: Routing,
+    pub sharing: sharing::Sharing,
     /// The relays by the connection of their client.
     ends: BTreeMap<usize, End>,
     steady: Vec<(SteadyClient, Link)>,
@@ -75,6 +78,7 @@ impl Default for Proxy {
             context: Arc::new(Context::new([7; 32], Duration::from_secs(600))),
             route: Route::default(),
             routing: Routing::default(),
+            sharing: Default::default(),
             ends: BTreeMap::new(),
             steady: Vec::new(),
         }
@@ -210,7 +214,11 @@ impl World {
                 }
                 (Action::Connect, _) => {
                     let node = self.proxy.routing.master_node();
-                    Some((self.connect(None, node), self.machines[node].generation))
+                    let upstream = match self.plan.shares_connections {
+                        true => self.open_stream(node),
+                        false => self.connect(None, node),
+                    };
+                    Some((upstream, self.machines[node].generation))
                 }
             };
             self.proxy.ends.entry(front).and_modify(|end| end.upstream = upstream);

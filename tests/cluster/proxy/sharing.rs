@@ -1,0 +1,137 @@
+//! The clients of a proxy share its connections to the master, and remain single clients.
+
+use std::collections::BTreeSet;
+use std::io::Write;
+use std::net::TcpStream;
+
+use resp::Reply;
+use test_support::{Client, Cluster, Proxy, eventually, peak_memory_mib, program, text};
+
+use super::clients::{field, node_with_users};
+use super::subscribers::{next_message, released_with_proxy, start_proxy};
+use super::{ask, connect};
+
+fn start(cluster: &Cluster, options: &[&str]) -> Proxy {
+    Proxy::start_with(&[&["--connect", cluster.address(0), "--timeout", "1m"], options].concat())
+}
+
+#[test]
+fn many_clients_use_one_connection_for_each_thread() {
+    for (io_threads, proxy_threads, expected) in [(2, "1", 1), (4, "1", 3), (2, "2", 2)] {
+        let mut cluster = Cluster::stopped(1, "lease = '5s'");
+        cluster.set_node_settings(&format!("io_threads = {io_threads}"));
+        cluster.start_all();
+        cluster.wait_until_healthy();
+        let proxy = start(&cluster, &["--threads", proxy_threads]);
+        let open = |count| {
+            let mut client = connect(&proxy.address);
+            assert_eq!(ask(&mut client, "INCR n"), format!(":{count}"));
+            client
+        };
+        let mut clients = Vec::from_iter((1..=30).map(open));
+        let connections = BTreeSet::from_iter(clients.iter_mut().map(|it| field(it, "via")));
+        assert_eq!(connections.len(), expected, "{connections:?}");
+    }
+}
+
+#[test]
+fn a_client_whose_address_is_not_believed_is_killed_alone() {
+    let (cluster, mut admin) = node_with_users();
+    let proxy = start(&cluster, &[]);
+    let [mut killed, mut spared, mut stranger] = [(); 3].map(|()| connect(&proxy.address));
+    [&mut killed, &mut spared].into_iter().for_each(|it| assert_eq!(ask(it, "AUTH app pw"), "+OK"));
+    assert!(ask(&mut stranger, "GET k").starts_with("-NOAUTH"));
+    let kill = format!("CLIENT KILL ADDR {}", field(&mut killed, "addr"));
+    assert_eq!(ask(&mut admin, &kill), ":1");
+    assert!(killed.call(&["PING"]).is_err(), "the killed client is still served");
+    assert_eq!(ask(&mut spared, "ACL WHOAMI"), "\"app\"");
+}
+
+#[test]
+fn maxclients_counts_each_client_and_not_the_connection() {
+    let cluster = Cluster::single_node();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1s"]);
+    let is_served = |client: &mut Client| ask(client, "PING") == "+PONG";
+    let mut first = connect(&proxy.address);
+    eventually("the proxy serves", || is_served(&mut first).then_some(()));
+    // The proxy's connection for probes takes one place.
+    eventually("the limit is set", || {
+        (ask(&mut first, "CONFIG SET maxclients 3") == "+OK").then_some(())
+    });
+    let mut second = connect(&proxy.address);
+    eventually("the second client fits", || is_served(&mut second).then_some(()));
+    let mut third = connect(&proxy.address);
+    eventually("the third is refused", || ask(&mut third, "PING").find("max number of clients"));
+    drop(second);
+    eventually("it takes the free place", || is_served(&mut third).then_some(()));
+}
+
+#[test]
+fn stalled_clients_hold_up_no_other_and_stay_within_the_memory() {
+    let cluster = Cluster::single_node();
+    let (proxy, value) = (start(&cluster, &["--memory", "256MiB"]), "x".repeat(15 << 20));
+    let mut client = connect(&proxy.address);
+    assert_eq!(ask(&mut client, "CONFIG SET maxmemory-clients 128mb"), "+OK");
+    assert_eq!(client.call(&["SET", "k", &value[..1 << 20]]).expect("a reply"), Reply::OK);
+    let peaks_mib =
+        || [cluster.pid(0), proxy.process.id()].map(|it| peak_memory_mib(it).expect("it runs"));
+    let before_mib = peaks_mib();
+    let send = |bytes: String| {
+        let mut socket = TcpStream::connect(&proxy.address).expect("connect to the proxy");
+        socket.write_all(bytes.as_bytes()).expect("send");
+        socket
+    };
+    // These replies would take 4 GiB.
+    let mut stalled = Vec::from_iter((0..20).map(|_| send("GET k\r\n".repeat(200))));
+    stalled.push(send(format!("*2\r\n$4\r\nECHO\r\n${}\r\n{}", value.len(), &value[1 << 20..])));
+    for count in 1..=200 {
+        assert_eq!(ask(&mut client, "INCR n"), format!(":{count}"));
+    }
+    drop(stalled.split_off(10));
+    assert!(client.call(&["ECHO", &value]).expect("a reply") == Reply::bulk(value.clone()));
+    let after_mib = peaks_mib();
+    assert!((0..2).all(|it| after_mib[it] < before_mib[it] + 300), "{before_mib:?}, {after_mib:?}");
+}
+
+#[test]
+fn clients_continue_while_the_master_changes_between_releases() {
+    let Some(released) = released_with_proxy() else { return };
+    let directory = tempfile::TempDir::new().expect("create a directory");
+    let mut cluster = Cluster::start_with_program(directory, 3, "", &released);
+    let (old, new) = (cluster.master(), cluster.replica());
+    cluster.switch_program(new, &program());
+    let proxies = [program(), released].map(|it| start_proxy(&it, &cluster));
+    let mut clients = proxies.each_ref().map(|it| [(); 3].map(|()| connect(&it.address)));
+    let keeps_subscribers =
+        cluster.report(old).is_some_and(|it| !it.text("arakoon_version").starts_with("0.3."));
+    for (number, [client, _, subscriber]) in clients.iter_mut().enumerate() {
+        assert_eq!(ask(client, &format!("SELECT {number}")), "+OK");
+        assert!(ask(subscriber, &format!("SUBSCRIBE {number}")).contains("subscribe"));
+    }
+    for (count, master) in (1..).zip([new, old, new, old]) {
+        for (number, [client, worker, _]) in clients.iter_mut().enumerate() {
+            worker.send(&["BLPOP", &format!("jobs{number}"), "0"]).expect("send");
+            assert_eq!(ask(client, "MULTI; INCR n"), "+OK +QUEUED");
+        }
+        eventually("the master changes", || {
+            let current = cluster.master_now()?;
+            if current != master {
+                let _ =
+                    cluster.call(current, &["FAILOVER", "TO", "127.0.0.1", cluster.port(master)]);
+            }
+            (current == master).then_some(())
+        });
+        for (number, [client, worker, subscriber]) in clients.iter_mut().enumerate() {
+            assert_eq!(ask(client, "EXEC"), format!("[:{count}]"));
+            let push = format!("SELECT 0; RPUSH jobs{number} {count}; SELECT {number}");
+            assert_eq!(ask(client, &push), "+OK :1 +OK");
+            assert!(
+                text::of(&worker.receive().expect("a job")).ends_with(&format!("\"{count}\"]"))
+            );
+            if keeps_subscribers {
+                ask(client, &format!("PUBLISH {number} {count}"));
+                assert_eq!(next_message(subscriber), count.to_string());
+            }
+        }
+    }
+}

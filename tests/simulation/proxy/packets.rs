@@ -1,0 +1,255 @@
+//! Two multiplexers without a cluster, whose streams carry more than their windows, stall and close.
+//!
+//! A stream or a socket's owner runs only after it was woken, so a missing wake-up leaves bytes undelivered.
+
+use std::collections::VecDeque;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::task::{Context, Poll, Wake, Waker};
+
+use arakoon_service::proxy::multiplex::{
+    Allowance, Multiplexer, Side, Substream, WINDOW_BYTES_MIN,
+};
+use arakoon_state::planted::{Bug, plant};
+use fastrand::Rng;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+const STREAMS: usize = 6;
+/// The node never reads this stream.
+const STALLED: usize = 1;
+/// The proxy drops this stream as soon as it has written all.
+const ABANDONED: usize = 3;
+
+struct Task(AtomicBool);
+
+impl Wake for Task {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Relaxed);
+    }
+}
+
+impl Task {
+    fn new() -> Arc<Task> {
+        Arc::new(Task(true.into()))
+    }
+
+    fn is_woken(&self) -> bool {
+        self.0.load(Relaxed)
+    }
+
+    fn run(self: &Arc<Self>) -> Option<Waker> {
+        self.0.swap(false, Relaxed).then(|| self.clone().into())
+    }
+}
+
+struct Client {
+    task: Arc<Task>,
+    stream: Option<Substream>,
+    written: usize,
+    read: usize,
+}
+
+struct End {
+    side: Side,
+    allowance: Arc<Allowance>,
+    multiplexer: Multiplexer,
+    owner: Arc<Task>,
+    clients: Vec<Client>,
+    /// The bytes on their way to this end, and how many it has received.
+    wire: VecDeque<u8>,
+    received: usize,
+}
+
+struct Run {
+    rng: Rng,
+    ends: [End; 2],
+    /// What each stream sends in both directions.
+    texts: Vec<Vec<u8>>,
+    allowed_bytes: usize,
+}
+
+impl Run {
+    fn new(seed: u64, text_bytes_max: usize, allowed_bytes: usize) -> Run {
+        let mut rng = Rng::with_seed(seed);
+        let ends = [Side::Proxy, Side::Node].map(|side| {
+            let (allowance, (clients, wire, received)) =
+                (Allowance::new(allowed_bytes), Default::default());
+            let multiplexer = Multiplexer::new(side, allowance.clone());
+            End { side, allowance, multiplexer, owner: Task::new(), clients, wire, received }
+        });
+        let mut texts = Vec::from_iter((0..STREAMS).map(|_| vec![0; rng.usize(1..text_bytes_max)]));
+        texts.iter_mut().for_each(|text| rng.fill(text));
+        Run { rng, ends, texts, allowed_bytes }
+    }
+
+    /// Runs until nothing is woken. `cut` ends the connection once that end has received so many bytes.
+    fn run(&mut self, cut: Option<(usize, usize)>) -> Result<(), String> {
+        let is_busy = |end: &End| {
+            !end.wire.is_empty()
+                || end.owner.is_woken()
+                || end.clients.iter().any(|it| it.task.is_woken())
+        };
+        while self.ends[0].clients.len() < STREAMS || self.ends.iter().any(is_busy) {
+            let (side, number) = (self.rng.usize(..2), self.rng.usize(..STREAMS + 2));
+            match (number.checked_sub(STREAMS), &mut self.ends[side]) {
+                (Some(0), _) => self.send(side),
+                (Some(_), _) => self.receive(side, cut.filter(|it| it.0 == side).map(|it| it.1))?,
+                (None, end) if number < end.clients.len() => self.serve(side, number)?,
+                (None, end) if end.side == Side::Proxy => end.add(end.multiplexer.open(false)),
+                (None, _) => (),
+            }
+            if self.ends[side].allowance.leased_bytes() > self.allowed_bytes {
+                return Err("the leases exceed their allowance".to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    fn send(&mut self, side: usize) {
+        if let Some(owner) = self.ends[side].owner.run() {
+            let mut packets = Vec::new();
+            self.ends[side].multiplexer.take_output(&mut packets, &owner);
+            self.ends[1 - side].wire.extend(&packets);
+        }
+    }
+
+    fn receive(&mut self, side: usize, cut_at: Option<usize>) -> Result<(), String> {
+        let (end, longest) = (&mut self.ends[side], 1 << self.rng.u8(..18));
+        if end.multiplexer.has_ended() {
+            end.wire.clear();
+            return Ok(());
+        }
+        let count = end.wire.len().min(self.rng.usize(1..=longest));
+        let count = count.min(cut_at.map_or(count, |it| it - end.received));
+        let mut bytes = vec![0; count];
+        std::io::Read::read_exact(&mut end.wire, &mut bytes).expect("the wire has them");
+        let mut input = &bytes[..];
+        while let Some(stream) = end.multiplexer.receive(&mut input).map_err(|it| it.to_string())? {
+            end.add(stream);
+        }
+        end.received += count;
+        if cut_at == Some(end.received) {
+            self.ends.iter().for_each(|it| it.multiplexer.end(&std::io::Error::other("cut")));
+        }
+        Ok(())
+    }
+
+    fn serve(&mut self, side: usize, number: usize) -> Result<(), String> {
+        let (is_proxy, text) = (self.ends[side].side == Side::Proxy, &self.texts[number]);
+        let client = &mut self.ends[side].clients[number];
+        let (Some(waker), Some(stream)) = (client.task.run(), &mut client.stream) else {
+            return Ok(());
+        };
+        let (mut context, mut buffer) =
+            (Context::from_waker(&waker), vec![0; 1 << self.rng.u8(4..17)]);
+        let (mut into, mut has_failed) = (ReadBuf::new(&mut buffer), false);
+        if (is_proxy || number != STALLED)
+            && let Poll::Ready(read) = Pin::new(&mut *stream).poll_read(&mut context, &mut into)
+        {
+            if !text[client.read..].starts_with(into.filled()) {
+                return Err(format!("stream {number} has got the wrong bytes at {}", client.read));
+            }
+            (client.read, has_failed) = (client.read + into.filled().len(), read.is_err());
+            waker.wake_by_ref();
+        }
+        let unwritten = &text[client.written..];
+        let part = &unwritten[..unwritten.len().min(1 << self.rng.u8(3..22))];
+        if !part.is_empty()
+            && let Poll::Ready(Ok(count)) = Pin::new(stream).poll_write(&mut context, part)
+        {
+            client.written += count;
+            waker.wake_by_ref();
+        }
+        if has_failed || is_proxy && number == ABANDONED && client.written == text.len() {
+            client.stream = None;
+        }
+        Ok(())
+    }
+
+    /// Checks a run without a cut.
+    fn check_delivery(mut self) -> Result<(), String> {
+        self.run(None)?;
+        for (number, text) in self.texts.iter().enumerate() {
+            let [proxy, node] = self.ends.each_ref().map(|end| &end.clients[number]);
+            let is_right = match number {
+                STALLED => {
+                    proxy.read == text.len()
+                        && proxy.written <= WINDOW_BYTES_MIN + self.allowed_bytes
+                }
+                ABANDONED => node.read == text.len() && node.stream.is_none(),
+                _ => [proxy.read, node.read] == [text.len(); 2],
+            };
+            if !is_right {
+                return Err(format!(
+                    "stream {number} has read {} and {} of {} bytes",
+                    proxy.read,
+                    node.read,
+                    text.len()
+                ));
+            }
+        }
+        let allowances = self.ends.map(|end| end.allowance);
+        assert!(allowances.iter().all(|it| it.leased_bytes() == 0), "a lease outlives its stream");
+        Ok(())
+    }
+}
+
+impl End {
+    fn add(&mut self, stream: Substream) {
+        self.clients.push(Client { task: Task::new(), stream: Some(stream), written: 0, read: 0 });
+    }
+}
+
+fn large_transfers(seed: u64) -> Result<(), String> {
+    Run::new(seed, 400_000, [0, 200_000, 64 << 20][seed as usize % 3]).check_delivery()
+}
+
+#[test]
+fn a_stalled_stream_holds_up_no_other_with_any_allowance() {
+    (0..60).for_each(|seed| assert_eq!(large_transfers(seed), Ok(()), "seed {seed}"));
+}
+
+#[test]
+fn a_cut_at_any_byte_ends_every_stream_after_a_part_of_its_own_bytes() {
+    let mut whole = Run::new(1, 60, 0);
+    assert_eq!(whole.run(None), Ok(()));
+    for (side, end) in whole.ends.iter().enumerate() {
+        for bytes in 0..=end.received {
+            let mut run = Run::new(1, 60, 0);
+            assert_eq!(run.run(Some((side, bytes))), Ok(()), "end {side}, {bytes} bytes");
+            let clients = run.ends.iter().flat_map(|end| end.clients.iter().enumerate());
+            let mut open = clients.filter(|(_, client)| client.stream.is_some());
+            assert!(open.all(|(number, _)| number == STALLED), "end {side}, {bytes} bytes");
+        }
+    }
+}
+
+#[test]
+fn no_write_passes_one_that_waits_for_a_full_connection() {
+    let [proxy, node] = [Side::Proxy, Side::Node].map(|it| Multiplexer::new(it, Allowance::new(0)));
+    let mut context = Context::from_waker(Waker::noop());
+    let mut writes = |stream: &mut Substream, bytes: usize| {
+        Pin::new(stream).poll_write(&mut context, &vec![0; bytes]).is_ready()
+    };
+    let [mut large, mut earlier, mut later] = [(); 3].map(|()| proxy.open(false));
+    assert!(writes(&mut large, 1 << 20) && !writes(&mut earlier, 1));
+    let mut packets = Vec::new();
+    proxy.take_output(&mut packets, Waker::noop());
+    assert!(!writes(&mut later, 1) && !writes(&mut large, 1 << 20) && writes(&mut earlier, 1));
+    assert!(node.receive(&mut &packets[..]).is_ok_and(|it| it.is_some()));
+    proxy.take_output(&mut packets, Waker::noop());
+    assert!(writes(&mut later, 1));
+}
+
+#[test]
+fn misdirected_bytes_and_ignored_credit_are_found() {
+    for (bug, symptom) in
+        [(Bug::LateBytesReachNextStream, "wrong bytes"), (Bug::StreamCreditIgnored, "had credit")]
+    {
+        plant(Some(bug));
+        let failure = (0..60).find_map(|seed| large_transfers(seed).err());
+        plant(None);
+        assert!(failure.as_ref().is_some_and(|it| it.contains(symptom)), "{bug:?}: {failure:?}");
+    }
+}
