@@ -5,14 +5,17 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::task::Waker;
+use std::task::{Wake, Waker};
 use std::time::{Duration, Instant};
 
 use atomic_waker::AtomicWaker;
 use parking_lot::Mutex;
+use tokio::task::JoinHandle;
 
 use super::metrics::Counters;
+use super::pacing;
 use crate::client_memory::{Account, Allowance, Budget, Limit, Signal};
+use crate::net::tasks;
 
 /// A client's buffers are counted in units of this size, so that ordinary requests touch no shared state.
 const UNIT_BYTES: usize = 16 << 10;
@@ -29,6 +32,13 @@ struct Client {
     is_evicted: AtomicBool,
     /// Whether its state belongs to a cluster that has been replaced.
     is_obsolete: AtomicBool,
+    awaits_reply: AtomicBool,
+}
+
+impl Wake for Client {
+    fn wake(self: Arc<Self>) {
+        self.waker.wake();
+    }
 }
 
 impl Client {
@@ -48,6 +58,8 @@ pub struct Clients {
     bytes_max: usize,
     budget: Arc<Budget>,
     is_finishing: AtomicBool,
+    /// The task of the latest [`Clients::wake_waiting_first`].
+    waking: Mutex<Option<JoinHandle<()>>>,
     counters: Arc<Counters>,
 }
 
@@ -61,9 +73,9 @@ pub struct Registration {
 
 impl Clients {
     pub fn new(clients_max: usize, bytes_max: usize, counters: Arc<Counters>) -> Clients {
-        let (all, bytes, is_finishing) = Default::default();
+        let (all, bytes, is_finishing, waking) = Default::default();
         let budget = Budget::new(Limit { bytes: bytes_max, is_strict: false });
-        Clients { all, clients_max, bytes, bytes_max, budget, is_finishing, counters }
+        Clients { all, clients_max, bytes, bytes_max, budget, is_finishing, waking, counters }
     }
 
     /// Adds a client, unless there are too many.
@@ -102,7 +114,15 @@ impl Clients {
         self.budget.waiting()
     }
 
-    pub fn wake_all(&self) {
+    /// Wakes all clients in batches, beginning with those that wait for a reply.
+    pub fn wake_waiting_first(&self) {
+        let mut clients: Vec<_> = self.all.lock().0.values().cloned().collect();
+        clients.sort_by_cached_key(|client| !client.awaits_reply.load(Ordering::Relaxed));
+        let task = tasks::spawn(pacing::wake(clients.into_iter().map(Waker::from).collect()));
+        self.waking.lock().replace(task).inspect(JoinHandle::abort);
+    }
+
+    fn wake_all(&self) {
         self.all.lock().0.values().for_each(|client| client.waker.wake());
     }
 
@@ -148,6 +168,10 @@ impl Registration {
     /// Makes `waker` the one that a new master, an eviction or a shutdown wakes.
     pub fn wakes(&self, waker: &Waker) {
         self.client.waker.register(waker);
+    }
+
+    pub fn set_awaits_reply(&self, awaits_reply: bool) {
+        self.client.awaits_reply.store(awaits_reply, Ordering::Relaxed);
     }
 
     pub fn is_evicted(&self) -> bool {

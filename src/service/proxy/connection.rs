@@ -167,6 +167,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 _ => stalled_us,
             };
         }
+        self.registration.set_awaits_reply(self.relay.awaits_reply());
         self.relay.record_wait(&self.registration.memory, self.awaits_memory);
         let awaits_memory = self.awaits_memory || self.relay.awaits_frame_memory();
         if awaits_memory {

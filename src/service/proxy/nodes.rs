@@ -11,6 +11,7 @@ use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{sleep_until, timeout};
 
+use super::Options;
 use super::clients::Clients;
 use super::dialer::{Dialer, Link};
 use super::metrics::Counters;
@@ -20,7 +21,6 @@ use super::sharing::{Agreed, Sharing};
 use super::spares::Spares;
 use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
 use super::transport::Transport;
-use super::{Options, pacing};
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
@@ -107,11 +107,8 @@ impl Nodes {
         }
     }
 
-    /// Returns a way to the latest master for a client on `thread`. With `is_deferred`, other clients go first.
+    /// Returns a way to the latest master for a client on `thread`. With `is_deferred`, the master serves other clients first.
     pub async fn connect(self: Arc<Self>, thread: usize, is_deferred: bool) -> io::Result<Opened> {
-        if is_deferred {
-            pacing::await_turn().await;
-        }
         let (route, nodes) = (self.route(), &self);
         let dial = || nodes.clone().connect_shared(thread);
         match self.sharing.connect(thread, route, dial).await? {
@@ -328,9 +325,8 @@ impl Nodes {
             self.counters.master_changes.set(router.master_changes());
             self.schedule_changed.notify_waiters();
             self.stop_reported.notify_waiters();
-            // This comes first, so that each client learns of both changes at once.
-            self.sharing.route_changed.notify_waiters();
-            self.clients.wake_all();
+            self.sharing.note_route_change();
+            self.clients.wake_waiting_first();
         }
         if !router.addresses().into_iter().eq(&addresses) {
             self.addresses_changed.notify_one();

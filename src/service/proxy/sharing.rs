@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, SetOnce};
-use tokio::time::timeout;
+use tokio::sync::SetOnce;
+use tokio::time::{sleep, timeout};
 
 use super::multiplex::{Allowance, Carrier, Multiplexer, Side};
 use super::relay::Route;
@@ -35,8 +35,8 @@ pub struct Sharing {
     /// How many connections each thread uses.
     count: AtomicUsize,
     allowance: Arc<Allowance>,
-    /// It is notified when the router loses or finds a master.
-    pub route_changed: Notify,
+    /// The connections whose streams do not know yet that they have failed.
+    failed: Mutex<Vec<(Multiplexer, io::Error)>>,
 }
 
 #[derive(Default)]
@@ -59,7 +59,7 @@ impl Sharing {
             threads,
             count: AtomicUsize::new(1),
             allowance,
-            route_changed: Notify::new(),
+            failed: Mutex::default(),
         })
     }
 
@@ -101,6 +101,15 @@ impl Sharing {
         }
     }
 
+    /// Ends the streams of the connections that have failed. The caller must then wake all clients.
+    pub fn note_route_change(&self) {
+        self.end_failed(Multiplexer::end_silently);
+    }
+
+    fn end_failed(&self, end: fn(&Multiplexer, &io::Error)) {
+        self.failed.lock().drain(..).for_each(|(multiplexer, error)| end(&multiplexer, &error));
+    }
+
     /// Opens a connection, and serves it until it fails or has had no client for a while.
     async fn carry(
         self: Arc<Self>,
@@ -118,8 +127,9 @@ impl Sharing {
         let mut carrier = Carrier::new(socket, multiplexer.clone());
         while let Ok(Ok(())) = timeout(KEPT_FOR, carrier.run_until(true, drop)).await {
             if let Err(error) = carrier.run_until(false, drop).await {
-                let _ = timeout(ROUTER_HEAD_START, self.route_changed.notified()).await;
-                return multiplexer.end(&error);
+                self.failed.lock().push((multiplexer, error));
+                sleep(ROUTER_HEAD_START).await;
+                return self.end_failed(Multiplexer::end);
             }
         }
     }

@@ -137,9 +137,20 @@ impl Multiplexer {
 
     /// Ends the connection and all streams.
     pub fn end(&self, cause: &io::Error) {
+        self.end_with(cause, Entry::close);
+    }
+
+    /// Like [`Multiplexer::end`], for a caller that knows that the streams will be woken anyway.
+    pub(super) fn end_silently(&self, cause: &io::Error) {
+        self.end_with(cause, |entry| entry.is_closed = true);
+    }
+
+    fn end_with(&self, cause: &io::Error, close: fn(&mut Entry)) {
         let mut state = self.0.lock();
-        state.end.get_or_insert_with(|| cause.to_string());
-        state.streams.values_mut().for_each(|entry| entry.close());
+        if state.end.is_none() {
+            state.end = Some(cause.to_string());
+            state.streams.values_mut().for_each(|entry| close(entry));
+        }
     }
 
     /// Returns whether the connection has ended.

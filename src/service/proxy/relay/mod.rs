@@ -373,7 +373,11 @@ impl Relay {
 
     /// Returns whether the client waits for messages or invalidations, and for no reply.
     pub(super) fn only_listens(&self) -> bool {
-        self.flags.is_some_and(|flags| flags.is_listener) && self.requests.is_exhausted()
+        self.flags.is_some_and(|flags| flags.is_listener) && !self.awaits_reply()
+    }
+
+    pub(super) fn awaits_reply(&self) -> bool {
+        !self.requests.is_exhausted()
     }
 
     /// Takes the client's login if it is new.
