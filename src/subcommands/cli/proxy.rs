@@ -40,7 +40,7 @@ pub struct ProxyArgs {
     /// How long a request waits for a master before it gets CLUSTERDOWN or UNCERTAIN.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::config::parse_proxy_timeout)]
     timeout: Duration,
-    /// The most clients at a time. Each also takes one connection to the master.
+    /// The most clients at a time. Each also counts towards the master's maxclients.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_clients: u32,
     /// The most memory for the requests and replies of all clients. Large ones wait for it. Beyond
@@ -124,7 +124,7 @@ fn options(args: &ProxyArgs) -> anyhow::Result<Options> {
         "--connect mixes URLs with and without TLS; use one kind"
     );
     cluster.announce();
-    // Each client needs two descriptors.
+    // Each client needs two descriptors while the master is of a release before 0.8.0.
     let clients_max = open_files::clients_allowed(2 * args.max_clients as usize) / 2;
     open_files::reserve_descriptors(2 * clients_max);
     Ok(Options {

@@ -55,9 +55,11 @@ impl Carrier {
     }
 
     fn poll_write(&mut self, context: &mut Context) -> Poll<io::Result<()>> {
-        // A full socket must not keep the owner from noticing the end of the last stream.
-        self.multiplexer.0.lock().output.owner = Some(context.waker().clone());
-        ready!(self.poll_send(context))?;
+        if self.poll_send(context)?.is_pending() {
+            // A full socket must not keep the owner from noticing the end of the last stream.
+            self.multiplexer.0.lock().output.owner = Some(context.waker().clone());
+            return Poll::Pending;
+        }
         self.multiplexer.take_output(&mut self.output, context.waker());
         self.sent = 0;
         self.poll_send(context)
@@ -71,7 +73,10 @@ impl Carrier {
                 count => self.sent += count,
             }
         }
-        Pin::new(&mut self.socket).poll_flush(context)
+        match self.socket.is_tls() {
+            true => Pin::new(&mut self.socket).poll_flush(context),
+            false => Poll::Ready(Ok(())),
+        }
     }
 
     fn poll_read(

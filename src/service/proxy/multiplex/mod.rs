@@ -126,7 +126,7 @@ impl Multiplexer {
     /// should let the streams run before it calls again.
     pub fn take_output(&self, sent: &mut Vec<u8>, owner: &Waker) {
         let State { output, streams, .. } = &mut *self.0.lock();
-        output.owner = Some(owner.clone());
+        remember(&mut output.owner, owner);
         output.take(sent, |number| {
             if let Some(entry) = streams.get_mut(&number) {
                 entry.turn = Turn::Given;
@@ -354,10 +354,14 @@ fn wake(task: &mut Option<Waker>) {
     task.take().into_iter().for_each(Waker::wake);
 }
 
-fn sleep<T>(task: &mut Option<Waker>, context: &Context) -> Poll<T> {
-    if !task.as_ref().is_some_and(|known| known.will_wake(context.waker())) {
-        *task = Some(context.waker().clone());
+fn remember(task: &mut Option<Waker>, waker: &Waker) {
+    if !task.as_ref().is_some_and(|known| known.will_wake(waker)) {
+        *task = Some(waker.clone());
     }
+}
+
+fn sleep<T>(task: &mut Option<Waker>, context: &Context) -> Poll<T> {
+    remember(task, context.waker());
     Poll::Pending
 }
 

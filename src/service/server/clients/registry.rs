@@ -433,14 +433,15 @@ impl ClientRegistry {
         self.add(clients_max, address, None)
     }
 
-    /// Like [`ClientRegistry::register`], for one of the clients that share the connection from `address`.
+    /// Adds one of the clients that share the connection from `address`.
     /// `via` is that address as text.
     pub(in crate::server) fn register_stream(
         self: &Arc<Self>,
+        clients_max: usize,
         address: SocketAddr,
         via: &Arc<str>,
     ) -> Option<Registration> {
-        self.add(self.clients_max(), address, Some(via.clone()))
+        self.add(clients_max, address, Some(via.clone()))
     }
 
     fn add(

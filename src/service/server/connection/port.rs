@@ -15,9 +15,11 @@ use super::{Connection, ConnectionHandler, Kept};
 use crate::net::{AnyStream, Stream};
 use crate::proxy::control::RELEASED;
 use crate::proxy::transport::Transport;
-use crate::server::clients::tally::Harm;
+use crate::server::clients::tally::{Event, Harm};
 use crate::server::limits::ConnectionLimits;
 use crate::server::registry::{Client, ClientRegistry, Registration};
+
+pub(super) const PROTECTED: Event = ("the node is in protected mode", Harm::IfLasting);
 
 /// What all ports of a listener share.
 #[derive(Clone)]
@@ -62,7 +64,7 @@ impl<H: ConnectionHandler> Port<H> {
             (stream, _counted) = opened;
         }
         if let Some(error) = handler.denial() {
-            registration.client().note_loss(("the node is in protected mode", Harm::IfLasting));
+            registration.client().note_loss(PROTECTED);
             handler.on_close();
             return Box::pin(send_and_close(stream, error.as_bytes())).await;
         }

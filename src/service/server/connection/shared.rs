@@ -14,7 +14,7 @@ use std::task::{Context, Waker};
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
 
-use super::port::{Admission, Port};
+use super::port::{Admission, PROTECTED, Port};
 use super::refusal::TOO_MANY_CLIENTS;
 use super::{Connection, ConnectionHandler, MALFORMED};
 use crate::net::{Stream, tasks};
@@ -84,20 +84,17 @@ impl<H: ConnectionHandler> Port<H> {
     /// Starts to serve a new stream, or refuses it. It takes the connection's own `place`, if there is one.
     fn accept_stream(
         self: &Arc<Self>,
-        mut stream: Substream,
+        stream: Substream,
         source: &Arc<Source>,
         place: &mut Option<Registration>,
     ) {
         let Admission { registry, is_closed, .. } = &self.admission;
-        let had_place = place.take().is_some();
-        let Some(registration) = registry.register_stream(source.address, &source.via) else {
-            // If the error cannot be sent at once, the proxy sees only a closed stream.
-            let mut context = Context::from_waker(Waker::noop());
-            let _ = Pin::new(&mut stream).poll_write(&mut context, TOO_MANY_CLIENTS);
-            *place =
-                had_place.then(|| registry.register_below(usize::MAX, source.address)).flatten();
-            return;
+        let clients_max = registry.clients_max().saturating_add(place.is_some().into());
+        let Some(registration) = registry.register_stream(clients_max, source.address, &source.via)
+        else {
+            return refuse(stream, TOO_MANY_CLIENTS);
         };
+        *place = None;
         // A shutdown sets the flag before it closes the registered clients, so it misses none.
         if is_closed.load(Ordering::SeqCst) {
             registration.client().finish();
@@ -121,7 +118,17 @@ impl<H: ConnectionHandler> Port<H> {
             client.set_tls(*is_tls);
             certified.iter().for_each(|user| handler.on_certificate(user.as_bytes()));
         }
+        if let Some(error) = handler.denial().filter(|_| !source.is_from_node) {
+            client.note_loss(PROTECTED);
+            handler.on_close();
+            return refuse(stream, error.as_bytes());
+        }
         let connection = Connection::on(Transport::Shared(stream), handler, registration, limits);
         tasks::spawn(async move { drop(connection.serve().await) });
     }
+}
+
+/// Closes a stream with an error. If that cannot be sent at once, the proxy sees only a closed stream.
+fn refuse(mut stream: Substream, error: &[u8]) {
+    let _ = Pin::new(&mut stream).poll_write(&mut Context::from_waker(Waker::noop()), error);
 }

@@ -70,7 +70,7 @@ pub(super) async fn start(
         login: None,
         client_tls,
         timeout: node.proxy_timeout.unwrap_or(PROXY_TIMEOUT_DEFAULT),
-        // A client takes two descriptors while another node is the master.
+        // A client takes two descriptors while the master is of a release before 0.8.0.
         clients_max: super::open_files::proxy_clients_allowed(host.limits.clients_max),
         memory_bytes: proxy::MEMORY_DEFAULT
             .min(crate::directory::open::memory_bytes(options) as usize / 8),
