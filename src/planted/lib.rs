@@ -459,6 +459,8 @@ pub enum Bug {
 /// Whether this build can plant faults. A debug build can if it is made in the repository, whose
 /// `.cargo/config.toml` sets the variable. A feature that only the tests enable would make Cargo
 /// build every crate once for `cargo run` and again for `cargo test`.
+///
+/// Checks of invariants depend on this too, because only this crate is built with debug assertions.
 pub const IS_ENABLED: bool = cfg!(feature = "planted-bugs")
     || (cfg!(debug_assertions) && option_env!("PLANTED_BUGS_IN_DEBUG_BUILDS").is_some());
 

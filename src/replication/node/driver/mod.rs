@@ -66,7 +66,7 @@ use crate::paxos::{
     Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, NodeSet, Rank,
     Recovered, Replica, Settings,
 };
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, IS_ENABLED, plants};
 
 pub use self::proposals::write_timeout_us;
 
@@ -663,7 +663,7 @@ impl Driver {
             | PeerMessage::Parameters(_)
             | PeerMessage::ReportRequest
             | PeerMessage::Report { .. } => {}
-            other => debug_assert!(other.is_for_subscribers(), "{other:?} has no handler"),
+            other => assert!(!IS_ENABLED || other.is_for_subscribers(), "{other:?} has no handler"),
         }
     }
 

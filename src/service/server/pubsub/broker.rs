@@ -31,6 +31,7 @@ use crate::keyspace::subscribers::{Group, Scope, Summary, Update};
 use crate::keyspace::{ChannelMessage, V5};
 use crate::node::{Handle, PeerMessage, Publication, Role, Status};
 use crate::paxos::{Ballot, NodeId};
+use crate::planted;
 use crate::proxy::resumption::Position;
 use crate::server::clients::registry::Client;
 use crate::server::clients::state::ClientState;
@@ -67,8 +68,8 @@ impl Broker {
     /// Publishes an event of Sentinel to this node's subscribers only. Returns the number of
     /// deliveries.
     pub fn publish_locally(&self, channel: &str, message: &str) -> u64 {
-        debug_assert!(
-            ChannelMessage::is_reserved(channel.as_bytes()),
+        assert!(
+            !planted::IS_ENABLED || ChannelMessage::is_reserved(channel.as_bytes()),
             "clients can forge {channel}"
         );
         let message = ChannelMessage::new(false, channel.as_bytes(), message.as_bytes());

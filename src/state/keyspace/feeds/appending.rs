@@ -15,6 +15,7 @@ use crate::keyspace::{
     COUNTER_MAX, Collection, Keyspace, Meter, Published, Quota, ReadStream, StreamGroup, StreamId,
     StreamState, Type,
 };
+use crate::planted;
 use crate::store::StoreError;
 
 impl FeedWriter<'_, '_> {
@@ -24,7 +25,9 @@ impl FeedWriter<'_, '_> {
         if !self.keyspace.has_feed_events() {
             return Ok(());
         }
-        debug_assert!(self.keyspace.savepoints_of_feeds().all(|savepoint| savepoint.events == 0));
+        if planted::IS_ENABLED {
+            assert!(self.keyspace.savepoints_of_feeds().all(|savepoint| savepoint.events == 0));
+        }
         let charges_feeds = self.keyspace.rules().charges_feeds;
         let Keyspace { feeds, rows, effects, database, changes, .. } = &mut *self.keyspace;
         let all = feeds.all.clone().expect("only feeds have events");

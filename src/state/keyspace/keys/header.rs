@@ -3,6 +3,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 use crate::keyspace::tree::Content;
+use crate::planted;
 use crate::store::{COPIED_BYTES_MAX, Rows, StoreError, VALUE_PREFIX_BYTES};
 
 /// Identifies the last change to a key by its position in the log. Versions are ordered like the
@@ -336,13 +337,19 @@ impl Stored {
     /// Returns a document's text, or the roots of a collection's B+ trees. A string must be loaded with
     /// [`crate::keyspace::View::string`], because it may have pages.
     pub fn content(&self) -> Bytes {
-        debug_assert!(!self.header.is_paged, "the string is not in its key's row");
+        assert!(
+            !(planted::IS_ENABLED && self.header.is_paged),
+            "the string is not in its key's row"
+        );
         self.raw_content()
     }
 
     /// Works like [`Stored::content`], without the allocation that sharing the row may need.
     pub fn into_content(self) -> Bytes {
-        debug_assert!(!self.header.is_paged, "the string is not in its key's row");
+        assert!(
+            !(planted::IS_ENABLED && self.header.is_paged),
+            "the string is not in its key's row"
+        );
         self.into_raw_content()
     }
 
