@@ -36,7 +36,7 @@ use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};
 use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request};
-use test_support::text;
+use test_support::{share_of_seeds, text};
 
 use crate::modes;
 use crate::support::client::turn;
@@ -67,6 +67,10 @@ struct Scripts<'a> {
 
 #[derive(Default)]
 struct Modes {
+    /// How many of each four commands or sequences are not compared.
+    left_out: u64,
+    /// The commands and sequences so far.
+    seen: u64,
     /// The database that each client has selected last.
     databases: BTreeMap<String, Bytes>,
     /// The requests of each client's open transaction.
@@ -78,13 +82,20 @@ struct Modes {
 }
 
 impl Modes {
+    fn takes_next(&mut self) -> bool {
+        self.seen += 1;
+        self.seen % 4 >= self.left_out
+    }
+
     fn compare(&mut self, node: &OneNode, client: &str, words: &[String]) {
         let args: Vec<Bytes> = words.iter().cloned().map(bytes_of).collect();
         self.follow_transaction(node, client, &args);
+        let is_taken = self.takes_next();
         let db = self.databases.entry(client.to_owned()).or_insert("0".into());
         match words {
             [name, _] if name.eq_ignore_ascii_case("select") => *db = args[1].clone(),
-            _ => self.runs += modes::compare(node, db, &args, &mut self.differences),
+            _ if is_taken => self.runs += modes::compare(node, db, &args, &mut self.differences),
+            _ => {}
         }
     }
 
@@ -103,6 +114,9 @@ impl Modes {
     }
 
     fn compare_sequence(&mut self, node: &OneNode, client: &str, requests: &[Request]) {
+        if !self.takes_next() {
+            return;
+        }
         let db = self.databases.entry(client.to_owned()).or_insert("0".into());
         self.sequence_runs += modes::compare_sequence(node, db, requests, &mut self.differences);
     }
@@ -347,9 +361,10 @@ pub fn visit_commands(visitor: Visitor) {
     }
 }
 
-/// Runs the commands of a script in all modes.
-fn compare_modes(path: &Path) -> std::io::Result<Modes> {
-    let mut scripts = Scripts { modes: Some(Modes::default()), ..Scripts::new() };
+/// Runs this many quarters of a script's commands in all modes.
+fn compare_modes(path: &Path, quarters: u64) -> std::io::Result<Modes> {
+    let modes = Modes { left_out: 4 - quarters, ..Modes::default() };
+    let mut scripts = Scripts { modes: Some(modes), ..Scripts::new() };
     goldenscript::generate(&mut scripts, &std::fs::read_to_string(path)?)?;
     Ok(scripts.modes.expect("it was set"))
 }
@@ -357,11 +372,12 @@ fn compare_modes(path: &Path) -> std::io::Result<Modes> {
 #[test]
 fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
     let (mut runs, mut sequence_runs, mut differences) = (0, 0, Vec::new());
+    let quarters = share_of_seeds(4);
     // This is the longest test, so it uses all processors.
     let (waiting, compared) = (Mutex::new(scripts()), Mutex::new(Vec::new()));
     let compare_rest = || {
         for path in std::iter::from_fn(|| waiting.lock().pop()) {
-            let modes = compare_modes(&path);
+            let modes = compare_modes(&path, quarters);
             compared.lock().push((path, modes));
         }
     };
@@ -378,7 +394,8 @@ fn every_mode_gives_the_result_of_the_command_alone() -> std::io::Result<()> {
     }
     println!("{runs} runs of commands, {sequence_runs} of transactions and pipelines");
     assert!(differences.is_empty(), "{}", differences.join("\n"));
-    assert!(runs > 10_000 && sequence_runs > 500, "only {runs} and {sequence_runs} runs");
+    let has_enough = runs as u64 > 2500 * quarters && sequence_runs as u64 > 125 * quarters;
+    assert!(has_enough, "only {runs} and {sequence_runs} runs");
     Ok(())
 }
 
@@ -387,7 +404,7 @@ fn the_modes_find_a_round_that_records_questions() -> std::io::Result<()> {
     use arakoon_state::planted::{Bug, plant};
     let path = scripts().into_iter().find(|path| path.ends_with("script_questions.script"));
     plant(Some(Bug::QuestionsRecordedAsReply));
-    let differences = compare_modes(&path.expect("the script exists"))?.differences;
+    let differences = compare_modes(&path.expect("the script exists"), 4)?.differences;
     plant(None);
     assert!(differences.iter().any(|it| it.starts_with("Proxy")), "{differences:?}");
     Ok(())
