@@ -14,7 +14,8 @@ use crate::keyspace::Debts;
 /// The result of applying the commands that one client submitted together.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SubmissionReplies {
-    /// The outcome of each item. None is `NotRun::EntryFull`, because the node proposes those again.
+    /// The outcome of each item. The node proposes those with `NotRun::EntryFull` again, unless that is
+    /// the first of a submission with a guard.
     pub outcomes: Vec<ItemOutcome>,
     /// The timestamp of the commands' log entry, converted from the replicated clock to real time,
     /// in ms since the epoch.

@@ -35,6 +35,8 @@
 //!  20 jobs:          keys_max u16, flags u8: 1 hurries, 2 only deletes; from cluster version 5 on
 //!  21 returnable:    as kind 13, for an item that has its full quota; from cluster version 5 on
 //!  22 subscriptions: string, an update of the subscription table; from cluster version 6 on
+//!  23 guard:         number of items, index u64, string of slots u16, then the first of those items;
+//!                    precedes all other kinds; from cluster version 8 on
 //! round:       session 16 bytes, number u64, since u64
 //! arguments:   number, then that many strings; the first is the command name
 //! reference:   the bytes 0x80 and 0, slot u8, SHA-1 string. From cluster version 4 on, it may stand
@@ -85,6 +87,7 @@ const SCRIPTS: u8 = 19;
 const JOBS: u8 = 20;
 const RETURNABLE: u8 = 21;
 const SUBSCRIPTIONS: u8 = 22;
+const GUARD: u8 = 23;
 /// No string begins like this, because a length is written in its shortest form.
 const REFERENCE: [u8; 2] = [0x80, 0];
 
@@ -114,6 +117,44 @@ pub struct Watch {
     pub key: Bytes,
     /// The key's version (the log position of its last change) when WATCH ran.
     pub version: Version,
+}
+
+/// The condition on which the items of a submission run; see `apply/guards.rs`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Guard {
+    /// The number of those items.
+    pub(super) count: u32,
+    /// No later entry may have passed over a write to a key in one of the slots.
+    pub(super) since: u64,
+    slots: Bytes,
+}
+
+impl Guard {
+    /// Returns the guard for `count` items, which needs cluster version 8.
+    pub fn new(count: u32, since: u64, slots: &[u16]) -> Guard {
+        Guard { count, since, slots: slots.iter().flat_map(|slot| slot.to_be_bytes()).collect() }
+    }
+
+    /// Returns the encoded `items` with this guard.
+    pub fn before(&self, items: &[u8]) -> Bytes {
+        let mut out = BytesMut::with_capacity(19 + self.slots.len() + items.len());
+        out.put_u8(GUARD);
+        put_number(&mut out, self.count as usize);
+        out.put_u64(self.since);
+        put_string(&mut out, &self.slots);
+        out.put_slice(items);
+        out.freeze()
+    }
+
+    /// Returns the encoded `items` without their guard, if they have one.
+    pub fn strip(items: &Bytes) -> Option<Bytes> {
+        let mut rest = (items.first() == Some(&GUARD)).then(|| Items::new(items.slice(1..), 1))?;
+        rest.guard().ok().map(|_| rest.rest)
+    }
+
+    pub(super) fn slots(&self) -> impl Iterator<Item = u16> {
+        self.slots.as_chunks().0.iter().copied().map(u16::from_be_bytes)
+    }
 }
 
 /// Marks a command or transaction that was sent with AK.ONCE.
@@ -596,6 +637,11 @@ impl Batch {
         self.items.round.take()
     }
 
+    /// Takes the guard of the submission that the most recently decoded operation begins.
+    pub(super) fn take_guard(&mut self) -> Option<Box<Guard>> {
+        self.items.guard.take()
+    }
+
     /// Takes the answers of the most recently decoded operation; see [`encode_answers`].
     pub fn take_answers(&mut self) -> Option<Answers> {
         self.items.answers.take()
@@ -618,6 +664,7 @@ pub struct Items {
     once: Option<OnceMark>,
     answers: Option<Answers>,
     round: Option<RoundMark>,
+    guard: Option<Box<Guard>>,
     references: Vec<ScriptReference>,
 }
 
@@ -636,6 +683,7 @@ impl Items {
             once,
             answers: None,
             round: None,
+            guard: None,
             references: Vec::new(),
         }
     }
@@ -652,6 +700,11 @@ impl Items {
         self.left -= 1;
         self.references.clear();
         let mut kind = self.u8()?;
+        self.guard = None;
+        if kind == GUARD {
+            self.guard = Some(Box::new(self.guard()?));
+            kind = self.u8()?;
+        }
         (self.following, self.is_tentative, self.answers) = (None, kind == TENTATIVE, None);
         if matches!(kind, TENTATIVE | RETURNABLE) {
             self.following = Some(u16::from_be_bytes([self.u8()?, self.u8()?]));
@@ -775,6 +828,12 @@ impl Items {
             count += 1;
         }
         Ok((count, all.slice(..all.len() - self.rest.len())))
+    }
+
+    fn guard(&mut self) -> Result<Guard, BatchError> {
+        let count = self.number()? as u32;
+        let since = self.rest.try_get_u64().map_err(|_| BatchError::Damaged("truncated guard"))?;
+        Ok(Guard { count, since, slots: self.string()? })
     }
 
     fn round(&mut self) -> Result<Round, BatchError> {

@@ -26,15 +26,17 @@ pub const V4: u16 = 4;
 pub const V5: u16 = 5;
 /// Cluster version 6. `docs/internals/formats.md` lists what differs from version 5.
 pub const V6: u16 = 6;
-/// Cluster version 7. Its entries have the same effects as those of version 6.
+/// Cluster version 7. `docs/internals/formats.md` lists what differs from version 6.
 pub const V7: u16 = 7;
+/// Cluster version 8. `docs/internals/formats.md` lists what differs from version 7.
+pub const V8: u16 = 8;
 
 /// The highest cluster version that this program supports.
 ///
 /// A change needs a new version if it alters the effect of an existing log entry: the rows written,
 /// a reply that a script sees, or the work charged against the command's limits. The cluster
 /// version is itself raised through the log, so an old entry always replays as it first ran.
-pub const CLUSTER_VERSION: u16 = V7;
+pub const CLUSTER_VERSION: u16 = V8;
 
 /// The error for data that was written under a newer cluster version than this program supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -36,6 +36,7 @@
 //! | 0 | `Y` | | [`Databases`] from number 16 on |
 //! | 0 | `W` | none, or 1 | [`Maxmemory`], or where the search for keys to evict continues |
 //! | 0 | `P` | | [`Skipped`]: commands that panicked on this node |
+//! | 0 | `u` | none, or a slot | the writes that the log has passed over (`unrun.rs`) |
 //! | 0 | `G` | none, or a number | the garbage queue (`collections/garbage.rs`) |
 //! | 0 | `S` | SHA-1 | a script |
 //! | 0 | `Q` | | the number of scripts |
@@ -105,6 +106,7 @@ mod streams;
 mod strings;
 pub mod subscribers;
 pub mod tree;
+mod unrun;
 mod users;
 mod verify;
 mod view;
@@ -112,7 +114,7 @@ mod writer;
 
 pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks, needs_buffers};
 pub use cluster::{
-    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6, V7,
+    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6, V7, V8,
 };
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
@@ -166,6 +168,7 @@ pub use streams::{
 };
 pub(crate) use streams::{Deduplication, Producers, release_order};
 pub use strings::StringEditor;
+pub use unrun::{order_hash, order_slot};
 pub use users::{Seeded, UserRow, UserSummary, read_creation, read_users};
 pub use verify::verify;
 pub use view::View;

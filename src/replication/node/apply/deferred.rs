@@ -9,7 +9,8 @@
 //! previous entry executed. The log therefore grows linearly, even if every command uses up the
 //! work limit of an entry.
 //!
-//! A tentative item is never proposed again. It goes back to its session, with the items behind it.
+//! A tentative item is never proposed again. It goes back to its session, with the items behind it. So does
+//! a submission with a guard if none of its items has run, because it may have to wait for another.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use parking_lot::Mutex;
 use resp::Reply;
 
 use crate::command::apply::{Ending, ItemOutcome, NotRun, Retry};
-use crate::command::batch::Items;
+use crate::command::batch::{Guard, Items};
 use crate::command::limits::held_replies_too_large;
 use crate::command::script_slots::find_scripts;
 use crate::keyspace::Debts;
@@ -46,6 +47,12 @@ pub(super) fn settle(mut waiter: Waiter, mut done: SubmissionReplies) -> Settled
         |it: &ItemOutcome| matches!(it.ending.retry(), Some(Retry::SameItem | Retry::FromRequest));
     let (all, left_from) = (waiter.count, done.outcomes.iter().position(is_left));
     if let Some(ran) = left_from {
+        if let Some(items) = Guard::strip(&waiter.items) {
+            if done.outcomes[0].ending == Ending::NotRun(NotRun::EntryFull) {
+                return Settled::Complete(waiter, done);
+            }
+            waiter.items = items;
+        }
         done.outcomes.truncate(ran);
         if waiter.remainder.is_none() {
             // An item that lacks answers takes the rest of its pipeline back with it.

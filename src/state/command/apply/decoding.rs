@@ -1,7 +1,9 @@
 //! Decodes the items of a log entry in groups, and prefetches their rows.
 
 use super::{ApplyError, spec_of};
-use crate::command::batch::{Batch, BatchError, Call, Item, OnceMark, RoundMark, ScriptReference};
+use crate::command::batch::{
+    Batch, BatchError, Call, Guard, Item, OnceMark, RoundMark, ScriptReference,
+};
 use crate::command::scripting::questions::Answers;
 use crate::keyspace::Keyspace;
 use crate::store::RowList;
@@ -28,6 +30,7 @@ pub(super) struct NextItem<'a> {
     pub once: Option<OnceMark>,
     pub answers: Option<Answers>,
     pub round: Option<RoundMark>,
+    pub guard: Option<Box<Guard>>,
     pub item: Item,
 }
 
@@ -67,6 +70,7 @@ impl<'a> Next<'a> {
                 once,
                 answers,
                 round,
+                guard: batch.take_guard(),
                 item,
             });
         }

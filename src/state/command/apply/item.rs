@@ -4,6 +4,7 @@
 //!
 //! | Wrapper | File | It ends the item if |
 //! |---|---|---|
+//! | `guarded` | `guards.rs` | an earlier write to a key of its submission gets another attempt |
 //! | `evicting` | `memory.rs` | never; it evicts keys afterwards |
 //! | `in_round` | `rounds.rs` | its proxy's round is closed |
 //! | `unless_passed_over` | here | its pipeline was returned, or it has panicked before |

@@ -40,7 +40,7 @@ pub enum Ending {
 /// Why an item has not run.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NotRun {
-    /// Earlier items used up what the entry may do.
+    /// Earlier items used up what the entry may do, or the guard of its submission has failed.
     EntryFull,
     /// It is a tentative item that was not short, or follows one.
     Returned,

@@ -9,6 +9,7 @@
 //! of another.
 
 mod decoding;
+mod guards;
 mod handler;
 mod import;
 mod item;
@@ -316,6 +317,8 @@ struct Applying<'a> {
     wanted: Replies,
     /// The position in the entry of the running command or transaction.
     position: usize,
+    /// The position that follows the last item whose guard has failed.
+    held_until: usize,
     /// The level (the version of the semantics) that the log records for the running command or
     /// transaction.
     level: u8,
@@ -359,6 +362,7 @@ impl<'a> Applying<'a> {
             done: Effects::default(),
             wanted: mode.replies,
             position: 0,
+            held_until: 0,
             level: 1,
             part: 0,
             once: None,
@@ -384,19 +388,25 @@ impl<'a> Applying<'a> {
         let mut outcomes = Vec::with_capacity(count.min(4096));
         let (mut next, bytes_at_start) = (Next::default(), self.keyspace.used_bytes());
         'items: while next.read(batch, payload, &mut self.keyspace)? {
-            for item in &next.items {
+            for (at, item) in next.items.iter().enumerate() {
                 if !outcomes.is_empty() {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
                         || self.keyspace.eviction().has_outgrown_victims(bytes_at_start)
                     {
                         outcomes.resize(count, NotRun::EntryFull.into());
+                        next.items[at..].iter().for_each(|it| self.note_unrun(&it.item));
+                        while self.keyspace.rules().records_unrun_writes
+                            && let Some(item) = batch.next_item()?
+                        {
+                            self.note_unrun(&item);
+                        }
                         break 'items;
                     }
                     self.keyspace.next_item();
                 }
                 self.position = outcomes.len();
                 let owed = self.keyspace.debts();
-                outcomes.push(self.apply_item(item)?);
+                outcomes.push(self.guarded(item)?);
                 if let Some(debts) = &mut debts {
                     debts.push(self.keyspace.debts().minus(owed));
                 }

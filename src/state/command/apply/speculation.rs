@@ -48,6 +48,7 @@ impl Task {
             once,
             answers,
             round,
+            guard: None,
             item,
         };
         Task { next, references, repeats: 0 }

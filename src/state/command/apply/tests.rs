@@ -465,3 +465,36 @@ fn commands_that_need_only_the_header_do_not_read_a_large_value() {
     assert_eq!(run("object encoding a"), Some(Reply::bulk("raw")));
     assert_eq!(run("get a"), None);
 }
+
+#[test]
+fn a_guard_fails_only_after_a_write_to_its_key_was_passed_over() {
+    use crate::command::batch::{Guard, encode_tentative};
+    use crate::keyspace::{Identity, V7, V8, order_hash, order_slot};
+
+    let encode = |items: &mut BytesMut, line: &'static str| {
+        encode_command(items, 0, &line.split(' ').map(Bytes::from).collect::<Vec<_>>());
+    };
+    for (version, since, key, runs) in [
+        (V8, 1, "list", false),
+        (V8, 2, "list", true),
+        (V8, 1, "other", true),
+        (V7, 1, "list", true),
+    ] {
+        let mut rows = Map::default();
+        ClusterRecord { version, identity: Identity(1), members: Vec::new() }.write(&mut rows);
+        let mut returned = BytesMut::new();
+        encode_tentative(&mut returned);
+        encode(&mut returned, "blpop list 0");
+        apply(2, &seal(1, 0, 1, &[returned]), &mut rows, Replies::Wanted).unwrap();
+
+        let (mut two, mut last) = (BytesMut::new(), BytesMut::new());
+        ["incr count", "rpush list a"].into_iter().for_each(|line| encode(&mut two, line));
+        encode(&mut last, "incr count");
+        let guard = Guard::new(2, since, &[order_slot(order_hash(key.as_bytes()))]);
+        let entry = seal(1, 0, 3, &[guard.before(&two), last.freeze()]);
+        let outcomes = apply(3, &entry, &mut rows, Replies::Wanted).unwrap().outcomes;
+        let replies: Vec<_> = outcomes.iter().map(|it| it.ending.reply().cloned()).collect();
+        let expected = if runs { [Some(1), Some(1), Some(2)] } else { [None, None, Some(1)] };
+        assert_eq!(replies, expected.map(|it| it.map(Reply::Integer)), "{version} {since} {key}");
+    }
+}
