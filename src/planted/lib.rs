@@ -452,6 +452,10 @@ pub enum Bug {
     SubscriptionOvertaken,
     /// A message is published between the reads of a transaction and its SUBSCRIBE.
     TransactionMissesMessage,
+    /// A write runs although the log has returned an earlier one to the same key for another attempt.
+    ReturnedWriteOvertaken,
+    /// A write that would change nothing passes an earlier one that seemed to change nothing either.
+    NoOpOvertakesNoOp,
     /// A proxy sends writes while another client's earlier SUBSCRIBE waits for a connection.
     SubscriptionOvertakenInProxy,
 }

@@ -125,6 +125,7 @@ impl Sessions {
         users: Users,
         seed: u64,
     ) -> Sessions {
+        let submissions = Submissions::new(store.clone());
         let clock_us = Arc::new(AtomicU64::new(0));
         let clock = clock_us.clone();
         let clock = Arc::new(move || clock.load(Ordering::SeqCst));
@@ -153,7 +154,7 @@ impl Sessions {
         shared.blocked.propose_with(Arc::new(move |submission, respond| {
             proposals.lock().push((submission, respond));
         }));
-        let (ends, parked, submissions) = Default::default();
+        let (ends, parked) = Default::default();
         let registry = Arc::new(ClientRegistry::new(usize::MAX));
         Sessions {
             shared,
@@ -543,8 +544,11 @@ impl World {
             end.requests.clear();
             step = end.session.handle(&mut end.requests, &mut out, &turn);
         }
-        let (closing, more, access) = (end.closing, !end.requests.is_empty(), end.session.access());
-        let claim = matches!(step, Step::Submit(_)).then(|| end.session.take_claim());
+        let (closing, more) = (end.closing, !end.requests.is_empty());
+        let write = match &step {
+            Step::Submit(submission) => Some(end.session.queue(submission.clone())),
+            _ => None,
+        };
         self.forward_inputs(node);
         self.propose_for_blocked_clients(node);
         self.send_to_client(connection, out.freeze());
@@ -555,10 +559,7 @@ impl World {
             Step::Park(longest) => self.park(node, connection, longest),
             Step::Long => unreachable!("a long read was already run above"),
             Step::Close => self.close_by_server(node, connection),
-            Step::Submit(submission) => {
-                let claim = claim.expect("a submission has a claim");
-                self.pass_on(node, connection, (submission, claim, access));
-            }
+            Step::Submit(_) => self.pass_on(node, connection, write.expect("it was queued")),
         }
         // The session may have let the requests of others pass.
         self.wake_parked(node);

@@ -12,7 +12,7 @@ use crate::plan::{Network, Plan};
 use crate::runner::{run, run_seeds};
 use crate::world::World;
 
-const RACES: usize = 70;
+const RACES: usize = 100;
 const DELAY_US_MAX: u64 = 100;
 /// A request has reached its session after a delay on the network, and one until the session runs.
 const ARRIVAL_US: u64 = 4 * DELAY_US_MAX;
@@ -46,9 +46,12 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 7] = [
+        let all: [(&'static str, Race); 10] = [
             ("writes", writes),
             ("write without effect", write_without_effect),
+            ("writes without effect", writes_without_effect),
+            ("script that runs again", script_that_runs_again),
+            ("read from the end", read_from_end),
             ("blocking command", blocking_command),
             ("subscription", subscription),
             ("message before subscription", message_before_subscription),
@@ -194,6 +197,41 @@ fn write_without_effect(races: &mut Races, key: &str) -> Option<()> {
     races.expect(left == Reply::Integer(0), "that HDEL removes the field of an earlier HSET")
 }
 
+/// The second write has an effect only because of the first, and the third only because of the second.
+fn writes_without_effect(races: &mut Races, key: &str) -> Option<()> {
+    races.call(0, &format!("HSET {key} field old"))?;
+    races.send(0, &format!("HDEL {key} field"));
+    races.send(1, &format!("HSETNX {key} field new"));
+    let replies =
+        [races.reply(0, 1)?, races.call(2, &format!("HDEL {key} field"))?, races.reply(1, 1)?];
+    let what = format!("three changes, not {replies:?}");
+    races.expect(replies.iter().all(|reply| *reply == Reply::Integer(1)), &what)
+}
+
+/// The log returns the script, because it needs a count that the cluster does not keep yet.
+fn script_that_runs_again(races: &mut Races, key: &str) -> Option<()> {
+    let channel = format!("{:x}", races.world.rng.u64(..));
+    let script = "redis.call('append',KEYS[1],0);return(redis.call('publish',ARGV[1],0))";
+    let script = format!("EVAL {} 1 {key} {channel}", script.replace(';', "\t"));
+    races.send(0, &script);
+    let send = |client| (client, races.send_in_any_form(client, &format!("APPEND {key} {client}")));
+    for (client, count) in [1, 2].map(send).into_iter().chain([(0, 1)]) {
+        races.reply(client, count)?;
+    }
+    let value = races.call(0, &format!("GET {key}"))?;
+    races.expect(value == Reply::bulk("012"), &format!("the script's write first, not {value:?}"))
+}
+
+fn read_from_end(races: &mut Races, key: &str) -> Option<()> {
+    races.send(0, &format!("XADD {key} 1-1 field earlier"));
+    races.send(1, &format!("XREAD BLOCK 2000 STREAMS {key} $"));
+    races.call(2, &format!("XADD {key} 2-1 field later"))?;
+    races.reply(0, 1)?;
+    let entries = format!("{:?}", races.reply(1, 1)?);
+    let is_right = entries.contains("later") && !entries.contains("earlier");
+    races.expect(is_right, &format!("only the later entry, not {entries}"))
+}
+
 fn blocking_command(races: &mut Races, key: &str) -> Option<()> {
     let mut commands = [(0, format!("RPUSH {key} job")), (1, format!("BLPOP {key} 1"))];
     races.world.rng.shuffle(&mut commands);
@@ -273,6 +311,8 @@ fn each_way_of_overtaking_is_found() {
     for bug in [
         Bug::ColdWriteOvertaken,
         Bug::DryRunOvertakesWrite,
+        Bug::ReturnedWriteOvertaken,
+        Bug::NoOpOvertakesNoOp,
         Bug::SubscriptionOvertaken,
         Bug::TransactionMissesMessage,
         Bug::SubscriptionOvertakenInProxy,

@@ -4,7 +4,6 @@
 use std::sync::{Arc, Mutex};
 
 use arakoon::node::Outcome;
-use arakoon::node::Respond;
 
 /// Identifies a submitted write by its connection and the time of submission.
 #[derive(Clone, Copy, Debug)]
@@ -26,15 +25,29 @@ pub struct Outcomes {
     list: Arc<Mutex<Vec<Completion>>>,
 }
 
-struct Responder {
+/// Reports the outcome of one write.
+pub struct Responder {
     ticket: Ticket,
     outcomes: Outcomes,
-    completed: bool,
+    /// Whether a node has the write, and has not reported its outcome.
+    is_due: bool,
+}
+
+impl Responder {
+    /// Records that the write is given to the node, perhaps not for the first time.
+    pub fn submit(&mut self, ticket: Ticket) {
+        (self.ticket, self.is_due) = (ticket, true);
+    }
+
+    pub fn complete(&mut self, outcome: Outcome) {
+        self.is_due = false;
+        self.outcomes.push(self.ticket, Some(outcome));
+    }
 }
 
 impl Drop for Responder {
     fn drop(&mut self) {
-        if !self.completed {
+        if self.is_due {
             self.outcomes.push(self.ticket, None);
         }
     }
@@ -49,11 +62,7 @@ impl Outcomes {
         std::mem::take(&mut self.list.lock().expect("the lock is not poisoned"))
     }
 
-    pub fn respond(&self, ticket: Ticket) -> Respond {
-        let mut responder = Responder { ticket, outcomes: self.clone(), completed: false };
-        Box::new(move |outcome| {
-            responder.completed = true;
-            responder.outcomes.push(responder.ticket, Some(outcome));
-        })
+    pub fn responder(&self, ticket: Ticket) -> Responder {
+        Responder { ticket, outcomes: self.clone(), is_due: false }
     }
 }

@@ -165,6 +165,8 @@ pub const BUGS: &[Bug] = &[
     Bug::DryRunOvertakesWrite,
     Bug::SubscriptionOvertaken,
     Bug::TransactionMissesMessage,
+    Bug::ReturnedWriteOvertaken,
+    Bug::NoOpOvertakesNoOp,
     Bug::SubscriptionOvertakenInProxy,
 ];
 
@@ -495,6 +497,8 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::DryRunOvertakesWrite
         | Bug::SubscriptionOvertaken
         | Bug::TransactionMissesMessage
+        | Bug::ReturnedWriteOvertaken
+        | Bug::NoOpOvertakesNoOp
         | Bug::SubscriptionOvertakenInProxy => crate::order::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);

@@ -1,40 +1,64 @@
-//! The way of a write from its session to the log, as in `server::session::handler`. It may wait for its
-//! rows, for earlier requests with its keys, and for the phase of its kind of command.
+//! Takes the writes of sessions to the log, as `server::session::handler` does. Some wait for their rows.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
+use arakoon::node::Respond;
 use arakoon::server::ClientSubmission;
-use arakoon::server::blocking::phases::{Access, Permit};
 use arakoon_replication::node::Input;
-use arakoon_service::server::Claim;
+use arakoon_service::server::{Log, QueuedSubmission};
+use arakoon_state::store::Store;
 use parking_lot::Mutex;
 
-use crate::outcomes::Ticket;
+use crate::outcomes::{Responder, Ticket};
 use crate::world::{Event, World};
 
 const LOAD_US_MAX: u64 = 30_000;
 
-type Write = (ClientSubmission, Claim, Option<Access>);
-type Admitted = (usize, ClientSubmission, Claim, Option<Permit>);
-
-#[derive(Default)]
 pub struct Submissions {
     /// The writes whose rows are being loaded, by connection number.
-    loading: BTreeMap<usize, Write>,
-    /// The writes that wait for nothing more, each with its connection number.
-    admitted: Arc<Mutex<Vec<Admitted>>>,
+    loading: BTreeMap<usize, QueuedSubmission>,
+    inbox: Arc<Inbox>,
+}
+
+impl Submissions {
+    pub fn new(store: Store) -> Submissions {
+        let inbox = Arc::new(Inbox { store, writes: Mutex::default() });
+        Submissions { loading: BTreeMap::new(), inbox }
+    }
+}
+
+struct Inbox {
+    store: Store,
+    /// The writes that wait for nothing more.
+    writes: Mutex<Vec<(LogOfWrite, ClientSubmission, Respond)>>,
+}
+
+#[derive(Clone)]
+struct LogOfWrite {
+    inbox: Weak<Inbox>,
+    connection: usize,
+    responder: Arc<Mutex<Responder>>,
+}
+
+impl Log for LogOfWrite {
+    fn propose(&self, submission: ClientSubmission, _: bool, respond: Respond) {
+        if let Some(inbox) = self.inbox.upgrade() {
+            inbox.writes.lock().push((self.clone(), submission, respond));
+        }
+    }
+
+    fn applied(&self) -> u64 {
+        self.inbox.upgrade().map_or(0, |inbox| inbox.store.applied())
+    }
 }
 
 impl World {
-    pub fn pass_on(&mut self, node: usize, connection: usize, mut write: Write) {
-        let is_cold = self.plan.cold_writes > 0.0 && self.chance(self.plan.cold_writes);
-        if is_cold || write.2.is_some() {
-            write.1.keep_place();
+    pub fn pass_on(&mut self, node: usize, connection: usize, mut write: QueuedSubmission) {
+        if !(self.plan.cold_writes > 0.0 && self.chance(self.plan.cold_writes)) {
+            return self.send_to_log(node, connection, write);
         }
-        if !is_cold {
-            return self.await_turn(node, connection, write);
-        }
+        write.keep_place();
         self.tally("cold write");
         let (delay_us, generation) = (self.delay_us(LOAD_US_MAX), self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
@@ -45,47 +69,36 @@ impl World {
     pub fn loaded(&mut self, node: usize, connection: usize) {
         let Some(process) = self.process(node) else { return };
         let write = process.sessions.submissions.loading.remove(&connection);
-        self.await_turn(node, connection, write.expect("a connection has one write at a time"));
+        self.send_to_log(node, connection, write.expect("a connection has one write at a time"));
         self.wake_parked(node);
     }
 
-    fn await_turn(&mut self, node: usize, connection: usize, (submission, claim, access): Write) {
+    fn ticket_now(&self, node: usize, connection: usize) -> Ticket {
+        let read_at_us = self.machines[node].clock.now_us(self.now_us);
+        Ticket { connection, read_at_us, submitted_at_us: self.now_us }
+    }
+
+    fn send_to_log(&mut self, node: usize, connection: usize, write: QueuedSubmission) {
+        let responder = self.outcomes.responder(self.ticket_now(node, connection));
+        let responder = Arc::new(Mutex::new(responder));
         let Some(process) = self.process(node) else { return };
-        let shared = Arc::downgrade(&process.sessions.shared());
-        let admitted = Arc::downgrade(&process.sessions.submissions.admitted);
-        claim.when_first(move |claim, _| {
-            let admit = move |permit| {
-                if let Some(admitted) = admitted.upgrade() {
-                    admitted.lock().push((connection, submission, claim, permit));
-                }
-            };
-            match access.zip(shared.upgrade()) {
-                None => admit(None),
-                Some((access, shared)) => shared.blocked.phases.enter(access, |it| admit(Some(it))),
-            }
-        });
+        let inbox = Arc::downgrade(&process.sessions.submissions.inbox);
+        let log = LogOfWrite { inbox, connection, responder: responder.clone() };
+        write.send(Arc::new(log), Box::new(move |outcome| responder.lock().complete(outcome)));
     }
 
     /// Submits the writes that wait for nothing more, and those that have waited for them.
     pub fn submit_admitted(&mut self, node: usize) {
-        let read_at_us = self.machines[node].clock.now_us(self.now_us);
+        let now_us = self.machines[node].clock.now_us(self.now_us);
         while let Some(process) = self.process(node) {
-            process.sessions.shared().order.expire(read_at_us);
-            let admitted = std::mem::take(&mut *process.sessions.submissions.admitted.lock());
-            if admitted.is_empty() {
+            process.sessions.shared().order.expire(now_us);
+            let writes = std::mem::take(&mut *process.sessions.submissions.inbox.writes.lock());
+            if writes.is_empty() {
                 return;
             }
-            for (connection, submission, claim, permit) in admitted {
-                let ticket = Ticket { connection, read_at_us, submitted_at_us: self.now_us };
-                let respond = self.outcomes.respond(ticket);
-                claim.submit(|claim| {
-                    let respond = Box::new(move |outcome| {
-                        drop(claim);
-                        respond(outcome);
-                        drop(permit);
-                    });
-                    self.input(node, Input::Submission(submission.for_driver(read_at_us, respond)));
-                });
+            for (log, submission, respond) in writes {
+                log.responder.lock().submit(self.ticket_now(node, log.connection));
+                self.input(node, Input::Submission(submission.for_driver(now_us, respond)));
             }
         }
     }

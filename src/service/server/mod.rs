@@ -52,7 +52,7 @@ pub use backend::refusal::ClientRefusal;
 pub use backend::{Backend, ClientSubmission, NodeSettings, Synced};
 pub use clients::{limits, registry};
 #[doc(hidden)]
-pub use session::Claim;
+pub use session::{Log, QueuedSubmission};
 pub use session::{Session, Step};
 pub use shared::Shared;
 pub use startup::Server;

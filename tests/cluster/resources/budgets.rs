@@ -2,6 +2,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
+use std::time::Instant;
 
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, peak_memory_mib, run_alone};
@@ -135,5 +136,43 @@ fn only_large_replies_wait_for_clients_that_do_not_read_and_only_on_the_master()
     if let Err(error) = waiting.receive() {
         use std::io::ErrorKind::{TimedOut, WouldBlock};
         assert!(!matches!(error.kind(), TimedOut | WouldBlock), "the read still waits");
+    }
+}
+
+/// Each transaction does a quarter of the work that an entry may do, so many are proposed again.
+#[test]
+fn a_write_that_does_not_fit_into_its_entry_is_not_overtaken() {
+    run_alone();
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let mut observer = connect(&cluster);
+    call(&mut observer, "SETRANGE large 1000000 x");
+    let exists = format!("EXISTS{}", " large".repeat(2000));
+    let mut clients: Vec<(Client, Reply)> = Vec::new();
+    for _ in 0..40 {
+        let mut client = connect(&cluster);
+        let id = call(&mut client, "CLIENT ID");
+        for line in ["MULTI", &exists, "INCR turn"] {
+            call(&mut client, line);
+        }
+        clients.push((client, id));
+    }
+    // The script keeps the following entries from being applied until all transactions have arrived.
+    let mut busy = connect(&cluster);
+    let script = "redis.call('set', KEYS[1], 1) for i = 1, 2e7 do end";
+    busy.send(&["EVAL", script, "1", "busy"]).expect("send the request");
+    for (client, id) in &mut clients {
+        let Reply::Integer(id) = id else { panic!("{id:?}") };
+        client.send(&["EXEC"]).expect("send the request");
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        // The list shows the end of a transaction once its turn is over.
+        while !format!("{:?}", call(&mut observer, &format!("CLIENT LIST ID {id}")))
+            .contains("multi=-1")
+        {
+            assert!(Instant::now() < deadline, "EXEC does not arrive");
+        }
+    }
+    for (turn, (client, _)) in (1..).zip(&mut clients) {
+        let replies = [2000, turn].map(Reply::Integer).to_vec();
+        assert_eq!(client.receive().expect("a reply"), Reply::Array(replies));
     }
 }

@@ -6,4 +6,5 @@ pub(super) mod deletion_queue;
 pub mod order;
 pub mod phases;
 pub mod queues;
+pub(super) mod unapplied;
 pub(super) mod waiters;

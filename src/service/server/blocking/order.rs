@@ -6,16 +6,15 @@
 //!
 //! Invariants:
 //! - A request waits only for numbers below all of its own, so no waits form a cycle.
-//! - Every place has a deadline, after which its marks are gone.
+//! - Every place has a deadline, after which its marks are gone once they hold a request back.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 
 use parking_lot::{Mutex, MutexGuard};
 
-/// Keys whose hashes are equal modulo this share their count of unapplied writes.
-const KEY_SLOTS: usize = 1 << 16;
+use super::unapplied::{Proceed, Unapplied};
 
 /// What a waiting request is going to do. The numbers are hashes of keys and channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,23 +46,25 @@ impl Mark {
 struct Follower {
     rank: u64,
     awaited: Vec<Mark>,
-    /// It must not block.
-    proceed: Box<dyn FnOnce() + Send>,
+    proceed: Proceed,
 }
 
 struct Entry {
     marks: Vec<Mark>,
     deadline_us: u64,
+    /// How often marks have been added.
+    version: u64,
     /// Each follower waits at the last place that holds it back, so a release costs little.
     followers: Vec<Follower>,
 }
 
 #[derive(Default)]
 struct State {
-    last_number: u64,
     entries: BTreeMap<u64, Entry>,
     marks: BTreeSet<(Mark, u64)>,
-    ready: VecDeque<Follower>,
+    /// The places that have let later requests pass at their deadline.
+    overtaken: BTreeSet<u64>,
+    ready: VecDeque<Proceed>,
     /// Whether a thread is calling `ready`. It also calls those that they release, without recursion.
     is_calling: bool,
 }
@@ -79,26 +80,20 @@ impl State {
         let last = self.last_with(&follower.awaited, follower.rank);
         match last.and_then(|number| self.entries.get_mut(&number)) {
             Some(entry) => entry.followers.push(follower),
-            None => self.ready.push_back(follower),
+            None => self.ready.push_back(follower.proceed),
         }
     }
 }
 
 /// The waiting requests of a node, in the order of their arrival.
+#[derive(Default)]
 pub struct Order {
+    last_number: AtomicU64,
     state: Mutex<State>,
     /// The number of all marks, and of those that can hold back a write for the log. They spare most
     /// requests the lock.
     mark_counts: [AtomicUsize; 2],
-    /// The writes that are submitted but not applied, by key.
-    unapplied: Box<[AtomicU32]>,
-}
-
-impl Default for Order {
-    fn default() -> Order {
-        let unapplied = std::iter::repeat_with(AtomicU32::default).take(KEY_SLOTS).collect();
-        Order { state: Mutex::default(), mark_counts: Default::default(), unapplied }
-    }
+    pub(in crate::server) unapplied: Unapplied,
 }
 
 impl Order {
@@ -111,12 +106,27 @@ impl Order {
         self.mark_counts[1].load(SeqCst) > 0
     }
 
+    /// Returns a number above those of all earlier requests.
+    pub(in crate::server) fn next_number(&self) -> u64 {
+        self.last_number.fetch_add(1, SeqCst) + 1
+    }
+
     /// Returns a place behind all others. `deadline_us` is on the monotonic clock.
     pub(in crate::server) fn enter(self: &Arc<Self>, marks: Vec<Mark>, deadline_us: u64) -> Place {
         let mut state = self.state.lock();
-        state.last_number += 1;
-        let number = state.last_number;
+        let number = self.next_number();
         self.add(&mut state, number, marks, deadline_us);
+        Place { order: self.clone(), number }
+    }
+
+    /// Works like [`Order::enter`] for a request that has taken its number at its arrival.
+    pub(in crate::server) fn enter_as(
+        self: &Arc<Self>,
+        number: u64,
+        marks: Vec<Mark>,
+        deadline_us: u64,
+    ) -> Place {
+        self.add(&mut self.state.lock(), number, marks, deadline_us);
         Place { order: self.clone(), number }
     }
 
@@ -125,10 +135,11 @@ impl Order {
         let waiting = marks.iter().filter(|mark| !mark.stays_until_applied()).count();
         self.mark_counts[0].fetch_add(marks.len(), SeqCst);
         self.mark_counts[1].fetch_add(waiting, SeqCst);
-        let new = || Entry { marks: Vec::new(), deadline_us, followers: Vec::new() };
+        let new = || Entry { marks: Vec::new(), deadline_us, version: 0, followers: Vec::new() };
         let entry = state.entries.entry(number).or_insert_with(new);
         entry.deadline_us = entry.deadline_us.max(deadline_us);
         entry.marks.append(&mut marks);
+        entry.version += 1;
     }
 
     /// Returns whether a place below `rank` has one of the marks.
@@ -148,9 +159,39 @@ impl Order {
         Order::call_ready(state);
     }
 
+    /// Calls `proceed` once a slot has no unapplied writes from before the entry `index`, or earlier.
+    pub(in crate::server) fn after_unapplied(
+        &self,
+        slot: u16,
+        index: u64,
+        proceed: impl FnOnce() + Send + 'static,
+    ) {
+        self.call(self.unapplied.wait(slot, index, Box::new(proceed)).into_iter().collect());
+    }
+
+    /// Takes back what [`Unapplied::add`] has added.
+    pub(in crate::server) fn remove_unapplied(&self, slot: u16, weight: u64) {
+        self.call(self.unapplied.remove(slot, weight));
+    }
+
+    fn call(&self, ready: Vec<Proceed>) {
+        if !ready.is_empty() {
+            let mut state = self.state.lock();
+            state.ready.extend(ready);
+            Order::call_ready(state);
+        }
+    }
+
+    /// Lets later writes follow one that is in the log's queue, unless it has come back meanwhile.
+    pub(in crate::server) fn release_submitted(&self, Submitted { number, version }: Submitted) {
+        let state = self.state.lock();
+        if state.entries.get(&number).is_some_and(|entry| entry.version == version) {
+            self.release(state, number, Mark::stays_until_applied);
+        }
+    }
+
     /// Removes the marks of a place, except those that it `keeps`.
-    pub(in crate::server) fn release(&self, number: u64, keeps: fn(Mark) -> bool) {
-        let mut state = self.state.lock();
+    fn release(&self, mut state: MutexGuard<State>, number: u64, keeps: fn(Mark) -> bool) {
         let Some(mut entry) = state.entries.remove(&number) else { return };
         for mark in entry.marks.extract_if(.., |mark| !keeps(*mark)) {
             state.marks.remove(&(mark, number));
@@ -170,25 +211,33 @@ impl Order {
         if std::mem::replace(&mut state.is_calling, true) {
             return;
         }
-        while let Some(follower) = state.ready.pop_front() {
-            MutexGuard::unlocked(&mut state, follower.proceed);
+        while let Some(proceed) = state.ready.pop_front() {
+            MutexGuard::unlocked(&mut state, proceed);
         }
         state.is_calling = false;
     }
 
-    /// Releases the places whose deadline has passed. Call it several times a second.
+    /// Releases the places that hold a request back beyond their deadline. Call it several times a second.
     pub fn expire(&self, now_us: u64) {
-        let state = self.state.lock();
-        let due = state.entries.iter().filter(|(_, entry)| entry.deadline_us <= now_us);
-        let due: Vec<u64> = due.map(|(number, _)| *number).collect();
-        drop(state);
-        due.into_iter().for_each(|number| self.release(number, |_| false));
+        let is_due = |entry: &Entry| entry.deadline_us <= now_us && !entry.followers.is_empty();
+        let mut last = 0;
+        loop {
+            // The release of a place may free the later ones in time.
+            let mut state = self.state.lock();
+            let due = state.entries.range(last + 1..).find(|(_, entry)| is_due(entry));
+            let Some((&number, _)) = due else { break };
+            state.overtaken.insert(number);
+            self.release(state, number, |_| false);
+            last = number;
+        }
+        self.call(self.unapplied.take_waiting());
     }
+}
 
-    /// Returns the count of the unapplied writes to a key, which a few other keys share.
-    pub(in crate::server) fn unapplied(&self, key: u64) -> &AtomicU32 {
-        &self.unapplied[key as usize % KEY_SLOTS]
-    }
+/// The state of a place just before its write is queued for the log.
+pub(in crate::server) struct Submitted {
+    number: u64,
+    version: u64,
 }
 
 /// A request's place in the order. Dropping it lets later requests pass.
@@ -206,11 +255,31 @@ impl Place {
     pub fn extend(&self, marks: Vec<Mark>, deadline_us: u64) {
         self.order.add(&mut self.order.state.lock(), self.number, marks, deadline_us);
     }
+
+    /// Brings the deadline forward to `deadline_us` if that is earlier.
+    pub fn shorten(&self, deadline_us: u64) {
+        if let Some(entry) = self.order.state.lock().entries.get_mut(&self.number) {
+            entry.deadline_us = entry.deadline_us.min(deadline_us);
+        }
+    }
+
+    /// Returns whether later requests have passed this place at its deadline.
+    pub fn was_overtaken(&self) -> bool {
+        self.order.state.lock().overtaken.contains(&self.number)
+    }
+
+    /// Returns the argument for [`Order::release_submitted`].
+    pub fn submitted(&self) -> Submitted {
+        let version = self.order.state.lock().entries.get(&self.number).map_or(0, |it| it.version);
+        Submitted { number: self.number, version }
+    }
 }
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.order.release(self.number, |_| false);
+        let mut state = self.order.state.lock();
+        state.overtaken.remove(&self.number);
+        self.order.release(state, self.number, |_| false);
     }
 }
 
@@ -249,7 +318,27 @@ mod tests {
         assert_eq!(*calls.lock(), [0_u64; 0]);
         order.expire(10);
         assert_eq!(*calls.lock(), [3]);
-        drop(first);
+        assert!(first.was_overtaken());
+    }
+
+    #[test]
+    fn a_place_that_holds_nothing_back_outlasts_its_deadline() {
+        let order = Arc::<Order>::default();
+        let place = order.enter(vec![Mark::Key(1)], 10);
+        order.expire(20);
+        assert!(!place.was_overtaken() && order.has_waiting());
+    }
+
+    #[test]
+    fn a_write_that_comes_back_at_once_keeps_its_marks() {
+        let order = Arc::<Order>::default();
+        let place = order.enter(vec![Mark::Key(1)], u64::MAX);
+        let first = place.submitted();
+        place.extend(vec![Mark::Key(1)], u64::MAX);
+        order.release_submitted(first);
+        assert!(order.has_waiting());
+        order.release_submitted(place.submitted());
+        assert!(!order.has_waiting());
     }
 
     #[test]

@@ -29,7 +29,6 @@ use crate::node::{
 };
 use crate::paxos::{FollowerStatus, Index, Member, MemberChange, MemberList, Membership};
 use crate::server::backend::NodeSettings;
-use crate::server::blocking::phases::Permit;
 use crate::server::blocking::queues::Respond;
 use crate::server::discovery::last_master::LastMaster;
 use crate::server::discovery::sentinel_events::Observer;
@@ -133,37 +132,37 @@ impl NodeBackend {
         self.shutdown.notified().await;
     }
 
-    /// Submits a client's writes to the consensus loop. The outcome is sent to `to` through the
-    /// queue of the client's I/O thread, `thread`. If `to` is dropped without a value, the outcome
-    /// is unknown.
-    ///
-    /// `permit` keeps list pushes and pops from overlapping while clients are blocked on keys. It
-    /// is released when the outcome is known, and so is `claim`.
+    /// Returns the callback that sends an outcome to `to`, through the queue of the client's I/O thread
+    /// `thread`. If `to` is dropped without a value, the outcome is unknown.
+    pub(in crate::server) fn respond_on(
+        &self,
+        thread: usize,
+        to: oneshot::Sender<node::Outcome>,
+    ) -> node::Respond {
+        let outcomes = self.services.outcomes.clone();
+        Box::new(move |outcome| outcomes.send(thread, to, outcome))
+    }
+
+    /// Submits a client's writes to the consensus loop. Unless they are urgent, the I/O thread `thread`
+    /// must be the caller, and wakes the loop once for all its clients.
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
         thread: usize,
-        to: oneshot::Sender<node::Outcome>,
-        (claim, permit): (impl Send + 'static, Option<Permit>),
-        is_delayed: bool,
+        is_urgent: bool,
+        respond: node::Respond,
     ) {
-        // Wake the consensus loop immediately if this submission holds a permit, instead of
-        // batching the wakeup. Other list pushes or pops are waiting for the permit, and the
-        // submission may come from another thread, as one that was loaded ahead does.
-        let is_urgent = permit.is_some() || is_delayed;
-        let outcomes = self.services.outcomes.clone();
-        let respond = Box::new(move |outcome| {
-            // The client's next request must not find this write unapplied.
-            drop(claim);
-            outcomes.send(thread, to, outcome);
-            drop(permit);
-        });
         let submission = submission.for_driver(self.handle.boot_us(), respond);
         if is_urgent {
             return self.handle.submit(submission);
         }
         self.handle.submit_quietly(submission);
         self.services.outcomes.note_submitted(thread);
+    }
+
+    /// Returns the index of the last applied entry.
+    pub(in crate::server) fn applied(&self) -> u64 {
+        self.handle.store().applied()
     }
 
     /// See [`Handle::load_ahead`].

@@ -22,7 +22,7 @@ use crate::server::clients::registry::Client;
 use crate::server::connection::{self, ConnectionHandler, SpooledOutput};
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::wait::Reason;
-use crate::server::session::{Claim, Session, Step};
+use crate::server::session::{Log, Session, Step};
 use crate::server::shared::Shared;
 use crate::server::statistics::experience::Wait;
 
@@ -30,11 +30,28 @@ const LOCAL: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr
 const PROTECTED: &str = "-DENIED this server is running in protected mode and has no password, so it \
     serves only local clients; set requirepass, or `protected-mode no` in a trusted network\r\n";
 
+/// The node's log, for the sessions of one I/O thread.
+struct LogOfThread {
+    backend: Arc<NodeBackend>,
+    thread: usize,
+}
+
+impl Log for LogOfThread {
+    fn propose(&self, submission: ClientSubmission, is_urgent: bool, respond: node::Respond) {
+        self.backend.submit(submission, self.thread, is_urgent, respond);
+    }
+
+    fn applied(&self) -> u64 {
+        self.backend.applied()
+    }
+}
+
 /// A session and its connection.
 pub struct SessionHandler {
     session: Session,
     client: Arc<Client>,
     backend: Arc<NodeBackend>,
+    log: Arc<dyn Log>,
     shared: Arc<Shared>,
     /// The index of the connection's I/O thread.
     thread: usize,
@@ -57,7 +74,8 @@ impl SessionHandler {
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
                 .connected(client.clone());
         session.open(None, &*backend);
-        SessionHandler { session, client, backend, shared, thread, due_pieces: 0, held: None }
+        let log = Arc::new(LogOfThread { backend: backend.clone(), thread });
+        SessionHandler { session, client, backend, log, shared, thread, due_pieces: 0, held: None }
     }
 
     /// Makes the session present the node as a Sentinel and nothing else.
@@ -92,34 +110,17 @@ impl SessionHandler {
         }
     }
 
-    /// Passes a submission on. It may first wait for its rows, then for earlier requests with its keys,
-    /// and then for its phase, because the writes of other phases would wait for whatever came later.
+    /// Passes a submission on, once its rows are in memory.
     fn submit(&mut self, submission: ClientSubmission) -> oneshot::Receiver<Outcome> {
         let (to, outcome) = oneshot::channel();
-        let (thread, access) = (self.thread, self.session.access());
-        let (mut claim, cold) = (self.session.take_claim(), self.backend.load_ahead(&submission));
-        let was_loaded = cold.is_some();
-        if was_loaded || access.is_some() {
-            claim.keep_place();
-        }
-        let (backend, phase) = (self.backend.clone(), access.map(|it| (it, self.shared.clone())));
-        let when_first = move |claim: Claim, has_waited: bool| {
-            let is_delayed = was_loaded || has_waited;
-            let submit = move |permit| {
-                claim.submit(|claim| {
-                    backend.submit(submission, thread, to, (claim, permit), is_delayed)
-                });
-            };
-            match phase {
-                None => submit(None),
-                Some((access, shared)) => {
-                    shared.blocked.phases.enter(access, |permit| submit(Some(permit)));
-                }
+        let (log, respond) = (self.log.clone(), self.backend.respond_on(self.thread, to));
+        let mut queued = self.session.queue(submission);
+        match self.backend.load_ahead(queued.submission()) {
+            Some(cold) => {
+                queued.keep_place();
+                self.client.set_loading(cold.load(move || queued.send(log, respond)));
             }
-        };
-        match cold {
-            Some(cold) => self.client.set_loading(cold.load(move || claim.when_first(when_first))),
-            None => claim.when_first(when_first),
+            None => queued.send(log, respond),
         }
         outcome
     }

@@ -68,7 +68,7 @@ use resp::{Protocol, Request};
 use self::audit::Reporter;
 use self::context::Context;
 #[doc(hidden)]
-pub use self::order::Claim;
+pub use self::order::{Log, QueuedSubmission};
 pub(super) use self::parked::save::{SaveStep, Saving};
 use self::respond::Responder;
 use self::rights::Rights;
@@ -78,7 +78,7 @@ use super::blocking::phases::Access;
 use super::blocking::queues::Found;
 use super::clients::registry::Client;
 use super::clients::state::{ClientFlag, ClientState};
-use super::{Backend, ClientRefusal, Shared};
+use super::{Backend, ClientRefusal, ClientSubmission, Shared};
 use crate::command::users::DeniedIn;
 use crate::node::SubmissionReplies;
 use crate::planted::{Bug, plants};
@@ -184,11 +184,12 @@ impl Session {
         self.state.pipeline.access()
     }
 
-    /// Returns the claim of the submission that [`Session::handle`] has just returned. It keeps the
-    /// submission in order with the requests of other clients.
+    /// Gives the submission that [`Session::handle`] has just returned its position among the requests of
+    /// all clients.
     #[doc(hidden)]
-    pub fn take_claim(&mut self) -> Claim {
-        self.state.pipeline.arrivals.take_claim(&self.shared)
+    pub fn queue(&mut self, submission: ClientSubmission) -> QueuedSubmission {
+        let access = self.access();
+        self.state.pipeline.arrivals.queue(&self.shared, submission, access)
     }
 
     /// Handles requests from the front of the queue and appends their replies to `out`. It returns

@@ -412,6 +412,7 @@ impl Pipeline {
     pub fn ask_again(&mut self, questions: Vec<Question>) {
         let inquiry = self.inquiry.as_mut().expect("only an item with answers can lack some");
         inquiry.unanswered = Some(questions);
+        self.arrivals.repeat_batch();
     }
 
     /// If the batch in flight lacks answers, returns the scopes whose counts it has asked for.

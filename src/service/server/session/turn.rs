@@ -325,5 +325,6 @@ fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64, queued: usi
 
 fn submit(cx: Context, state: &mut SessionState) -> Step {
     let tracking_clients = state.tracking.submit(cx, &state.pipeline);
+    state.pipeline.arrivals.before_submission(cx);
     Step::Submit(state.pipeline.submit(tracking_clients))
 }

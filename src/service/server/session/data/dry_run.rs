@@ -14,6 +14,7 @@ use crate::command::users::Caller;
 use crate::keyspace::View;
 use crate::server::session::context::Handled;
 use crate::server::session::key_use;
+use crate::server::session::order::Position;
 
 /// Dry-runs a write on a read-only view. Returns its outcome if it would change nothing, and `None`
 /// if it must go through the log.
@@ -35,8 +36,8 @@ pub fn on_view(call: Admitted, context: &ReadContext) -> Option<Outcome> {
 /// Replies to a write command without replicating it, if a dry run shows that it changes nothing.
 /// Returns `None` if the command must go through the log.
 pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
-    let follows_write = call.dry_run().is_some() && data.pipeline.arrivals.follows_write(data.cx);
-    Some(match run(data, call, follows_write).transpose()? {
+    let position = call.dry_run().map(|_| data.pipeline.arrivals.position(data.cx))?;
+    Some(match run(data, call, position).transpose()? {
         Ok(reply) => {
             data.tracking.end_command();
             Ok(reply.into())
@@ -47,10 +48,14 @@ pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
 
 /// Opens a read-only view of the store and dry-runs a write on it, see [`on_view`].
 pub fn reply(data: &mut DataContext, call: Admitted) -> Result<Option<Reply>, NoResult> {
-    run(data, call, false)
+    run(data, call, Position::First)
 }
 
-fn run(data: &mut DataContext, call: Admitted, must_log: bool) -> Result<Option<Reply>, NoResult> {
+fn run(
+    data: &mut DataContext,
+    call: Admitted,
+    position: Position,
+) -> Result<Option<Reply>, NoResult> {
     if call.dry_run().is_none() {
         return Ok(None);
     }
@@ -79,9 +84,15 @@ fn run(data: &mut DataContext, call: Admitted, must_log: bool) -> Result<Option<
             let (write, needs_log) = (scripts.tried_write(), reply.is_none());
             Ok((reply, Observed { write, needs_log, ..Observed::of(&view) }))
         })?;
-    if must_log && reply.is_some() {
-        data.pipeline.arrivals.log_without_count();
-        return Ok(None);
+    match position {
+        Position::InLog if reply.is_some() => {
+            data.pipeline.arrivals.log_as_no_op();
+            return Ok(None);
+        }
+        Position::Behind if reply.is_some() => {
+            return Err(NoResult::Retry(data.pipeline.arrivals.wait_behind(cx)));
+        }
+        _ => (),
     }
     let reply = reply.filter(|_| !published.iter().any(|message| cx.must_log(message)));
     let reply = reply.filter(|_| scripts::keep_open_cursors(cx, call, open));

@@ -217,11 +217,6 @@ impl Reader {
         !self.ahead.is_empty()
     }
 
-    /// Returns whether the current read runs scripts.
-    pub fn has_scripts(&self) -> bool {
-        self.attempt.has_scripts
-    }
-
     /// Returns whether the current read is being retried because it found an expired key.
     pub fn is_retrying(&self) -> bool {
         self.attempt.retry.is_some()

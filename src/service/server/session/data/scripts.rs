@@ -5,11 +5,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::reader::{LONG, PANICKED};
-use crate::command::admission::{Action, Admitted};
+use crate::command::admission::{Action, Admitted, Resolved};
 use crate::command::outcome::validate;
 use crate::command::parse::{check_command, command_bytes};
-use crate::command::scripting::LuaCall;
 use crate::command::scripting::state::ScriptState;
+use crate::command::scripting::{self, LuaCall};
 use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::{ClusterRecord, Quota, Rules, V4, View};
 use crate::lua::name_of;
@@ -64,6 +64,20 @@ pub fn should_try_on_view(cx: Context, call: Admitted) -> bool {
         Ok(()) => !cx.shared.scripts.writers.contains(&call.args()[1], cx.now_us()),
         Err(_) => cx.may_read_on_replica() || cx.check_master().is_ok(),
     }
+}
+
+/// Returns whether a script or function has the flag `no-writes`.
+pub fn declares_no_writes(cx: Context, call: Resolved) -> bool {
+    let (spec, args) = (call.spec(), call.args());
+    let cached =
+        spec.does(Behaviour::RunsNamedScript).then(|| cx.shared.scripts.cache.find(&args[1]));
+    let (cached, mut declares) = (cached.flatten(), false);
+    // If the store cannot tell, the script waits like any other.
+    let _ = cx.backend.with_rows(&mut |rows| {
+        declares = View::open(rows, 0, 0, 0)
+            .is_ok_and(|view| scripting::declares_no_writes(&view, call, cached.as_deref()));
+    });
+    declares
 }
 
 /// Records that a script has attempted a write, so that later calls skip the read-only attempt and

@@ -15,6 +15,7 @@ use crate::command::parse::command_bytes;
 use crate::command::spec::{Behaviour, Group, Kind};
 use crate::keyspace::{V2, V5};
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
+use crate::server::session::order::Position;
 use crate::server::session::parked::wait::{BatchedWaits, Wanted};
 use crate::server::session::transaction::exec;
 
@@ -101,7 +102,11 @@ fn saves_round(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> 
     let round = &data.pipeline.round;
     let is_new = pops && round.place.is_none() && round.waited_ms == 0;
     // Behind an unapplied push, a later pop would be in the log before this one is woken.
-    is_new && (is_before_write(data, lookahead) || data.pipeline.arrivals.follows_write(data.cx))
+    is_new && (is_before_write(data, lookahead) || follows_write(data))
+}
+
+fn follows_write(data: &DataContext) -> bool {
+    data.pipeline.arrivals.position(data.cx) != Position::First
 }
 
 /// Adds a command to the batch as a tentative item. Returns `None` if it must run alone.
@@ -125,7 +130,7 @@ fn join(data: &mut DataContext, call: Admitted) -> Option<Handled> {
         return None;
     }
     // Waiting writes nothing to the log, so a pop begins a batch only if it may find something.
-    if !data.pipeline.has_items() && !data.pipeline.arrivals.follows_write(cx) {
+    if !data.pipeline.has_items() && !follows_write(data) {
         match dry_run::reply(data, call) {
             Ok(None) => (),
             Ok(Some(_)) => return None,

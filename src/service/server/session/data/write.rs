@@ -14,7 +14,7 @@ use crate::command::spec::Behaviour;
 use crate::keyspace::{ReadError, V2, V4, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
-use crate::server::session::context::{Context, Handled, Response};
+use crate::server::session::context::{Context, Handled, Response, Wait};
 use crate::store::Loads;
 
 /// The estimate for a value that is not in memory. If that is too low, the entry's budget defers the later writes.
@@ -37,9 +37,13 @@ pub fn unless_deleting(
 pub fn try_script(data: &mut DataContext, call: Admitted, check: Check) -> Handled {
     data.pipeline.require_empty()?;
     if let Some(handled) = dry_run::handle(data, call) {
+        // Any other script may still write, and so holds back the writes to its keys while it reads.
+        if matches!(handled, Err(Wait::LongStep)) && scripts::declares_no_writes(data.cx, *call) {
+            data.pipeline.arrivals.forget_request();
+        }
         return handled;
     }
-    if !data.pipeline.arrivals.is_uncounted() {
+    if !data.pipeline.arrivals.is_no_op() {
         scripts::remember_writer(data.cx, call);
     }
     run(data, call, check)

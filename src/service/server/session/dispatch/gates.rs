@@ -9,14 +9,13 @@ use super::{Stage, Stop, answer};
 use crate::command::admission::out_of_memory::OUT_OF_MEMORY;
 use crate::command::admission::{Admitted, Resolved};
 use crate::command::connection::Connection;
-use crate::command::scripting;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::subscribers::scopes_of;
-use crate::keyspace::{ChannelMessage, View};
+use crate::keyspace::ChannelMessage;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Reason, Wait};
-use crate::server::session::data::DataContext;
 use crate::server::session::data::questions::Asking;
+use crate::server::session::data::{DataContext, scripts};
 use crate::server::session::parked::blocked;
 use crate::server::session::raising::{self, NotRaised};
 use crate::server::session::state::SessionState;
@@ -67,20 +66,7 @@ fn is_paused_as_write(cx: Context, call: Resolved) -> bool {
     if !spec.is_write() || spec.does(Behaviour::LoadsScript) {
         return spec.publishes();
     }
-    !(spec.runs_lua() && declares_no_writes(cx, call))
-}
-
-fn declares_no_writes(cx: Context, call: Resolved) -> bool {
-    let (spec, args) = (call.spec(), call.args());
-    let cached =
-        spec.does(Behaviour::RunsNamedScript).then(|| cx.shared.scripts.cache.find(&args[1]));
-    let (cached, mut declares) = (cached.flatten(), false);
-    // If the store cannot tell, the script waits like any other.
-    let _ = cx.backend.with_rows(&mut |rows| {
-        declares = View::open(rows, 0, 0, 0)
-            .is_ok_and(|view| scripting::declares_no_writes(&view, call, cached.as_deref()));
-    });
-    declares
+    !(spec.runs_lua() && scripts::declares_no_writes(cx, call))
 }
 
 /// Makes EXEC wait for the cluster version that its commands need.

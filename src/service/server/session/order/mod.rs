@@ -1,37 +1,52 @@
 //! A session's part in the order of arrival (`server/blocking/order.rs`).
 //!
-//! A write waits for earlier ones as a part of its submission ([`Claim`]), so that its rows are loaded
+//! A write waits for earlier ones as a part of its submission ([`QueuedSubmission`]), so that its rows are loaded
 //! meanwhile. A request that takes effect outside of the log waits in [`wait_for_earlier`]. Either keeps
 //! its place while it waits for anything else. [`names`] says which requests conflict.
 
-mod claim;
 mod names;
+mod queued;
 
 use std::collections::{BTreeSet, VecDeque};
-use std::sync::atomic::Ordering::SeqCst;
 
 use bytes::Bytes;
 use resp::Request;
 
-pub use self::claim::Claim;
 use self::names::{Names, awaited_by_change, awaited_by_message, marks_of_change};
+pub use self::queued::{Log, QueuedSubmission};
+use self::queued::{Returned, Turn};
 use super::attachment::Phase;
 use super::commands::subscribe::{changed_by, queued_change};
 use super::context::{Context, Reason, Wait};
 use super::state::SessionState;
-use crate::command::admission::Admitted;
+use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::connection::Connection;
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
+use crate::keyspace::V8;
 use crate::keyspace::subscribers::Name;
 use crate::planted::{Bug, plants};
-use crate::server::Shared;
 use crate::server::blocking::order::{Mark, Place};
+use crate::server::blocking::phases::Access;
+use crate::server::blocking::unapplied::NO_OP;
+use crate::server::{ClientSubmission, Shared};
 
 /// A request holds later ones back for at most this long, which is more than its rows may take to load.
 const PLACE_US: u64 = 15_000_000;
-/// The same for a change of subscriptions, which holds back all scripts and depends on the client's proxy.
-const SUBSCRIPTION_PLACE_US: u64 = 2_000_000;
+/// The same for a change of subscriptions while the client's proxy must send it again.
+const RESENT_PLACE_US: u64 = 2_000_000;
+
+/// How a write that would change nothing now stands to the earlier writes to its keys.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// They are all applied, so it needs no log entry.
+    First,
+    /// One is in the log, and this write follows it there.
+    InLog,
+    /// It must wait for them. If it followed writes that seem to change nothing either, the attempts on a
+    /// held lock would keep each other in the log for ever.
+    Behind,
+}
 
 /// The names and places of a session's requests.
 #[derive(Default)]
@@ -40,8 +55,12 @@ pub struct Arrivals {
     request: (Names, Option<Place>),
     /// Those of the requests in the next submission.
     batch: (Names, Option<Place>),
-    /// See [`Arrivals::log_without_count`].
-    uncounted: usize,
+    /// See [`Arrivals::log_as_no_op`].
+    no_op_keys: usize,
+    /// The names and the place of the items that the log has returned.
+    returned: Returned,
+    /// Whether the cluster version had guards at the last submission.
+    has_guards: bool,
     /// The changes of subscriptions that have arrived and are not in effect, oldest first.
     subscriptions: Vec<(BTreeSet<Name>, Place)>,
     /// The changes that the client's proxy must send again.
@@ -71,34 +90,64 @@ impl Arrivals {
         }
     }
 
-    /// Returns whether the log must place the current request even if it would change nothing now, because
-    /// an earlier write to one of its keys may be unapplied. A long read would hold up all writes there.
-    pub fn follows_write(&self, cx: Context) -> bool {
+    fn key_marks(&self) -> Vec<Mark> {
+        self.request.0.keys.iter().copied().map(Mark::Key).chain([Mark::AllKeys]).collect()
+    }
+
+    /// Returns the position of the current request. Call it before the view is taken.
+    pub fn position(&self, cx: Context) -> Position {
         let (order, names) = (&cx.shared.order, &self.request.0);
-        if names.keys.is_empty() || cx.is_long_step || plants(Bug::DryRunOvertakesWrite) {
-            return false;
+        if names.keys.is_empty() || plants(Bug::DryRunOvertakesWrite) {
+            return Position::First;
         }
-        let marks = || names.keys.iter().copied().map(Mark::Key).chain([Mark::AllKeys]);
-        let is_behind = order.has_waiting()
-            && order.has_earlier(&marks().collect::<Vec<_>>(), self.rank())
-            || names.keys.iter().any(|key| order.unapplied(*key).load(SeqCst) > 0);
-        is_behind && cx.check_writable().is_ok()
+        let counts = || names.slots().fold(0, |all, slot| all | order.unapplied.count(slot));
+        // A write moves between the counts and the marks in both directions, and is always in one.
+        let before = counts();
+        let has_earlier = order.has_waiting() && order.has_earlier(&self.key_marks(), self.rank());
+        let counts = before | counts();
+        let has_write = counts % NO_OP > 0;
+        let has_no_op = counts >= NO_OP && !plants(Bug::NoOpOvertakesNoOp);
+        match () {
+            () if !(has_earlier || has_write || has_no_op) => Position::First,
+            () if cx.check_writable().is_err() || is_exempt(cx) => Position::First,
+            // A long read would hold up all writes in the log.
+            () if has_write && !cx.is_long_step => Position::InLog,
+            () => Position::Behind,
+        }
     }
 
-    /// Records that the current request begins a batch only because it follows a write. If it counted
-    /// as one itself, the attempts on a held lock would keep each other in the log for ever.
-    pub fn log_without_count(&mut self) {
-        self.uncounted = self.request.0.keys.len();
+    /// Makes the current request wait while its position is [`Position::Behind`].
+    pub fn wait_behind(&mut self, cx: Context) -> Wait {
+        self.keep_place(cx, 0);
+        let (order, marks, rank) = (&cx.shared.order, self.key_marks(), self.rank());
+        let unapplied = self.request.0.slots().find(|slot| order.unapplied.count(*slot) > 0);
+        match unapplied.filter(|_| !order.has_earlier(&marks, rank)) {
+            Some(slot) => order.after_unapplied(slot, u64::MAX, waker(cx)),
+            None => order.after_earlier(marks, rank, waker(cx)),
+        }
+        Reason::EarlierRequest.wait()
     }
 
-    /// Returns whether [`Arrivals::log_without_count`] applies to the current request.
-    pub fn is_uncounted(&self) -> bool {
-        self.uncounted > 0 && self.batch.0.keys.is_empty()
+    /// Records that the current request begins a batch only because its position is [`Position::InLog`].
+    pub fn log_as_no_op(&mut self) {
+        self.no_op_keys = self.request.0.keys.len();
     }
 
-    /// Lets later requests pass the current one, which waits for its client to read.
+    /// Returns whether [`Arrivals::log_as_no_op`] applies to the current request.
+    pub fn is_no_op(&self) -> bool {
+        self.no_op_keys > 0 && self.batch.0.keys.is_empty()
+    }
+
+    /// Lets later requests pass the current one, which has turned out to be a read.
+    pub fn forget_request(&mut self) {
+        self.request.0.clear();
+        self.request.1 = None;
+    }
+
+    /// Lets later requests pass those of a client that has exceeded its limit of unread replies.
     pub fn give_way(&mut self) {
         (self.request.1, self.transaction) = (None, None);
+        self.subscriptions.clear();
     }
 
     /// Returns whether any change of subscriptions has arrived and is not in effect.
@@ -119,26 +168,48 @@ impl Arrivals {
         } else {
             names.clear();
             *place = None;
-            self.uncounted = self.uncounted.min(self.batch.0.keys.len());
+            self.no_op_keys = self.no_op_keys.min(self.batch.0.keys.len());
         }
     }
 
-    /// Returns the claim of the batch that has just been submitted.
-    pub fn take_claim(&mut self, shared: &Shared) -> Claim {
-        let (names, place) = std::mem::take(&mut self.batch);
-        let uncounted = std::mem::take(&mut self.uncounted).min(names.keys.len());
-        Claim::new(
-            &shared.order,
-            (names, uncounted),
-            place,
-            shared.clock.now_us().saturating_add(PLACE_US),
-        )
+    /// Notes what the next submission needs to know of the cluster.
+    pub fn before_submission(&mut self, cx: Context) {
+        self.has_guards = self.has_guards || cx.has_cluster_version(V8);
     }
 
-    /// Forgets the batch, if the caller of the session has submitted it without its claim.
+    /// Gives the batch that has just been submitted its position in the order.
+    pub fn queue(
+        &mut self,
+        shared: &Shared,
+        submission: ClientSubmission,
+        access: Option<Access>,
+    ) -> QueuedSubmission {
+        let (names, place) = std::mem::take(&mut self.batch);
+        let no_op_keys = std::mem::take(&mut self.no_op_keys).min(names.keys.len());
+        let deadline_us = shared.clock.now_us().saturating_add(PLACE_US);
+        QueuedSubmission {
+            submission,
+            turn: Turn::new(&shared.order, (names, no_op_keys), place, deadline_us),
+            phase: access.map(|access| (access, shared.blocked.phases.clone())),
+            has_guards: self.has_guards,
+            returned: self.returned.clone(),
+        }
+    }
+
+    /// Keeps the place of a batch that is submitted again with answers.
+    pub fn repeat_batch(&mut self) {
+        if let Some((names, place)) = self.returned.lock().take() {
+            self.batch = (names, Some(place));
+        }
+    }
+
+    /// Ends the batch. If the log has returned some of its requests, the first of them gets its place.
     pub fn end_batch(&mut self) {
         self.batch.0.clear();
-        (self.batch.1, self.uncounted) = (None, 0);
+        (self.batch.1, self.no_op_keys) = (None, 0);
+        if let Some((_, place)) = self.returned.lock().take() {
+            self.request.1 = Some(place);
+        }
     }
 
     /// Records a request that is dropped because the client's proxy will send it again.
@@ -162,6 +233,13 @@ pub fn note_names(state: &mut SessionState, call: Admitted) {
     } else if is_exec(call) {
         state.transaction.calls(0).for_each(|(_, call)| names.add(call));
     }
+    let arrivals = &mut state.pipeline.arrivals;
+    if arrivals.request.1.is_some()
+        && arrivals.request.0.is_empty()
+        && arrivals.transaction.is_none()
+    {
+        arrivals.request.1 = None;
+    }
 }
 
 /// Makes a request that takes effect outside of the log wait for the earlier ones that it must not pass.
@@ -170,7 +248,14 @@ pub fn wait_for_earlier(cx: Context, state: &mut SessionState, call: Admitted) -
     if is_exec(call) && state.transaction.has_queued(Spec::changes_subscriptions) {
         return hold_messages_for_transaction(cx, state);
     }
-    if cx.shared.order.is_empty() || state.transaction.is_open() {
+    if state.transaction.is_open() {
+        return Ok(());
+    }
+    if reads_from_end(call) && state.pipeline.arrivals.position(cx) != Position::First {
+        state.pipeline.require_empty()?;
+        return Err(state.pipeline.arrivals.wait_behind(cx));
+    }
+    if cx.shared.order.is_empty() {
         return Ok(());
     }
     let (spec, names) = (call.spec(), &state.pipeline.arrivals.request.0);
@@ -185,6 +270,13 @@ pub fn wait_for_earlier(cx: Context, state: &mut SessionState, call: Admitted) -
         return Ok(());
     };
     wait_for(cx, state, awaited)
+}
+
+/// Returns whether a call is XREAD BLOCK with `$`, which must not get the entries of earlier writes.
+#[inline]
+fn reads_from_end(call: Admitted) -> bool {
+    let (spec, args) = (call.spec(), call.args());
+    !spec.is_write() && spec.waits(args).is_some() && args.iter().any(|arg| arg == "$")
 }
 
 /// Keeps all messages away from the time between a transaction's reads and its changes of subscriptions.
@@ -214,24 +306,30 @@ fn hold_messages_for_transaction(cx: Context, state: &mut SessionState) -> Resul
     wait_for(cx, state, awaited)
 }
 
+/// Returns whether a request may pass earlier ones. One that CLIENT PAUSE lets through must not wait for
+/// those that it holds.
+fn is_exempt(cx: Context) -> bool {
+    cx.shared.pause.left_ms(|| true, || cx.backend.stamp_ms()).is_some()
+        || cx.check_master().is_err()
+}
+
+fn waker(cx: Context) -> impl FnOnce() + Send + use<> {
+    let connection = cx.client.connection().cloned();
+    move || connection.iter().for_each(|it| it.notify())
+}
+
 fn wait_for(cx: Context, state: &mut SessionState, awaited: Vec<Mark>) -> Result<(), Wait> {
     let order = &cx.shared.order;
-    // A request that CLIENT PAUSE lets through must not wait for those that it holds.
-    let is_exempt = || {
-        cx.shared.pause.left_ms(|| true, || cx.backend.stamp_ms()).is_some()
-            || state.attachment.as_ref().is_some_and(|it| it.phase == Phase::Restoring)
-            || cx.check_master().is_err()
-    };
-    if !order.has_earlier(&awaited, state.pipeline.arrivals.rank()) || is_exempt() {
+    if !order.has_earlier(&awaited, state.pipeline.arrivals.rank())
+        || state.attachment.as_ref().is_some_and(|it| it.phase == Phase::Restoring)
+        || is_exempt(cx)
+    {
         return Ok(());
     }
     state.pipeline.require_empty()?;
     let arrivals = &mut state.pipeline.arrivals;
     arrivals.keep_place(cx, 0);
-    let connection = cx.client.connection().cloned();
-    order.after_earlier(awaited, arrivals.rank(), move || {
-        connection.iter().for_each(|it| it.notify())
-    });
+    order.after_earlier(awaited, arrivals.rank(), waker(cx));
     Err(Reason::EarlierRequest.wait())
 }
 
@@ -246,9 +344,7 @@ pub fn before_wait(cx: Context, state: &mut SessionState, wait: &Wait) {
     let (keeps_place, extra) = match wait {
         Wait::Park(Reason::Pause, left) => (true, *left),
         Wait::Park(reason, _) => (reason.keeps_place(), None),
-        Wait::ReplicatedClock => (true, None),
-        // A script that reads for long must not hold up the writes to its keys.
-        Wait::LongStep => (!state.reader.has_scripts(), None),
+        Wait::ReplicatedClock | Wait::LongStep => (true, None),
         Wait::Submission | Wait::NewRound | Wait::Output(_) => (false, None),
     };
     // The batch has earlier requests, which must not get a later place.
@@ -306,8 +402,12 @@ fn follow_subscriptions(cx: Context, state: &mut SessionState, requests: &VecDeq
     let new: BTreeSet<Name> = pending.iter().filter(is_new).cloned().collect();
     if !new.is_empty() {
         let marks = new.iter().flat_map(marks_of_change).collect();
-        let place = cx.shared.order.enter(marks, cx.now_us() + SUBSCRIPTION_PLACE_US);
+        let place = cx.shared.order.enter(marks, cx.now_us() + PLACE_US);
         arrivals.subscriptions.push((new, place));
     }
     arrivals.subscriptions.retain(|(names, _)| !names.is_disjoint(&pending));
+    if !arrivals.skipped.is_empty() {
+        let deadline_us = cx.now_us() + RESENT_PLACE_US;
+        arrivals.subscriptions.iter().for_each(|(_, place)| place.shorten(deadline_us));
+    }
 }

@@ -10,11 +10,10 @@
 //! | Subscription | Message on its channel | Delivered |
 //! | Transaction that subscribes | Script or message | Applied |
 
-use xxhash_rust::xxh3::xxh3_64;
-
 use crate::command::admission::Admitted;
 use crate::command::spec::{Behaviour, Flag, Group, Spec};
 use crate::keyspace::subscribers::{Kind, Name};
+use crate::keyspace::{order_hash, order_slot};
 use crate::server::blocking::order::Mark;
 use crate::server::pubsub::sequence::may_match_events;
 
@@ -41,11 +40,11 @@ impl Names {
     pub fn add(&mut self, call: Admitted) {
         let spec = call.spec();
         if spec.is_write() || spec.waits(call.args()).is_some() {
-            self.keys.extend(call.keys().map(|key| xxh3_64(key)));
+            self.keys.extend(call.keys().map(|key| order_hash(key)));
             self.has_script |= spec.runs_lua();
             self.has_flush |= spec.keys.is_empty() && is_flush(spec);
         } else if spec.publishes() {
-            self.channels.push(xxh3_64(&call.args()[1]));
+            self.channels.push(order_hash(&call.args()[1]));
         }
     }
 
@@ -63,6 +62,11 @@ impl Names {
         self.keys.clear();
         self.channels.clear();
         (self.has_script, self.has_flush) = (false, false);
+    }
+
+    /// Returns the slots of the keys, and then those of the channels.
+    pub fn slots(&self) -> impl Iterator<Item = u16> {
+        self.keys.iter().chain(&self.channels).map(|hash| order_slot(*hash))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -120,17 +124,17 @@ impl Names {
 /// Returns the marks of a subscription that is about to begin or end.
 pub fn marks_of_change((kind, name): &Name) -> impl Iterator<Item = Mark> + use<> {
     let own =
-        if *kind == Kind::Pattern { Mark::Pattern } else { Mark::Subscription(xxh3_64(name)) };
+        if *kind == Kind::Pattern { Mark::Pattern } else { Mark::Subscription(order_hash(name)) };
     let events = may_match_events(*kind, name).then_some(Mark::Notifications);
     [own, Mark::AnySubscription].into_iter().chain(events)
 }
 
 /// Returns the marks that a change of the subscription to this channel must not pass.
 pub fn awaited_by_change(channel: &[u8]) -> [Mark; 2] {
-    [Mark::Message, Mark::Undelivered].map(|mark| mark(xxh3_64(channel)))
+    [Mark::Message, Mark::Undelivered].map(|mark| mark(order_hash(channel)))
 }
 
 /// Returns the marks that a message on this channel must not pass outside of the log.
 pub fn awaited_by_message(channel: &[u8]) -> Vec<Mark> {
-    Names { channels: vec![xxh3_64(channel)], ..Names::default() }.awaited_outside_log()
+    Names { channels: vec![order_hash(channel)], ..Names::default() }.awaited_outside_log()
 }

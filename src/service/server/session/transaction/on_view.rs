@@ -28,6 +28,7 @@ use crate::server::session::data::questions::Asker;
 use crate::server::session::data::reader::{BRIEF, LONG, NoResult, Observed};
 use crate::server::session::data::tracking::ScriptReads;
 use crate::server::session::data::{DataContext, dry_run, questions, scan, scripts};
+use crate::server::session::order::Position;
 use crate::server::session::sampling::Sampler;
 use crate::server::session::spooled::{Spooled, Spooling};
 use crate::server::session::{key_use, subscribing};
@@ -84,7 +85,7 @@ pub(super) fn run(
     // SUBSCRIBE and CONFIG SET can hold the reply back, which a spooled one does not allow.
     let may_spool = !transaction.any(|spec| spec.changes_subscriptions() || spec.has(Flag::Admin));
     let mut spooled = Spooled::default();
-    let follows_write = data.pipeline.arrivals.follows_write(cx);
+    let position = data.pipeline.arrivals.position(cx);
     let viewed = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
         let spooling = Spooling::new(cx, budget == LONG);
         let mut views = Views {
@@ -105,8 +106,21 @@ pub(super) fn run(
         views.observed.reply_bytes += spooled.bytes();
         Ok((viewed?, views.observed))
     });
-    if follows_write && matches!(viewed, Ok(Viewed::Parts(_))) {
-        return None;
+    // No earlier write can take back the change of a watched key.
+    let depends_on_writes = match viewed {
+        Ok(Viewed::Aborted(Reply::NullArray)) => false,
+        Ok(Viewed::Parts(_) | Viewed::Aborted(_)) => true,
+        _ => false,
+    };
+    match position {
+        Position::InLog if depends_on_writes => {
+            data.pipeline.arrivals.log_as_no_op();
+            return None;
+        }
+        Position::Behind if depends_on_writes => {
+            return Some(Err(data.pipeline.arrivals.wait_behind(cx)));
+        }
+        _ => (),
     }
     if let Ok(Viewed::Parts(parts)) = &viewed
         && mixes_subscriptions(cx, transaction, watches)
