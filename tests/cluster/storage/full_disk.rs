@@ -74,6 +74,25 @@ impl Drop for SmallDisk {
     }
 }
 
+/// Returns whether a master has refused a request because it hands over. The first node that finds the
+/// shared disk full does that, unless the others find it full in time.
+fn is_handover(reply: &Reply) -> bool {
+    let codes = ["TRYAGAIN leadership", "MOVED ", "CLUSTERDOWN "];
+    matches!(reply, Reply::Error(text) if codes.iter().any(|code| text.starts_with(code)))
+}
+
+/// Sends one command or transaction to the master, and repeats it after a handover.
+fn call_master(cluster: &Cluster, lines: &[&str]) -> Vec<Reply> {
+    eventually("a master replies", || {
+        let mut client =
+            Client::connect(cluster.address(cluster.master_now()?), REPLY_TIMEOUT).ok()?;
+        let mut call =
+            |line: &&str| client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
+        let replies: Vec<Reply> = lines.iter().map(&mut call).collect();
+        (!replies.iter().any(is_handover)).then_some(replies)
+    })
+}
+
 #[test]
 fn a_full_disk_refuses_writes_and_still_serves_reads() {
     run_alone();
@@ -89,22 +108,25 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
     );
     let load = Load::start(&cluster);
     load.wait_for(200);
-    let master = cluster.master();
     load.stop().check(&cluster);
+    let call = |line: &str| call_master(&cluster, &[line]).remove(0);
 
-    cluster.call(master, &["RPUSH", "list", "a", "b", "c"]).expect("a reply");
+    call("RPUSH list a b c");
     let value = "v".repeat(64 << 10);
     let mut number = 0;
     let refused = eventually("writes are refused", || {
         number += 1;
-        match cluster.call(master, &["SET", &format!("fill:{number}"), &value]) {
-            Ok(Reply::Simple(_)) => None,
-            Ok(Reply::Error(text)) => Some(text.to_string()),
+        match call(&format!("SET fill:{number} {value}")) {
+            Reply::Simple(_) => None,
+            Reply::Error(text) => Some(text.to_string()),
             other => panic!("SET returned {other:?}"),
         }
     });
     assert!(refused.starts_with("MISCONF "), "{refused}");
     assert!(number > 100, "refused at once, after {number} writes");
+    // The other nodes may have had a little space left.
+    let margin = disk.path().join("margin");
+    std::fs::write(&margin, vec![1; 16 << 20]).expect("write the file");
     for member_id in 0..3 {
         assert!(
             cluster.report(member_id).is_some(),
@@ -113,30 +135,21 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
         );
     }
     for read in [1, number / 2, number - 1] {
-        let answer = cluster.call(master, &["GET", &format!("fill:{read}")]).expect("a reply");
-        assert_eq!(answer, Reply::bulk(value.clone()), "fill:{read}");
+        assert_eq!(call(&format!("GET fill:{read}")), Reply::bulk(value.clone()), "fill:{read}");
     }
-    let answer = cluster.call(master, &["EXISTS", &format!("fill:{number}")]).expect("a reply");
-    assert_eq!(answer, Reply::Integer(0), "a refused write was applied");
-    for (command, deleted) in [("DEL", 1), ("UNLINK", 2)] {
-        let answer = cluster.call(master, &[command, &format!("fill:{deleted}")]);
-        assert_eq!(answer.expect("a reply"), Reply::Integer(1), "{command}");
-    }
-    let mut client =
-        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
-    let mut call = |line: &str| client.call(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
-    assert_eq!([call("MULTI"), call("LTRIM list 1 1")], [Reply::OK, Reply::QUEUED]);
-    assert_eq!([call("XTRIM stream MAXLEN 0"), call("LLEN list")], [Reply::QUEUED, Reply::QUEUED]);
-    assert_eq!(call("EXEC"), Reply::Array(vec![Reply::OK, Reply::Integer(0), Reply::Integer(1)]));
+    let exists = call(&format!("EXISTS fill:{number}"));
+    assert_eq!(exists, Reply::Integer(0), "a refused write was applied");
+    assert_eq!([call("DEL fill:1"), call("UNLINK fill:2")], [1, 1].map(Reply::Integer));
+    let transaction = ["MULTI", "LTRIM list 1 1", "XTRIM stream MAXLEN 0", "LLEN list", "EXEC"];
+    let results = Reply::Array(vec![Reply::OK, Reply::Integer(0), Reply::Integer(1)]);
+    let expected = [Reply::OK, Reply::QUEUED, Reply::QUEUED, Reply::QUEUED, results];
+    assert_eq!(call_master(&cluster, &transaction), expected);
     assert_eq!(call("BLPOP list 1"), Reply::Array(["list", "b"].map(Reply::bulk).to_vec()));
     assert!(matches!(call("RPUSH list d"), Reply::Error(text) if text.starts_with("MISCONF ")));
     assert_eq!([call("FLUSHALL"), call("DBSIZE")], [Reply::OK, Reply::Integer(0)]);
 
-    std::fs::remove_file(&ballast).expect("remove the path");
-    eventually("writes are accepted again", || {
-        let answer = cluster.call(master, &["SET", "again", "1"]).ok()?;
-        (answer == Reply::OK).then_some(())
-    });
+    [ballast, margin].iter().for_each(|file| std::fs::remove_file(file).expect("remove the path"));
+    eventually("writes are accepted again", || (call("SET again 1") == Reply::OK).then_some(()));
     drop(cluster);
     drop(disk);
 }
@@ -168,6 +181,7 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
             match client.call(&command).expect("a reply") {
                 Reply::Simple(_) => {}
                 Reply::Error(text) if text.starts_with("MISCONF ") => return batch,
+                refused if is_handover(&refused) => return batch,
                 other => panic!("MSET returned {other:?}"),
             }
         }
@@ -189,19 +203,14 @@ fn nodes_that_share_a_disk_keep_running_when_it_is_full() {
     }
     std::fs::remove_file(&ballast).expect("remove the path");
     eventually("writes are accepted again", || {
-        let answer = cluster.call(master, &["SET", "again", "1"]).ok()?;
-        (answer == Reply::OK).then_some(())
+        (call_master(&cluster, &["SET again 1"]) == [Reply::OK]).then_some(())
     });
-    let mut client =
-        Client::connect(cluster.address(master), REPLY_TIMEOUT).expect("connect to the node");
     for (writer, batches) in written.into_iter().enumerate() {
         for batch in 0..batches {
             let keys: Vec<String> = keys(writer, batch).collect();
-            let command: Vec<&str> =
-                std::iter::once("MGET").chain(keys.iter().map(String::as_str)).collect();
             let expected = Reply::Array(vec![Reply::bulk(value.clone()); KEYS_AT_ONCE]);
-            client.set_timeout(REPLY_TIMEOUT);
-            assert!(client.call(&command).expect("a reply") == expected, "{writer} {batch}");
+            let found = call_master(&cluster, &[&format!("MGET {}", keys.join(" "))]);
+            assert!(found == [expected], "{writer} {batch}");
         }
     }
     for member_id in 0..3 {
