@@ -147,7 +147,7 @@ def file_system(directory):
 
 
 def measure(arguments):
-    program = (arguments.program or build("release" if arguments.instructions else "dist")).resolve()
+    program = (arguments.program or build("dev" if arguments.instructions else "dist")).resolve()
     parent = arguments.directory or target_directory()
     parent.mkdir(parents=True, exist_ok=True)
     if file_system(parent) == "tmpfs":

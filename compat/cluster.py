@@ -21,7 +21,7 @@ def build(profile="release"):
     if "ARAKOON_PROGRAM" in os.environ:
         return Path(os.environ["ARAKOON_PROGRAM"])
     subprocess.run(["cargo", "build", "--profile", profile, "--locked", "--bin", "arakoon"], cwd=PROJECT, check=True)
-    return target_directory() / profile / "arakoon"
+    return target_directory() / ("debug" if profile == "dev" else profile) / "arakoon"
 
 
 @functools.cache
