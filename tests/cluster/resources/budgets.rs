@@ -176,3 +176,33 @@ fn a_write_that_does_not_fit_into_its_entry_is_not_overtaken() {
         assert_eq!(client.receive().expect("a reply"), Reply::Array(replies));
     }
 }
+
+/// The log returns each pop, because it finds nothing. That must not take all later pops back each time.
+#[test]
+fn returned_requests_on_one_key_enter_the_log_only_a_few_times() {
+    const CLIENTS: u64 = 300;
+    run_alone();
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    let mut workers: Vec<Client> = (0..CLIENTS).map(|_| connect(&cluster)).collect();
+    let (mut busy, mut producer) = (connect(&cluster), connect(&cluster));
+    let logged_bytes = || {
+        let report = cluster.report(cluster.master()).expect("the master replies");
+        report.number("log_held_bytes").expect("the report has the field")
+    };
+    let before = logged_bytes();
+    let script = "redis.call('set', KEYS[2], 1) for i = 1, 2e7 do end";
+    busy.send(&["EVAL", script, "2", "jobs", "busy"]).expect("send the request");
+    for worker in &mut workers {
+        worker.send(&["BRPOP", "jobs", "0"]).expect("send the request");
+    }
+    busy.receive().expect("a reply");
+    call(&mut producer, &format!("RPUSH jobs{}", " job".repeat(CLIENTS as usize)));
+    for worker in &mut workers {
+        assert_eq!(
+            worker.receive().expect("a job"),
+            Reply::Array(["jobs", "job"].map(Reply::bulk).to_vec())
+        );
+    }
+    let bytes = logged_bytes() - before;
+    assert!(bytes < 1000 * CLIENTS, "the log has grown by {bytes} bytes");
+}

@@ -16,6 +16,9 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::unapplied::{Proceed, Unapplied};
 
+/// The least time that a request gets once the earlier ones have let it go.
+const OWN_TIME_US: u64 = 5_000_000;
+
 /// What a waiting request is going to do. The numbers are hashes of keys and channels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::server) enum Mark {
@@ -54,6 +57,8 @@ struct Entry {
     deadline_us: u64,
     /// How often marks have been added.
     version: u64,
+    /// Whether its own request waits for an earlier one.
+    is_following: bool,
     /// Each follower waits at the last place that holds it back, so a release costs little.
     followers: Vec<Follower>,
 }
@@ -78,6 +83,9 @@ impl State {
 
     fn follow(&mut self, follower: Follower) {
         let last = self.last_with(&follower.awaited, follower.rank);
+        if let Some(own) = self.entries.get_mut(&follower.rank) {
+            own.is_following = last.is_some();
+        }
         match last.and_then(|number| self.entries.get_mut(&number)) {
             Some(entry) => entry.followers.push(follower),
             None => self.ready.push_back(follower.proceed),
@@ -135,7 +143,13 @@ impl Order {
         let waiting = marks.iter().filter(|mark| !mark.stays_until_applied()).count();
         self.mark_counts[0].fetch_add(marks.len(), SeqCst);
         self.mark_counts[1].fetch_add(waiting, SeqCst);
-        let new = || Entry { marks: Vec::new(), deadline_us, version: 0, followers: Vec::new() };
+        let new = || Entry {
+            marks: Vec::new(),
+            deadline_us,
+            version: 0,
+            is_following: false,
+            followers: Vec::new(),
+        };
         let entry = state.entries.entry(number).or_insert_with(new);
         entry.deadline_us = entry.deadline_us.max(deadline_us);
         entry.marks.append(&mut marks);
@@ -220,9 +234,11 @@ impl Order {
     /// Releases the places that hold a request back beyond their deadline. Call it several times a second.
     pub fn expire(&self, now_us: u64) {
         let is_due = |entry: &Entry| entry.deadline_us <= now_us && !entry.followers.is_empty();
+        for entry in self.state.lock().entries.values_mut().filter(|entry| entry.is_following) {
+            entry.deadline_us = entry.deadline_us.max(now_us + OWN_TIME_US);
+        }
         let mut last = 0;
         loop {
-            // The release of a place may free the later ones in time.
             let mut state = self.state.lock();
             let due = state.entries.range(last + 1..).find(|(_, entry)| is_due(entry));
             let Some((&number, _)) = due else { break };
@@ -319,6 +335,20 @@ mod tests {
         order.expire(10);
         assert_eq!(*calls.lock(), [3]);
         assert!(first.was_overtaken());
+    }
+
+    #[test]
+    fn the_time_behind_an_earlier_request_does_not_use_up_a_place() {
+        let (order, calls) = (Arc::<Order>::default(), Calls::default());
+        let [first, second] = [u64::MAX, 10].map(|it| order.enter(vec![Mark::Key(1)], it));
+        order.after_earlier(vec![Mark::Key(1)], second.number(), || ());
+        write(&order, &[1], &calls);
+        order.expire(20);
+        drop(first);
+        order.expire(21);
+        assert!(!second.was_overtaken());
+        order.expire(20 + OWN_TIME_US);
+        assert!(second.was_overtaken() && *calls.lock() == [3]);
     }
 
     #[test]

@@ -188,8 +188,9 @@ impl Session {
     /// all clients.
     #[doc(hidden)]
     pub fn queue(&mut self, submission: ClientSubmission) -> QueuedSubmission {
-        let access = self.access();
-        self.state.pipeline.arrivals.queue(&self.shared, submission, access)
+        let pipeline = &mut self.state.pipeline;
+        let may_return = pipeline.rewind.has_checkpoints() || pipeline.has_inquiry();
+        pipeline.arrivals.queue(&self.shared, submission, (pipeline.access(), may_return))
     }
 
     /// Handles requests from the front of the queue and appends their replies to `out`. It returns

@@ -60,6 +60,9 @@ fn run(
         return Ok(None);
     }
     let (cx, seed) = (data.cx, data.reader.seed());
+    if position == Position::Behind && cx.is_long_step {
+        return Err(NoResult::Retry(data.pipeline.arrivals.wait_behind(cx)));
+    }
     let (mut published, script_reads) = (Vec::new(), data.tracking.script_reads(cx));
     let (mut denials, caller) = (Vec::new(), cx.caller(call.spec()));
     let (is_script, mut open) = (call.spec().runs_lua(), Vec::new());

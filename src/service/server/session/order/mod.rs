@@ -7,6 +7,7 @@
 mod names;
 mod queued;
 
+use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
@@ -36,6 +37,9 @@ const PLACE_US: u64 = 15_000_000;
 /// The same for a change of subscriptions while the client's proxy must send it again.
 const RESENT_PLACE_US: u64 = 2_000_000;
 
+/// A long read waits for this long for the writes in its slots, which other keys can keep busy for ever.
+const BEHIND_US_MAX: u64 = 1_000_000;
+
 /// How a write that would change nothing now stands to the earlier writes to its keys.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Position {
@@ -53,6 +57,10 @@ pub enum Position {
 pub struct Arrivals {
     /// Those of the current request.
     request: (Names, Option<Place>),
+    /// So many of its first slots have been without a write since it has had its place.
+    drained: Cell<usize>,
+    /// Since when it has waited in [`Position::Behind`].
+    behind_since_us: Option<u64>,
     /// Those of the requests in the next submission.
     batch: (Names, Option<Place>),
     /// See [`Arrivals::log_as_no_op`].
@@ -100,18 +108,26 @@ impl Arrivals {
         if names.keys.is_empty() || plants(Bug::DryRunOvertakesWrite) {
             return Position::First;
         }
-        let counts = || names.slots().fold(0, |all, slot| all | order.unapplied.count(slot));
+        let counts = || names.slots().skip(self.drained.get()).map(|it| order.unapplied.count(it));
+        let sum_up =
+            || (counts().take_while(|it| *it == 0).count(), counts().fold(0, |a, b| a | b));
         // A write moves between the counts and the marks in both directions, and is always in one.
-        let before = counts();
+        let has_place = self.request.1.is_some();
+        let read = || if has_place { sum_up() } else { (0, counts().fold(0, |a, b| a | b)) };
+        let before = read();
         let has_earlier = order.has_waiting() && order.has_earlier(&self.key_marks(), self.rank());
-        let counts = before | counts();
+        let after = read();
+        let counts = before.1 | after.1;
+        // The place keeps later writes to its keys out, so a slot must be seen empty only once.
+        self.drained.set(if has_earlier { 0 } else { self.drained.get() + before.0.min(after.0) });
+        let is_patient = || self.behind_since_us.is_none_or(|it| cx.now_us() < it + BEHIND_US_MAX);
         let has_write = counts % NO_OP > 0;
         let has_no_op = counts >= NO_OP && !plants(Bug::NoOpOvertakesNoOp);
         match () {
             () if !(has_earlier || has_write || has_no_op) => Position::First,
             () if cx.check_writable().is_err() || is_exempt(cx) => Position::First,
             // A long read would hold up all writes in the log.
-            () if has_write && !cx.is_long_step => Position::InLog,
+            () if has_write && !(cx.is_long_step && is_patient()) => Position::InLog,
             () => Position::Behind,
         }
     }
@@ -119,8 +135,10 @@ impl Arrivals {
     /// Makes the current request wait while its position is [`Position::Behind`].
     pub fn wait_behind(&mut self, cx: Context) -> Wait {
         self.keep_place(cx, 0);
+        self.behind_since_us.get_or_insert(cx.now_us());
         let (order, marks, rank) = (&cx.shared.order, self.key_marks(), self.rank());
-        let unapplied = self.request.0.slots().find(|slot| order.unapplied.count(*slot) > 0);
+        let mut slots = self.request.0.slots().skip(self.drained.get());
+        let unapplied = slots.find(|slot| order.unapplied.count(*slot) > 0);
         match unapplied.filter(|_| !order.has_earlier(&marks, rank)) {
             Some(slot) => order.after_unapplied(slot, u64::MAX, waker(cx)),
             None => order.after_earlier(marks, rank, waker(cx)),
@@ -148,6 +166,7 @@ impl Arrivals {
     pub fn give_way(&mut self) {
         (self.request.1, self.transaction) = (None, None);
         self.subscriptions.clear();
+        self.drained.set(0);
     }
 
     /// Returns whether any change of subscriptions has arrived and is not in effect.
@@ -161,6 +180,7 @@ impl Arrivals {
         if self.transaction.is_some() {
             self.last_transaction = self.transaction.take();
         }
+        (*self.drained.get_mut(), self.behind_since_us) = (0, None);
         let (names, place) = &mut self.request;
         if is_batched {
             self.batch.0.append(names);
@@ -182,7 +202,7 @@ impl Arrivals {
         &mut self,
         shared: &Shared,
         submission: ClientSubmission,
-        access: Option<Access>,
+        (access, may_return): (Option<Access>, bool),
     ) -> QueuedSubmission {
         let (names, place) = std::mem::take(&mut self.batch);
         let no_op_keys = std::mem::take(&mut self.no_op_keys).min(names.keys.len());
@@ -192,6 +212,7 @@ impl Arrivals {
             turn: Turn::new(&shared.order, (names, no_op_keys), place, deadline_us),
             phase: access.map(|access| (access, shared.blocked.phases.clone())),
             has_guards: self.has_guards,
+            may_return,
             returned: self.returned.clone(),
         }
     }
@@ -354,6 +375,7 @@ pub fn before_wait(cx: Context, state: &mut SessionState, wait: &Wait) {
         arrivals.keep_place(cx, extra.map_or(0, |left| left.as_micros() as u64));
     } else if !keeps_place && arrivals.transaction.is_none() {
         arrivals.request.1 = None;
+        arrivals.drained.set(0);
     }
 }
 

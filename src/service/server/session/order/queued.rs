@@ -45,6 +45,8 @@ pub struct QueuedSubmission {
     pub(super) phase: Option<(Access, Arc<Phases>)>,
     /// Whether the cluster version has guards.
     pub(super) has_guards: bool,
+    /// Whether the log may return one of its items to the session.
+    pub(super) may_return: bool,
     pub(super) returned: Returned,
 }
 
@@ -218,8 +220,12 @@ impl QueuedSubmission {
         if let Some(guard) = guard {
             submission.items = guard.before(&submission.items);
         }
-        let Turn { order, place, has_waited, .. } = &self.turn;
-        let submitted = place.as_ref().map(|place| (order.clone(), place.submitted()));
+        let Turn { order, place, has_waited, failed_at, .. } = &self.turn;
+        // It may come back like the write before it. If all that wait followed it again, each pass through
+        // the log would settle only one of them.
+        let is_followed = *failed_at == 0 || !self.may_return;
+        let submitted =
+            place.as_ref().filter(|_| is_followed).map(|place| (order.clone(), place.submitted()));
         let is_urgent = *has_waited || permit.is_some();
         let again = log.clone();
         let respond = move |outcome| self.complete(again, outcome, permit, respond);

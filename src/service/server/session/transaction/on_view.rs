@@ -86,6 +86,9 @@ pub(super) fn run(
     let may_spool = !transaction.any(|spec| spec.changes_subscriptions() || spec.has(Flag::Admin));
     let mut spooled = Spooled::default();
     let position = data.pipeline.arrivals.position(cx);
+    if position == Position::Behind && cx.is_long_step {
+        return Some(Err(data.pipeline.arrivals.wait_behind(cx)));
+    }
     let viewed = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
         let spooling = Spooling::new(cx, budget == LONG);
         let mut views = Views {
