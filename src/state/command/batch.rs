@@ -53,10 +53,13 @@
 //! Items are encoded independently of the header. Sessions encode them, and the master only
 //! prepends the header. Decoding copies nothing: every key and argument is a slice of the batch.
 
+mod guard;
+
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
+pub use self::guard::Guard;
 use super::scripting::questions::Answers;
 use crate::keyspace::subscribers::Update;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, JobOrder, OnceId, Round, UserRow, Version};
@@ -117,44 +120,6 @@ pub struct Watch {
     pub key: Bytes,
     /// The key's version (the log position of its last change) when WATCH ran.
     pub version: Version,
-}
-
-/// The condition on which the items of a submission run; see `apply/guards.rs`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Guard {
-    /// The number of those items.
-    pub(super) count: u32,
-    /// No later entry may have passed over a write to a key in one of the slots.
-    pub(super) since: u64,
-    slots: Bytes,
-}
-
-impl Guard {
-    /// Returns the guard for `count` items, which needs cluster version 8.
-    pub fn new(count: u32, since: u64, slots: &[u16]) -> Guard {
-        Guard { count, since, slots: slots.iter().flat_map(|slot| slot.to_be_bytes()).collect() }
-    }
-
-    /// Returns the encoded `items` with this guard.
-    pub fn before(&self, items: &[u8]) -> Bytes {
-        let mut out = BytesMut::with_capacity(19 + self.slots.len() + items.len());
-        out.put_u8(GUARD);
-        put_number(&mut out, self.count as usize);
-        out.put_u64(self.since);
-        put_string(&mut out, &self.slots);
-        out.put_slice(items);
-        out.freeze()
-    }
-
-    /// Returns the encoded `items` without their guard, if they have one.
-    pub fn strip(items: &Bytes) -> Option<Bytes> {
-        let mut rest = (items.first() == Some(&GUARD)).then(|| Items::new(items.slice(1..), 1))?;
-        rest.guard().ok().map(|_| rest.rest)
-    }
-
-    pub(super) fn slots(&self) -> impl Iterator<Item = u16> {
-        self.slots.as_chunks().0.iter().copied().map(u16::from_be_bytes)
-    }
 }
 
 /// Marks a command or transaction that was sent with AK.ONCE.
@@ -828,12 +793,6 @@ impl Items {
             count += 1;
         }
         Ok((count, all.slice(..all.len() - self.rest.len())))
-    }
-
-    fn guard(&mut self) -> Result<Guard, BatchError> {
-        let count = self.number()? as u32;
-        let since = self.rest.try_get_u64().map_err(|_| BatchError::Damaged("truncated guard"))?;
-        Ok(Guard { count, since, slots: self.string()? })
     }
 
     fn round(&mut self) -> Result<Round, BatchError> {
