@@ -174,6 +174,13 @@ impl Tracking {
         }
     }
 
+    /// Forgets the places that an entry has recorded in which none of the submission's items has run.
+    pub fn restart_interleaving(&self, client: u64) {
+        let mut table = self.table.lock();
+        let tracker = table.by_client.get_mut(&client);
+        tracker.and_then(|it| it.interleaving.as_mut()).into_iter().for_each(Vec::clear);
+    }
+
     /// Returns how many pending messages precede the reply to each of the submission's first items.
     pub fn end_interleaving(&self, client: u64) -> Vec<usize> {
         let mut table = self.table.lock();

@@ -188,9 +188,10 @@ impl Session {
     /// all clients.
     #[doc(hidden)]
     pub fn queue(&mut self, submission: ClientSubmission) -> QueuedSubmission {
+        let tracked = self.state.tracking.is_on().then(|| self.client.id());
         let pipeline = &mut self.state.pipeline;
         let may_return = pipeline.rewind.has_checkpoints() || pipeline.has_inquiry();
-        pipeline.arrivals.queue(&self.shared, submission, (pipeline.access(), may_return))
+        pipeline.arrivals.queue(&self.shared, submission, (pipeline.access(), may_return), tracked)
     }
 
     /// Handles requests from the front of the queue and appends their replies to `out`. It returns

@@ -9,6 +9,7 @@ mod queued;
 
 use std::cell::Cell;
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Request;
@@ -200,9 +201,10 @@ impl Arrivals {
     /// Gives the batch that has just been submitted its position in the order.
     pub fn queue(
         &mut self,
-        shared: &Shared,
+        shared: &Arc<Shared>,
         submission: ClientSubmission,
         (access, may_return): (Option<Access>, bool),
+        tracked_client: Option<u64>,
     ) -> QueuedSubmission {
         let (names, place) = std::mem::take(&mut self.batch);
         let no_op_keys = std::mem::take(&mut self.no_op_keys).min(names.keys.len());
@@ -213,6 +215,7 @@ impl Arrivals {
             phase: access.map(|access| (access, shared.blocked.phases.clone())),
             has_guards: self.has_guards,
             may_return,
+            tracked: tracked_client.map(|client| (Arc::downgrade(shared), client)),
             returned: self.returned.clone(),
         }
     }

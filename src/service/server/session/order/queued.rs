@@ -10,7 +10,7 @@
 //! Invariant: from its arrival to its outcome, a submission has a place with its marks, or is counted as
 //! unapplied. It gets the one before it gives up the other.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
@@ -20,10 +20,10 @@ use crate::command::batch::Guard;
 use crate::command::limits::limit_reply;
 use crate::node::{Outcome, Respond};
 use crate::planted::{Bug, plants};
-use crate::server::ClientSubmission;
 use crate::server::blocking::order::{Mark, Order, Place};
 use crate::server::blocking::phases::{Access, Permit, Phases};
 use crate::server::blocking::unapplied::NO_OP;
+use crate::server::{ClientSubmission, Shared};
 
 /// The log, as a [`QueuedSubmission`] needs it.
 pub trait Log: Send + Sync {
@@ -48,6 +48,8 @@ pub struct QueuedSubmission {
     /// Whether the log may return one of its items to the session.
     pub(super) may_return: bool,
     pub(super) returned: Returned,
+    /// The id of the client, if it has CLIENT TRACKING on.
+    pub(super) tracked: Option<(Weak<Shared>, u64)>,
 }
 
 /// What the order knows of a submission.
@@ -250,6 +252,9 @@ impl QueuedSubmission {
             self.turn.wait();
             if outcomes[0].ending == Ending::NotRun(NotRun::EntryFull) {
                 self.turn.failed_at = index;
+                if let Some((shared, client)) = &self.tracked {
+                    shared.upgrade().inspect(|it| it.tracking.restart_interleaving(*client));
+                }
                 drop(permit);
                 return self.send(log, respond);
             }
