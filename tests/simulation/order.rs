@@ -199,11 +199,10 @@ fn write_without_effect(races: &mut Races, key: &str) -> Option<()> {
 
 /// The second write has an effect only because of the first, and the third only because of the second.
 fn writes_without_effect(races: &mut Races, key: &str) -> Option<()> {
-    races.call(0, &format!("HSET {key} field old"))?;
-    races.send(0, &format!("HDEL {key} field"));
-    races.send(1, &format!("HSETNX {key} field new"));
-    let replies =
-        [races.reply(0, 1)?, races.call(2, &format!("HDEL {key} field"))?, races.reply(1, 1)?];
+    races.call(0, &format!("SET {key} old"))?;
+    races.send(0, &format!("DEL {key}"));
+    races.send(1, &format!("SETNX {key} new"));
+    let replies = [races.reply(0, 1)?, races.call(2, &format!("DEL {key}"))?, races.reply(1, 1)?];
     let what = format!("three changes, not {replies:?}");
     races.expect(replies.iter().all(|reply| *reply == Reply::Integer(1)), &what)
 }
