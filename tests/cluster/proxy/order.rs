@@ -26,3 +26,29 @@ fn a_subscription_does_not_wait_behind_unread_messages() {
         assert_eq!(last, Some(Reply::Array(expected.map(Reply::bulk).to_vec())));
     }
 }
+
+#[test]
+fn a_write_that_needs_two_reads_is_not_overtaken() {
+    let mut cluster = Cluster::stopped(1, "lease = '5s'");
+    cluster.set_node_settings("io_threads = 1");
+    cluster.start_all();
+    cluster.wait_until_healthy();
+    let options = ["--connect", cluster.address(0), "--timeout", "1m", "--threads", "1"];
+    let proxy = Proxy::start_with(&options);
+    let [mut first, mut second] = [(); 2].map(|()| connect(&proxy.address));
+    for client in [&mut first, &mut second] {
+        assert_eq!(ask(client, "SET key 0"), "+OK");
+    }
+    cluster.stall(0);
+    for (client, value) in [(&mut first, "x".repeat(20_000)), (&mut second, "new".to_owned())] {
+        client.send(&["SET", "key", &value]).expect("send the request");
+        // No reply can show that the proxy has passed the request on.
+        std::thread::sleep(std::time::Duration::from_millis(100));
+    }
+    cluster.resume(0);
+    assert_eq!(
+        [&mut first, &mut second].map(|it| it.receive().expect("a reply")),
+        [Reply::OK, Reply::OK]
+    );
+    assert!(ask(&mut first, "GET key") == "\"new\"", "the earlier write has won");
+}

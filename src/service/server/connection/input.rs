@@ -148,7 +148,8 @@ impl Input {
     pub fn expects_more_requests(&self) -> bool {
         self.was_read_long
             && self.undecodable.is_none()
-            && (2..TURN_REQUESTS).contains(&self.requests.len())
+            // A proxy's `Begin` must not end the turn before its write, or a later write would pass.
+            && (1..TURN_REQUESTS).contains(&self.requests.len())
             && self.decoded_bytes + self.undecoded_bytes() < READ_BYTES_MAX
     }
 
