@@ -17,6 +17,8 @@ use crate::net::Stream;
 
 /// After this many reads, the streams may run.
 const TURN_READS: usize = 4;
+/// The same for new streams, each of which costs a session.
+const TURN_STREAMS: usize = 64;
 
 thread_local! {
     static RECEIVED: RefCell<Box<[u8]>> = RefCell::new(vec![0; 64 << 10].into());
@@ -29,11 +31,13 @@ pub struct Carrier {
     output: Vec<u8>,
     /// How many bytes of `output` the socket has taken.
     sent: usize,
+    /// The input that the last turn has left.
+    input: Vec<u8>,
 }
 
 impl Carrier {
     pub fn new(socket: Stream, multiplexer: Multiplexer) -> Carrier {
-        Carrier { socket, multiplexer, output: Vec::new(), sent: 0 }
+        Carrier { socket, multiplexer, output: Vec::new(), sent: 0, input: Vec::new() }
     }
 
     /// Carries packets until the connection has streams, or until it has none. `accept` gets each stream
@@ -84,6 +88,7 @@ impl Carrier {
         context: &mut Context,
         accept: &mut impl FnMut(Substream),
     ) -> Poll<io::Result<()>> {
+        let mut opened = 0;
         RECEIVED.with_borrow_mut(|buffer| {
             for _ in 0..TURN_READS {
                 // The output that stops the reading also wakes this task.
@@ -91,13 +96,22 @@ impl Carrier {
                     return Poll::Pending;
                 }
                 let mut read = ReadBuf::new(buffer);
-                ready!(Pin::new(&mut self.socket).poll_read(context, &mut read))?;
+                match self.input.is_empty() {
+                    true => ready!(Pin::new(&mut self.socket).poll_read(context, &mut read))?,
+                    false => read.put_slice(&std::mem::take(&mut self.input)),
+                }
                 let mut input = read.filled();
                 if input.is_empty() {
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, CLOSED)));
                 }
                 while let Some(stream) = self.multiplexer.receive(&mut input)? {
                     accept(stream);
+                    opened += 1;
+                    if opened == TURN_STREAMS {
+                        self.input = input.to_vec();
+                        context.waker().wake_by_ref();
+                        return Poll::Pending;
+                    }
                 }
             }
             context.waker().wake_by_ref();
