@@ -199,12 +199,12 @@ fn write_without_effect(races: &mut Races, key: &str) -> Option<()> {
 
 /// The second write has an effect only because of the first, and the third only because of the second.
 fn writes_without_effect(races: &mut Races, key: &str) -> Option<()> {
-    races.call(0, &format!("SET {key} old"))?;
-    races.send(0, &format!("DEL {key}"));
-    races.send(1, &format!("SETNX {key} new"));
-    let replies = [races.reply(0, 1)?, races.call(2, &format!("DEL {key}"))?, races.reply(1, 1)?];
-    let what = format!("three changes, not {replies:?}");
-    races.expect(replies.iter().all(|reply| *reply == Reply::Integer(1)), &what)
+    races.send(0, &format!("RPUSH {key} job"));
+    races.send(1, &format!("RPOPLPUSH {key} {key}:taken"));
+    races.reply(0, 1)?;
+    let replies = [races.call(2, &format!("LPOP {key}:taken"))?, races.reply(1, 1)?];
+    let what = format!("that the job is moved and then taken, not {replies:?}");
+    races.expect(replies == ["job", "job"].map(Reply::bulk), &what)
 }
 
 /// The log returns the script, because it needs a count that the cluster does not keep yet.
