@@ -1,4 +1,4 @@
-// Options as docs/reference/client-settings.md recommends them, for programs that take them.
+// Options as docs/reference/direct-connections.md recommends them, for programs that take them.
 
 import { name, nodes, url } from "./protocol.mjs";
 

@@ -1,4 +1,4 @@
-"""redis-py's client as docs/reference/client-settings.md recommends it, for programs that take one."""
+"""redis-py's client as docs/reference/direct-connections.md recommends it, for programs that take one."""
 
 import redis
 import redis.asyncio
