@@ -458,6 +458,8 @@ pub enum Bug {
     NoOpOvertakesNoOp,
     /// A proxy sends writes while another client's earlier SUBSCRIBE waits for a connection.
     SubscriptionOvertakenInProxy,
+    /// A proxy keeps a new client's requests back until the master has answered its attachment.
+    FirstRequestOvertakenInProxy,
 }
 
 /// Whether this build can plant faults. A debug build can if it is made in the repository, whose

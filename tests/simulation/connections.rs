@@ -48,7 +48,7 @@ pub struct Connection {
     accepted: bool,
     /// The latest scheduled arrival time in each direction, which keeps the bytes in order.
     to_server_us: u64,
-    to_client_us: u64,
+    pub to_client_us: u64,
     received: BytesMut,
     decoder: ReplyDecoder,
 }
@@ -76,6 +76,8 @@ pub struct ServerEnd {
     serving: bool,
     /// Whether to close the connection after replying to the requests in progress.
     closing: bool,
+    /// Whether the session has asked for a long step, which ends at its next turn.
+    is_in_long_step: bool,
 }
 
 impl ServerEnd {
@@ -445,6 +447,7 @@ impl World {
             waiting: false,
             serving: false,
             closing: false,
+            is_in_long_step: false,
         };
         ends.insert(connection, Box::new(end));
         self.connections[connection].accepted = true;
@@ -519,7 +522,7 @@ impl World {
     /// Lets a session process the requests that have arrived, as `server::connection` does.
     pub fn serve(&mut self, node: usize, connection: usize, earlier: Option<Box<EarlierView>>) {
         let machine = &mut self.machines[node];
-        let clock_us = machine.clock.now_us(self.now_us);
+        let (clock_us, generation) = (machine.clock.now_us(self.now_us), machine.generation);
         let Some(process) = &mut machine.process else { return };
         let sessions = &mut process.sessions;
         sessions.clock_us.store(clock_us, Ordering::SeqCst);
@@ -532,8 +535,19 @@ impl World {
         let mut later = end.requests.split_off(arrived);
         let mut out = BytesMut::new();
         end.session.deliver(&mut out);
-        let mut step = end.session.handle(&mut end.requests, &mut out, &turn);
+        let mut step = match std::mem::take(&mut end.is_in_long_step) {
+            true => Step::Long,
+            false => end.session.handle(&mut end.requests, &mut out, &turn),
+        };
         if step == Step::Long {
+            if let Some(wait_us) = self.next_wait_us.take() {
+                (end.serving, end.is_in_long_step) = (true, true);
+                end.requests.append(&mut later);
+                self.send_to_client(connection, out.freeze());
+                self.tally("long step");
+                return self
+                    .after(wait_us, Event::Serve { node, generation, connection, earlier: None });
+            }
             step = end.session.handle_blocking(&mut end.requests, &mut out, &turn);
         }
         end.requests.append(&mut later);

@@ -12,12 +12,14 @@ use crate::plan::{Network, Plan};
 use crate::runner::{run, run_seeds};
 use crate::world::World;
 
-const RACES: usize = 100;
+const RACES: usize = 120;
 const DELAY_US_MAX: u64 = 100;
 /// A request has reached its session after a delay on the network, and one until the session runs.
 const ARRIVAL_US: u64 = 4 * DELAY_US_MAX;
 const POLL_US: u64 = 500;
 const TIMEOUT_US: u64 = 3_000_000;
+/// Lua code that takes a read off its I/O thread.
+const LONG_LOOP: &str = "for\ti=1,1e6\tdo\tend";
 
 /// Returns the parameters of the run `seed` of this scenario.
 pub fn plan(seed: u64) -> Plan {
@@ -46,8 +48,10 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 10] = [
+        let all: [(&'static str, Race); 12] = [
             ("writes", writes),
+            ("new client", new_client),
+            ("script that reads for long", script_that_reads_for_long),
             ("write without effect", write_without_effect),
             ("writes without effect", writes_without_effect),
             ("script that runs again", script_that_runs_again),
@@ -61,8 +65,9 @@ impl World {
         let (brokers, links, sent) = Default::default();
         let mut races = Races { world: self, brokers, links, sent };
         races.pass(4 * races.world.plan.lease_us);
-        for number in 0..RACES {
-            let (name, race) = all[number % all.len()];
+        let last: (&'static str, Race) = ("write that loses its place", write_that_loses_its_place);
+        for (number, (name, race)) in all.into_iter().cycle().take(RACES).chain([last]).enumerate()
+        {
             if races.connect().and_then(|()| race(&mut races, &format!("race:{number}"))).is_none()
             {
                 return;
@@ -87,15 +92,22 @@ impl Races<'_> {
     }
 
     fn connect(&mut self) -> Option<()> {
-        for client in 0..3 {
-            let Some(master) = self.world.master() else { return self.expect(false, "a master") };
-            self.links.push(Link::new(match self.world.plan.has(Feature::Proxy) {
-                true => self.world.connect_to_proxy(None),
-                false => self.world.connect(None, master),
-            }));
+        for _ in 0..3 {
+            let client = self.add_client()?;
             self.call(client, "EXISTS nothing")?;
         }
         Some(())
+    }
+
+    /// Opens a connection, and returns its number in the race.
+    fn add_client(&mut self) -> Option<usize> {
+        let master = self.world.master();
+        self.expect(master.is_some(), "a master")?;
+        self.links.push(Link::new(match self.world.plan.has(Feature::Proxy) {
+            true => self.world.connect_to_proxy(None),
+            false => self.world.connect(None, master?),
+        }));
+        Some(self.links.len() - 1)
     }
 
     /// Sends the commands between the semicolons, and lets them reach the server.
@@ -125,13 +137,18 @@ impl Races<'_> {
     }
 
     /// Waits for the next `count` replies, and returns the last one.
-    fn reply(&mut self, client: usize, count: usize) -> Option<Reply> {
+    fn any_reply(&mut self, client: usize, count: usize) -> Option<Reply> {
         let until_us = self.world.now_us + TIMEOUT_US;
         while self.received(client).len() < count {
             self.expect(self.world.now_us < until_us, "a reply in time")?;
             self.pass(POLL_US);
         }
-        let reply = self.links[client].replies.drain(..count).next_back()?;
+        self.links[client].replies.drain(..count).next_back()
+    }
+
+    /// Like [`Races::any_reply`], but the reply must be no error.
+    fn reply(&mut self, client: usize, count: usize) -> Option<Reply> {
+        let reply = self.any_reply(client, count)?;
         self.expect(!matches!(reply, Reply::Error(_)), &format!("no error such as {reply:?}"))?;
         Some(reply)
     }
@@ -185,6 +202,48 @@ fn writes(races: &mut Races, key: &str) -> Option<()> {
     }
     let value = races.call(0, &format!("GET {key}"))?;
     races.expect(value == Reply::bulk("012"), &format!("three writes in order, not {value:?}"))
+}
+
+/// The first write is the first request of its connection, and the master's answers are slow.
+fn new_client(races: &mut Races, key: &str) -> Option<()> {
+    let client = races.add_client()?;
+    races.links[client].send(races.world, &[words(&format!("APPEND {key} 0"))], TIMEOUT_US);
+    let until_us = races.world.now_us + 20_000;
+    races.world.connections.iter_mut().for_each(|it| it.to_client_us = until_us);
+    races.pass(ARRIVAL_US);
+    races.call(0, &format!("APPEND {key} 1"))?;
+    races.reply(client, 1)?;
+    let value = races.call(0, &format!("GET {key}"))?;
+    races
+        .expect(value == Reply::bulk("01"), &format!("the new client's write first, not {value:?}"))
+}
+
+/// The script writes only after a read that leaves the I/O thread. Its text is new, so it is tried on a view.
+fn script_that_reads_for_long(races: &mut Races, key: &str) -> Option<()> {
+    let script = format!("{LONG_LOOP}\tredis.call('append',KEYS[1],0)");
+    races.world.next_wait_us = Some(100_000);
+    races.send(0, &format!("EVAL {script}--{key} 1 {key}"));
+    let count = races.send_in_any_form(1, &format!("APPEND {key} 1"));
+    races.reply(1, count)?;
+    races.reply(0, 1)?;
+    let value = races.call(0, &format!("GET {key}"))?;
+    races.expect(value == Reply::bulk("01"), &format!("the script's write first, not {value:?}"))
+}
+
+/// The first write waits for its rows for longer than it may hold the second one back.
+fn write_that_loses_its_place(races: &mut Races, key: &str) -> Option<()> {
+    races.world.next_wait_us = Some(17_000_000);
+    races.send(0, &format!("SET {key} old"));
+    races.send(1, &format!("SET {key} new"));
+    races.pass(14_000_000);
+    let has_waited = races.received(1).is_empty();
+    races.expect(has_waited, "that the second write waits for 14 s")?;
+    races.reply(1, 1)?;
+    let late = races.any_reply(0, 1)?;
+    let is_refused = matches!(&late, Reply::Error(text) if text.starts_with("ERR limit exceeded"));
+    let value = races.call(0, &format!("GET {key}"))?;
+    let what = format!("that the first write is refused, not {late:?} and {value:?}");
+    races.expect(is_refused && value == Reply::bulk("new"), &what)
 }
 
 /// The second write would change nothing if it came first, and so would not need the log.
@@ -275,12 +334,19 @@ fn transaction(races: &mut Races, key: &str) -> Option<()> {
     if races.world.rng.bool() {
         races.count_subscribers(key)?;
     }
-    let mut commands = [
-        (0, format!("MULTI;GET {key};SUBSCRIBE {key};EXEC")),
-        (1, format!("MULTI;SET {key} new;PUBLISH {key} new;EXEC")),
-    ];
-    races.world.rng.shuffle(&mut commands);
-    commands.iter().for_each(|(client, commands)| races.send(*client, commands));
+    let write = format!("MULTI;SET {key} new;PUBLISH {key} new;EXEC");
+    if races.world.rng.u8(..3) == 0 {
+        // The write arrives during a long read.
+        let read = format!("EVAL_RO {LONG_LOOP}\treturn(redis.call('get',KEYS[1])) 1 {key}");
+        races.world.next_wait_us = Some(100_000);
+        races.send(0, &format!("MULTI;{read};SUBSCRIBE {key};EXEC"));
+        races.pass(50_000);
+        races.send(1, &write);
+    } else {
+        let mut commands = [(0, format!("MULTI;GET {key};SUBSCRIBE {key};EXEC")), (1, write)];
+        races.world.rng.shuffle(&mut commands);
+        commands.iter().for_each(|(client, commands)| races.send(*client, commands));
+    }
     let read = races.reply(0, 4)?;
     races.reply(1, 4)?;
     let has_read = matches!(&read, Reply::Array(replies) if replies[0] == Reply::bulk("new"));
@@ -303,6 +369,7 @@ fn own_subscription(races: &mut Races, channel: &str) -> Option<()> {
 fn no_request_is_overtaken_by_a_later_one() {
     let Some(counts) = run_seeds(8, plan) else { return };
     assert!(counts["cold write"] > 100 && counts["transaction"] >= 80, "{counts:?}");
+    assert!(counts["long step"] > 80 && counts["write that loses its place"] == 8, "{counts:?}");
 }
 
 #[test]
@@ -315,6 +382,7 @@ fn each_way_of_overtaking_is_found() {
         Bug::SubscriptionOvertaken,
         Bug::TransactionMissesMessage,
         Bug::SubscriptionOvertakenInProxy,
+        Bug::FirstRequestOvertakenInProxy,
     ] {
         let failure = |seed| Some((seed, run(Plan { planted: Some(bug), ..plan(seed) }).failure?));
         let (seed, failure) = (0..8).find_map(failure).unwrap_or_else(|| panic!("{bug:?}"));

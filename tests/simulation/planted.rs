@@ -168,6 +168,7 @@ pub const BUGS: &[Bug] = &[
     Bug::ReturnedWriteOvertaken,
     Bug::NoOpOvertakesNoOp,
     Bug::SubscriptionOvertakenInProxy,
+    Bug::FirstRequestOvertakenInProxy,
 ];
 
 /// Returns the bug that has this name in `planted_seeds.txt` and `ARAKOON_BUG`.
@@ -499,6 +500,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::TransactionMissesMessage
         | Bug::ReturnedWriteOvertaken
         | Bug::NoOpOvertakesNoOp
+        | Bug::FirstRequestOvertakenInProxy
         | Bug::SubscriptionOvertakenInProxy => crate::order::plan(seed),
         Bug::ReadIndexWithoutLease => {
             (plan.clients, plan.replica_readers, plan.think_us) = (6, 6, 10_000);

@@ -55,12 +55,15 @@ impl Log for LogOfWrite {
 
 impl World {
     pub fn pass_on(&mut self, node: usize, connection: usize, mut write: QueuedSubmission) {
-        if !(self.plan.cold_writes > 0.0 && self.chance(self.plan.cold_writes)) {
+        let wait_us = self.next_wait_us.take();
+        if wait_us.is_none() && !(self.plan.cold_writes > 0.0 && self.chance(self.plan.cold_writes))
+        {
             return self.send_to_log(node, connection, write);
         }
         write.keep_place();
         self.tally("cold write");
-        let (delay_us, generation) = (self.delay_us(LOAD_US_MAX), self.machines[node].generation);
+        let delay_us = wait_us.unwrap_or_else(|| self.delay_us(LOAD_US_MAX));
+        let generation = self.machines[node].generation;
         let Some(process) = self.process(node) else { return };
         process.sessions.submissions.loading.insert(connection, write);
         self.after(delay_us, Event::Loaded { node, generation, connection });

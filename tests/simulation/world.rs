@@ -188,6 +188,8 @@ pub struct World {
     pub connections: Vec<Connection>,
     pub history: History,
     pub outcomes: Outcomes,
+    /// Makes the next write wait for its rows, or the next long step take, for this long.
+    pub next_wait_us: Option<u64>,
     /// The number of times that a node's event loop ran while a simulated write stall kept writes
     /// waiting.
     pub stalled_steps: u64,
@@ -275,6 +277,7 @@ impl World {
             connections: Vec::new(),
             history: History::default(),
             outcomes: Outcomes::default(),
+            next_wait_us: None,
             stalled_steps: 0,
             ending: false,
             healed: false,

@@ -22,6 +22,7 @@ use super::relay::{self, Action, Login, Relay};
 use super::symptoms::Trouble;
 use super::transport::Transport;
 use crate::client_memory::{Buffer, UNCOUNTED_BYTES};
+use crate::net::AnyStream;
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
 const FLUSH_TIMEOUT_US: u64 = 60_000_000;
@@ -274,6 +275,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             let first = std::mem::take(self.relay.to_node());
             Control::Origin { origin, login }.encode(self.relay.to_node());
             self.relay.to_node().unsplit(first);
+        }
+        // Only a master before 0.8.0 gets a socket for each client.
+        if !matches!(stream, Transport::Own(AnyStream::Socket(_))) {
+            self.relay.note_connected();
         }
         self.node = Upstream::Open(Socket { stream, needs_flush: false }, controlled);
     }

@@ -1,9 +1,10 @@
 //! The order of arrival, where it depends on real sockets. The simulator has the races.
 
 use resp::Reply;
-use test_support::{Cluster, Proxy, eventually};
+use test_support::{Cluster, Proxy, eventually, free_ports};
 
 use super::{ask, connect};
+use crate::http;
 
 #[test]
 fn a_subscription_does_not_wait_behind_unread_messages() {
@@ -27,23 +28,30 @@ fn a_subscription_does_not_wait_behind_unread_messages() {
     }
 }
 
-#[test]
-fn a_write_that_needs_two_reads_is_not_overtaken() {
+/// Sends `SET key` with the value `old`, and then with a newer one from another client, while the master
+/// stands still. `is_new` says that the first write is the first request of its connection.
+fn race_at_stalled_master(old: &str, is_new: bool) {
     let mut cluster = Cluster::stopped(1, "lease = '5s'");
     cluster.set_node_settings("io_threads = 1");
     cluster.start_all();
     cluster.wait_until_healthy();
+    let http = format!("127.0.0.1:{}", free_ports(1));
     let options = ["--connect", cluster.address(0), "--timeout", "1m", "--threads", "1"];
-    let proxy = Proxy::start_with(&options);
+    let proxy = Proxy::start_with(&[&options[..], &["--http", &http]].concat());
     let [mut first, mut second] = [(); 2].map(|()| connect(&proxy.address));
     for client in [&mut first, &mut second] {
         assert_eq!(ask(client, "SET key 0"), "+OK");
     }
     cluster.stall(0);
-    for (client, value) in [(&mut first, "x".repeat(20_000)), (&mut second, "new".to_owned())] {
-        client.send(&["SET", "key", &value]).expect("send the request");
-        // No reply can show that the proxy has passed the request on.
-        std::thread::sleep(std::time::Duration::from_millis(100));
+    if is_new {
+        first = connect(&proxy.address);
+    }
+    for (client, value, count) in [(&mut first, old, 3), (&mut second, "new", 4)] {
+        client.send(&["SET", "key", value]).expect("send the request");
+        let line = format!("proxy_requests_total {count}\n");
+        eventually("the proxy has passed the request on", || {
+            http::get(&http, "/metrics").filter(|it| it.body.contains(&line))
+        });
     }
     cluster.resume(0);
     assert_eq!(
@@ -51,4 +59,28 @@ fn a_write_that_needs_two_reads_is_not_overtaken() {
         [Reply::OK, Reply::OK]
     );
     assert!(ask(&mut first, "GET key") == "\"new\"", "the earlier write has won");
+}
+
+#[test]
+fn a_write_that_needs_two_reads_is_not_overtaken() {
+    race_at_stalled_master(&"x".repeat(20_000), false);
+}
+
+#[test]
+fn the_first_write_of_a_new_client_is_not_overtaken() {
+    race_at_stalled_master("old", true);
+}
+
+#[test]
+fn a_new_client_logs_in_as_usual_after_the_master_has_got_a_password() {
+    let cluster = Cluster::single_node();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0)]);
+    for (first, replies) in [("INCR n", "-NOAUTH"), ("AUTH secret", "+OK")] {
+        let mut direct = connect(cluster.address(0));
+        ask(&mut direct, "AUTH secret; ACL SETUSER default nopass; SET n 0");
+        assert_eq!(ask(&mut proxy.connect(), "GET n"), "\"0\"");
+        assert_eq!(ask(&mut direct, "ACL SETUSER default >secret"), "+OK");
+        let got = ask(&mut proxy.connect(), &format!("{first}; AUTH secret; INCR n; INCR n"));
+        assert!(got.starts_with(replies) && got.ends_with("+OK :1 :2"), "{got}");
+    }
 }

@@ -213,6 +213,7 @@ impl World {
                     None
                 }
                 (Action::Connect, _) => {
+                    self.proxy.ends.entry(front).and_modify(|end| end.relay.note_connected());
                     let node = self.proxy.routing.master_node();
                     let upstream = match self.plan.shares_connections {
                         true => self.open_stream(node),

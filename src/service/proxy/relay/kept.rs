@@ -65,6 +65,10 @@ impl Kept {
         self.keep(Part::Watches.key(), request.freeze());
     }
 
+    pub fn has_login(&self) -> bool {
+        self.parts.contains_key(&[Part::Login as u8][..])
+    }
+
     pub fn has_subscriptions(&self) -> bool {
         let first = self.parts.range(Part::Subscription.key()..).next();
         first.is_some_and(|(key, _)| key.starts_with(&[Part::Subscription as u8]))

@@ -26,6 +26,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use parking_lot::Mutex;
 use resp::Protocol;
 
 use self::kept::Kept;
@@ -68,6 +69,8 @@ pub struct Context {
     scripts: Scripts,
     precedence: Precedence,
     unsent_subscriptions: Arc<UnsentSubscriptions>,
+    /// The master on which the latest client without a login was logged in nevertheless.
+    open_master: Mutex<Option<Holder>>,
     /// When a client with precedence last reached a new master.
     moved_at_us: AtomicU64,
     timeout: Duration,
@@ -88,6 +91,7 @@ impl Context {
             scripts,
             precedence,
             unsent_subscriptions: Arc::default(),
+            open_master: Mutex::default(),
             moved_at_us,
             timeout,
             whole_output_bytes_max: WHOLE_OUTPUT_BYTES_MAX,
@@ -210,6 +214,8 @@ pub struct Relay {
     held_since_us: Option<u64>,
 
     upstream: Upstream,
+    /// Whether requests are sent although the client's first frame has yet to arrive.
+    sends_early: bool,
     /// The master of the latest connection.
     master: u64,
     /// The process of that master; `None` until it has answered, and if it is of 0.3.0.
@@ -275,6 +281,7 @@ impl Relay {
             unsent: None,
             held_since_us: None,
             upstream: Upstream::Down(0),
+            sends_early: false,
             master: 0,
             process: None,
             offered: BTreeSet::new(),
@@ -322,6 +329,22 @@ impl Relay {
     /// Makes the relay close once the requests that it has taken are answered.
     pub fn finish(&mut self) {
         self.requests.take_no_more();
+    }
+
+    /// Records that the connection to the master is open, and that the node runs 0.8.0 or later.
+    ///
+    /// A new client's requests then go right behind its attachment, if the master lets clients in without
+    /// a login. While they waited for the first frame, the requests of other clients would pass them.
+    #[doc(hidden)]
+    pub fn note_connected(&mut self) {
+        let is_new = self.flags.is_none() && self.round.is_none() && self.failures == 0;
+        if is_new
+            && !plants(Bug::FirstRequestOvertakenInProxy)
+            && let Some((master, process)) = *self.context.open_master.lock()
+            && master == self.master
+        {
+            (self.sends_early, self.process, self.node_paces_changes) = (true, process, true);
+        }
     }
 
     /// Takes bytes from the current connection to a node.
@@ -422,6 +445,7 @@ impl Relay {
         }
         let mut retry_at_us = None;
         match (self.upstream, route.master) {
+            (Upstream::Attaching, _) if !self.sends_early => (),
             (Upstream::Down(since_us), Some(master)) => {
                 retry_at_us = Some(self.connect_at_us(now_us, since_us, route));
                 if retry_at_us <= Some(now_us) {
@@ -429,11 +453,11 @@ impl Relay {
                     return Action::Connect;
                 }
             }
-            (Upstream::Ready(_), Some(_)) if self.yields_to_subscriptions(now_us) => {
+            (_, Some(_)) if self.yields_to_subscriptions(now_us) => {
                 retry_at_us = Some(now_us + PRECEDENCE_POLL_US);
             }
-            (Upstream::Ready(_), Some(_)) => self.send_requests(now_us, route.since),
-            _ => (),
+            (_, Some(_)) => self.send_requests(now_us, route.since),
+            (_, None) => (),
         }
         Action::Wait(
             [deadline_us, close_at_us, retry_at_us, listens_until_us].into_iter().flatten().min(),
@@ -480,7 +504,8 @@ impl Relay {
     }
 
     fn decode_requests(&mut self, even_before_first_frame: bool, route: Route) {
-        let is_logged_in = self.flags.map(|flags| flags.is_logged_in);
+        let is_logged_in =
+            self.flags.map(|it| it.is_logged_in).or(self.sends_early.then_some(true));
         if self.is_closing
             || self.is_output_full()
             || is_logged_in.is_none() && !even_before_first_frame
@@ -590,7 +615,8 @@ impl Relay {
     /// unsent until the node answers, because a write on another connection could pass them on the way.
     fn update_unsent(&mut self, now_us: u64) {
         let mut changes = self.requests.unanswered().iter().take_while(|it| it.joins_changes());
-        let is_unsent = (self.unsent.is_some() || !matches!(self.upstream, Upstream::Ready(_)))
+        let may_send = self.sends_early || matches!(self.upstream, Upstream::Ready(_));
+        let is_unsent = (self.unsent.is_some() || !may_send)
             && changes.any(|request| request.subscribes())
             && !plants(Bug::SubscriptionOvertakenInProxy);
         match is_unsent {
@@ -624,6 +650,9 @@ impl Relay {
     fn fail(&mut self, now_us: u64, error: String, is_uncertain: bool) {
         match std::mem::replace(&mut self.upstream, Upstream::Down(now_us)) {
             down @ Upstream::Down(_) => return self.upstream = down,
+            Upstream::Attaching if std::mem::take(&mut self.sends_early) && !is_uncertain => {
+                self.end_round();
+            }
             Upstream::Attaching => (),
             Upstream::Ready(since_us) => {
                 // A request that has been waiting for another reason gets the whole timeout again.
@@ -672,7 +701,7 @@ impl Relay {
     }
 
     fn is_logged_in(&self) -> bool {
-        self.flags.is_some_and(|flags| flags.is_logged_in)
+        self.sends_early || self.flags.is_some_and(|flags| flags.is_logged_in)
     }
 
     fn holder(&self) -> Holder {

@@ -83,7 +83,7 @@ impl Relay {
         if self.upstream == Upstream::Attaching {
             let text = String::from_utf8_lossy(&line[1..]).replace(char::is_control, " ");
             let error = format!("CLUSTERDOWN the master refuses the proxy: {}", text.trim_end());
-            self.fail(now_us, error, true);
+            self.fail(now_us, error, !self.sends_early);
         } else {
             self.to_client.unsplit(line);
             self.is_closing = true;
@@ -99,7 +99,9 @@ impl Relay {
         }
         let is_welcome = |note: &Note| matches!(note, Note::Progress(Progress::Welcome { .. }));
         // A login without AUTH cannot be repeated once `default` has a password.
-        self.is_logged_in() && !header.flags.is_logged_in
+        // A round that was sent early may have run under such a login.
+        let had_login = self.flags.map_or(self.round.is_some(), |flags| flags.is_logged_in);
+        had_login && !self.sends_early && !header.flags.is_logged_in
             || self.is_subscriber() && !notes.iter().any(is_welcome)
     }
 
@@ -209,7 +211,12 @@ impl Relay {
                         // read on other connections in the meantime.
                         self.invalidate_cache();
                     }
-                    if !is_unknown {
+                    if !self.kept.has_login() {
+                        let is_open = header.flags.is_logged_in;
+                        *self.context.open_master.lock() = is_open.then(|| self.holder());
+                    }
+                    // An early round follows this frame, and is not the one that the node has closed.
+                    if !is_unknown && !std::mem::take(&mut self.sends_early) {
                         self.end_round();
                     }
                 }

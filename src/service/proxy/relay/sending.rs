@@ -127,8 +127,11 @@ impl Relay {
         let is_change = self.begins_with_change();
         let window = if is_change { 0 } else { window };
         for (position, request) in unanswered.iter().take(window).enumerate() {
-            let resets = request.command == Some(Connection::Reset);
-            if resets || request.class == Class::Unrepeatable || bytes >= ROUND_BYTES_MAX {
+            let changes_user = match request.command {
+                Some(Connection::Auth | Connection::Hello) => self.sends_early,
+                command => command == Some(Connection::Reset),
+            };
+            if changes_user || request.class == Class::Unrepeatable || bytes >= ROUND_BYTES_MAX {
                 break;
             }
             bytes += request.bytes.len();

@@ -65,6 +65,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use resp::{Protocol, Request};
 
+use self::attachment::Phase;
 use self::audit::Reporter;
 use self::context::Context;
 #[doc(hidden)]
@@ -223,14 +224,26 @@ impl Session {
         backend: &dyn Backend,
         is_long_step: bool,
     ) -> Step {
-        self.respond(out, |responder| {
-            let Responder { shared, client, rights, .. } = responder;
-            turn::run(
-                Context { shared, client, rights, backend, is_long_step },
-                responder,
-                requests,
-            )
-        })
+        let is_restoring = |state: &SessionState| {
+            state.attachment.as_ref().map(|attachment| attachment.phase == Phase::Restoring)
+        };
+        loop {
+            let was_restoring = is_restoring(&self.state);
+            let step = self.respond(out, |responder| {
+                let Responder { shared, client, rights, .. } = responder;
+                let cx = Context { shared, client, rights, backend, is_long_step };
+                turn::run(cx, responder, requests)
+            });
+            // A frame ends where a restoration begins or ends. Other connections must not run there,
+            // because their requests would pass the first one of a proxy's new client.
+            let goes_on = step == Step::Idle
+                && !requests.is_empty()
+                && is_restoring(&self.state) != was_restoring
+                && self.state.reader.spooled.is_empty();
+            if !goes_on {
+                return step;
+            }
+        }
     }
 
     /// Lets `work` append to `out`, and wraps that output in a frame if it goes to a proxy.

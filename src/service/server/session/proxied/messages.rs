@@ -86,6 +86,8 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             if attachment.phase != Phase::Ended {
                 close_round(cx, responder, close);
             }
+            // The proxy awaits this frame with a timeout, so a slow request behind it must not hold it back.
+            return Ok(Next::Yield);
         }
         (Some(Message::Control(Control::Release)), Phase::Serving | Phase::Skipping) => {
             return Ok(control::release(cx));
