@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use arakoon_service::proxy::multiplex::{Allowance, Multiplexer, Side, Substream};
+use arakoon_service::proxy::multiplex::{Multiplexer, Side, StreamBudget, Substream};
 use fastrand::Rng;
 use test_support::{Access, Cluster, WAIT_TIMEOUT};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -76,12 +76,12 @@ fn damaged_packets(
 }
 
 fn in_memory(seed: &mut Seed) {
-    let (allowance, mut refused) = (Allowance::new(ALLOWED_BYTES), 0);
+    let (stream_budget, mut refused) = (StreamBudget::new(ALLOWED_BYTES), 0);
     while seed.next_input() {
         let rng = &mut seed.rng;
         let side = if rng.bool() { Side::Node } else { Side::Proxy };
         let [sender, receiver] =
-            [Side::Proxy, side].map(|it| Multiplexer::new(it, allowance.clone()));
+            [Side::Proxy, side].map(|it| Multiplexer::new(it, stream_budget.clone()));
         // Both ends know these streams, so that a proxy gets valid packets too.
         let mut senders = vec![sender.open(false), sender.open(false)];
         let (opening, text) = (output(&sender), noise(rng));
@@ -100,7 +100,7 @@ fn in_memory(seed: &mut Seed) {
             let at = rng.usize(..streams.len());
             delivered += read(&mut streams[at]).len();
             write(&mut streams[at], b"reply");
-            assert!(allowance.leased_bytes() <= ALLOWED_BYTES);
+            assert!(stream_budget.reserved_bytes() <= ALLOWED_BYTES);
         }
         delivered += streams.iter_mut().map(|it| read(it).len()).sum::<usize>();
         assert!(delivered <= packets.len(), "{delivered} bytes from {}", packets.escape_ascii());
@@ -112,7 +112,7 @@ fn in_memory(seed: &mut Seed) {
             refused += 1;
         }
     }
-    assert_eq!(allowance.leased_bytes(), 0);
+    assert_eq!(stream_budget.reserved_bytes(), 0);
     assert!((seed.inputs / 4..seed.inputs).contains(&refused), "{refused} inputs were refused");
 }
 
@@ -140,7 +140,7 @@ fn on_client_port(seed: &mut Seed) {
         socket.write_all(b"AK.PROXY share\r\n").expect("send the request");
         // A node has fewer than ten threads by default.
         socket.read_exact(&mut [0; b":1\r\n".len()]).expect("the node agrees");
-        let proxy = Multiplexer::new(Side::Proxy, Allowance::new(ALLOWED_BYTES));
+        let proxy = Multiplexer::new(Side::Proxy, StreamBudget::new(ALLOWED_BYTES));
         let (mut admin, mut others) = (proxy.open(false), Vec::new());
         write(&mut admin, b"AUTH secret\r\nGET k\r\n");
         socket.write_all(&output(&proxy)).expect("send the login");

@@ -17,8 +17,8 @@
 //! - An *idle* client is blocked or between the commands of a transaction, which may last for any time. It
 //!   gives up the overdraft instead, and is closed only if the requests themselves exceed the budget.
 
-mod allowance;
 mod ledger;
+mod stream_budget;
 #[cfg(test)]
 mod tests;
 
@@ -30,8 +30,8 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-pub use self::allowance::{Allowance, Lease};
 use self::ledger::Ledger;
+pub use self::stream_budget::{Reservation, StreamBudget};
 
 /// While memory is short, a connection reads and encodes about this much at a time.
 pub const PIECE_BYTES: usize = 16 << 10;
@@ -43,8 +43,8 @@ const INPUT_COPIES: usize = 2;
 const GUESSED_BYTES_MAX: usize = 1 << 20;
 /// A request is charged ahead for a piece and a quarter of what has arrived, up to this size.
 const AHEAD_BYTES_MAX: usize = 256 << 10;
-/// The [`Allowance`] is this part of a budget. Reservations leave more than that free.
-const ALLOWANCE_DIVISOR: usize = 8;
+/// The [`StreamBudget`] is this part of a budget. Reservations leave more than that free.
+const STREAM_BUDGET_DIVISOR: usize = 8;
 
 /// The size of a budget.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,18 +99,23 @@ pub struct Budget {
     /// A copy of [`Ledger::is_short`].
     is_short: AtomicBool,
     next_id: AtomicU64,
-    allowance: Arc<Allowance>,
+    stream_budget: Arc<StreamBudget>,
 }
 
 impl Budget {
     pub fn new(limit: Limit) -> Arc<Budget> {
         let (is_short, next_id) = Default::default();
-        let allowance = Allowance::new(limit.bytes / ALLOWANCE_DIVISOR);
-        Arc::new(Budget { ledger: Mutex::new(Ledger::new(limit)), is_short, next_id, allowance })
+        let stream_budget = StreamBudget::new(limit.bytes / STREAM_BUDGET_DIVISOR);
+        Arc::new(Budget {
+            ledger: Mutex::new(Ledger::new(limit)),
+            is_short,
+            next_id,
+            stream_budget,
+        })
     }
 
-    pub fn allowance(&self) -> &Arc<Allowance> {
-        &self.allowance
+    pub fn stream_budget(&self) -> &Arc<StreamBudget> {
+        &self.stream_budget
     }
 
     /// Opens an account, which its connection must [close](Account::close). `signal` runs under the
@@ -131,7 +136,7 @@ impl Budget {
     }
 
     pub fn set_limit(&self, limit: Limit) {
-        self.allowance.set_limit(limit.bytes / ALLOWANCE_DIVISOR);
+        self.stream_budget.set_limit(limit.bytes / STREAM_BUDGET_DIVISOR);
         self.change(|ledger| ledger.limit = limit);
     }
 

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 
 use super::metrics::Counters;
 use super::pacing;
-use crate::client_memory::{Account, Allowance, Budget, Limit, Signal};
+use crate::client_memory::{Account, Budget, Limit, Signal, StreamBudget};
 use crate::net::tasks;
 
 /// A client's buffers are counted in units of this size, so that ordinary requests touch no shared state.
@@ -106,8 +106,8 @@ impl Clients {
         self.budget.evict_stalled(Instant::now());
     }
 
-    pub fn allowance(&self) -> Arc<Allowance> {
-        self.budget.allowance().clone()
+    pub fn stream_budget(&self) -> Arc<StreamBudget> {
+        self.budget.stream_budget().clone()
     }
 
     pub fn count_awaiting_memory(&self) -> usize {

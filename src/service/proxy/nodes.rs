@@ -77,7 +77,7 @@ impl Nodes {
                 options.own_node.is_none(),
                 troubles,
             )),
-            sharing: Sharing::new(threads, clients.allowance()),
+            sharing: Sharing::new(threads, clients.stream_budget()),
             spares: (0..threads).map(|_| Arc::default()).collect(),
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::SetOnce;
 use tokio::time::{sleep, timeout};
 
-use super::multiplex::{Allowance, Carrier, Multiplexer, Side};
+use super::multiplex::{Carrier, Multiplexer, Side, StreamBudget};
 use super::relay::Route;
 use super::spares::KEPT_FOR;
 use crate::net::{Stream, tasks};
@@ -34,7 +34,7 @@ pub struct Sharing {
     threads: Vec<Mutex<Slots>>,
     /// How many connections each thread uses.
     count: AtomicUsize,
-    allowance: Arc<Allowance>,
+    stream_budget: Arc<StreamBudget>,
     /// The connections whose streams do not know yet that they have failed.
     failed: Mutex<Vec<(Multiplexer, io::Error)>>,
 }
@@ -53,12 +53,12 @@ struct Slots {
 type Attempt = SetOnce<io::Result<Option<Multiplexer>>>;
 
 impl Sharing {
-    pub fn new(threads: usize, allowance: Arc<Allowance>) -> Arc<Sharing> {
+    pub fn new(threads: usize, stream_budget: Arc<StreamBudget>) -> Arc<Sharing> {
         let threads = (0..threads).map(|_| Mutex::default()).collect();
         Arc::new(Sharing {
             threads,
             count: AtomicUsize::new(1),
-            allowance,
+            stream_budget,
             failed: Mutex::default(),
         })
     }
@@ -122,7 +122,7 @@ impl Sharing {
         };
         let count = node_threads.div_ceil(self.threads.len()).clamp(1, CONNECTIONS_MAX);
         self.count.store(count, Ordering::Relaxed);
-        let multiplexer = Multiplexer::new(Side::Proxy, self.allowance.clone());
+        let multiplexer = Multiplexer::new(Side::Proxy, self.stream_budget.clone());
         let _ = attempt.set(Ok(Some(multiplexer.clone())));
         let mut carrier = Carrier::new(socket, multiplexer.clone());
         while let Ok(Ok(())) = timeout(KEPT_FOR, carrier.run_until(true, drop)).await {

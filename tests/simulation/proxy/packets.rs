@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::task::{Context, Poll, Wake, Waker};
 
 use arakoon_service::proxy::multiplex::{
-    Allowance, Multiplexer, Side, Substream, WINDOW_BYTES_MIN,
+    Multiplexer, Side, StreamBudget, Substream, WINDOW_BYTES_MIN,
 };
 use arakoon_state::planted::{Bug, plant};
 use fastrand::Rng;
@@ -52,7 +52,7 @@ struct Client {
 
 struct End {
     side: Side,
-    allowance: Arc<Allowance>,
+    stream_budget: Arc<StreamBudget>,
     multiplexer: Multiplexer,
     owner: Arc<Task>,
     clients: Vec<Client>,
@@ -73,10 +73,10 @@ impl Run {
     fn new(seed: u64, text_bytes_max: usize, allowed_bytes: usize) -> Run {
         let mut rng = Rng::with_seed(seed);
         let ends = [Side::Proxy, Side::Node].map(|side| {
-            let (allowance, (clients, wire, received)) =
-                (Allowance::new(allowed_bytes), Default::default());
-            let multiplexer = Multiplexer::new(side, allowance.clone());
-            End { side, allowance, multiplexer, owner: Task::new(), clients, wire, received }
+            let (stream_budget, (clients, wire, received)) =
+                (StreamBudget::new(allowed_bytes), Default::default());
+            let multiplexer = Multiplexer::new(side, stream_budget.clone());
+            End { side, stream_budget, multiplexer, owner: Task::new(), clients, wire, received }
         });
         let mut texts = Vec::from_iter((0..STREAMS).map(|_| vec![0; rng.usize(1..text_bytes_max)]));
         texts.iter_mut().for_each(|text| rng.fill(text));
@@ -99,8 +99,8 @@ impl Run {
                 (None, end) if end.side == Side::Proxy => end.add(end.multiplexer.open(false)),
                 (None, _) => (),
             }
-            if self.ends[side].allowance.leased_bytes() > self.allowed_bytes {
-                return Err("the leases exceed their allowance".to_owned());
+            if self.ends[side].stream_budget.reserved_bytes() > self.allowed_bytes {
+                return Err("the reservations exceed their stream_budget".to_owned());
             }
         }
         Ok(())
@@ -189,8 +189,11 @@ impl Run {
                 ));
             }
         }
-        let allowances = self.ends.map(|end| end.allowance);
-        assert!(allowances.iter().all(|it| it.leased_bytes() == 0), "a lease outlives its stream");
+        let allowances = self.ends.map(|end| end.stream_budget);
+        assert!(
+            allowances.iter().all(|it| it.reserved_bytes() == 0),
+            "a reservation outlives its stream"
+        );
         Ok(())
     }
 }
@@ -227,7 +230,8 @@ fn a_cut_at_any_byte_ends_every_stream_after_a_part_of_its_own_bytes() {
 
 #[test]
 fn no_write_passes_one_that_waits_for_a_full_connection() {
-    let [proxy, node] = [Side::Proxy, Side::Node].map(|it| Multiplexer::new(it, Allowance::new(0)));
+    let [proxy, node] =
+        [Side::Proxy, Side::Node].map(|it| Multiplexer::new(it, StreamBudget::new(0)));
     let mut context = Context::from_waker(Waker::noop());
     let mut writes = |stream: &mut Substream, bytes: usize| {
         Pin::new(stream).poll_write(&mut context, &vec![0; bytes]).is_ready()

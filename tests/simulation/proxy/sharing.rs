@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
-use arakoon_service::proxy::multiplex::{Allowance, Multiplexer, Side, Substream};
+use arakoon_service::proxy::multiplex::{Multiplexer, Side, StreamBudget, Substream};
 use arakoon_state::planted::Bug;
 use bytes::{Buf, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -61,7 +61,7 @@ struct Stream {
 impl End {
     fn new(side: Side) -> End {
         End {
-            multiplexer: Multiplexer::new(side, Allowance::new(1 << 20)),
+            multiplexer: Multiplexer::new(side, StreamBudget::new(1 << 20)),
             streams: BTreeMap::new(),
         }
     }

@@ -32,7 +32,7 @@ use self::output::Output;
 use self::packet::{Decoder, Header, Kind, Piece, violation};
 pub use self::window::WINDOW_BYTES_MIN;
 use self::window::Window;
-pub use crate::client_memory::Allowance;
+pub use crate::client_memory::StreamBudget;
 use crate::planted::{Bug, plants};
 
 const CLOSED: &str = "the connection was closed";
@@ -59,7 +59,7 @@ pub struct Substream {
 
 struct State {
     side: Side,
-    allowance: Arc<Allowance>,
+    stream_budget: Arc<StreamBudget>,
     /// The streams that have a [`Substream`].
     streams: BTreeMap<u64, Box<Entry>>,
     next_number: u64,
@@ -90,11 +90,12 @@ enum Turn {
 }
 
 impl Multiplexer {
-    /// Creates the end of a new connection, whose large buffers take their memory from `allowance`.
-    pub fn new(side: Side, allowance: Arc<Allowance>) -> Multiplexer {
+    /// Creates the end of a new connection, whose large buffers take their memory from `stream_budget`.
+    pub fn new(side: Side, stream_budget: Arc<StreamBudget>) -> Multiplexer {
         let (streams, decoder) = Default::default();
-        let output = Output::new(allowance.empty_lease());
-        let state = State { side, allowance, streams, next_number: 0, decoder, output, end: None };
+        let output = Output::new(stream_budget.empty_reservation());
+        let state =
+            State { side, stream_budget, streams, next_number: 0, decoder, output, end: None };
         Multiplexer(Arc::new(Mutex::new(state)))
     }
 
@@ -173,7 +174,7 @@ impl Multiplexer {
 impl State {
     fn add_stream(&mut self) -> u64 {
         let entry = Entry {
-            window: Window::new(self.allowance.empty_lease()),
+            window: Window::new(self.stream_budget.empty_reservation()),
             credit: WINDOW_BYTES_MIN,
             turn: Turn::None,
             has_sent_close: false,

@@ -7,11 +7,11 @@ use std::collections::VecDeque;
 use std::task::Waker;
 
 use super::packet::Header;
-use crate::client_memory::Lease;
+use crate::client_memory::Reservation;
 
-/// The size at which the buffer is full without a lease.
+/// The size at which the buffer is full without a reservation.
 const FULL_BYTES_MIN: usize = 16 << 10;
-/// The same with the largest lease.
+/// The same with the largest reservation.
 const FULL_BYTES_MAX: usize = 256 << 10;
 /// A turn can fill the buffer to twice that size, and the socket's owner has a second buffer.
 const COPIES: usize = 4;
@@ -20,7 +20,7 @@ const HEADER_BYTES_MAX: usize = 64 << 10;
 
 pub struct Output {
     packets: Vec<u8>,
-    lease: Lease,
+    reservation: Reservation,
     /// The streams that wait for a turn, and how many bytes each has.
     queue: VecDeque<(u64, usize)>,
     /// Whether a stream needs a turn. It stays set until the last in the queue could use theirs.
@@ -30,19 +30,19 @@ pub struct Output {
 }
 
 impl Output {
-    pub fn new(lease: Lease) -> Output {
+    pub fn new(reservation: Reservation) -> Output {
         let (packets, queue) = Default::default();
-        Output { packets, lease, queue, is_congested: false, owner: None }
+        Output { packets, reservation, queue, is_congested: false, owner: None }
     }
 
     fn full_bytes(&self) -> usize {
-        FULL_BYTES_MIN + self.lease.bytes() / COPIES
+        FULL_BYTES_MIN + self.reservation.bytes() / COPIES
     }
 
     /// Returns how many of its `bytes` a stream may add now, or `None` if it must wait for a turn.
     pub fn room_for(&mut self, bytes: usize, has_turn: bool) -> Option<usize> {
         if self.packets.len() + bytes > self.full_bytes() {
-            self.lease.resize(COPIES * (FULL_BYTES_MAX - FULL_BYTES_MIN));
+            self.reservation.resize(COPIES * (FULL_BYTES_MAX - FULL_BYTES_MIN));
         }
         let is_free = !self.is_congested && self.packets.len() < self.full_bytes();
         (has_turn || is_free).then(|| bytes.min(self.full_bytes()))
@@ -81,10 +81,10 @@ impl Output {
             give_turn(stream);
         }
         if sent.is_empty() && !self.is_congested {
-            self.lease.resize(0);
+            self.reservation.resize(0);
         }
-        // A stream may leave its turn unused, and the lease ends only in a call that finds nothing.
-        if self.is_congested || self.lease.bytes() > 0 {
+        // A stream may leave its turn unused, and the reservation ends only in a call that finds nothing.
+        if self.is_congested || self.reservation.bytes() > 0 {
             self.wake_owner();
         }
     }

@@ -1,7 +1,7 @@
 //! The flow control of one direction of a stream, at its receiver.
 //!
 //! The *window* is the sender's credit plus the unread bytes. It has [`WINDOW_BYTES_MIN`] for free, and
-//! a lease covers the rest. It grows for the bytes that the sender announces. While leases are not
+//! a reservation covers the rest. It grows for the bytes that the sender announces. While reservations are not
 //! scarce, it stays large, which spares the next large request or reply a round trip.
 
 use std::collections::VecDeque;
@@ -10,7 +10,7 @@ use std::io;
 use tokio::io::ReadBuf;
 
 use super::packet::{Header, violation};
-use crate::client_memory::Lease;
+use crate::client_memory::Reservation;
 
 /// The credit with which both sides of a stream begin. It is part of the protocol.
 pub const WINDOW_BYTES_MIN: usize = 32 << 10;
@@ -27,13 +27,13 @@ pub struct Window {
     waiting: usize,
     /// The size that holds the largest write of the sender twice.
     preferred_bytes: usize,
-    lease: Lease,
+    reservation: Reservation,
 }
 
 impl Window {
-    pub fn new(lease: Lease) -> Window {
+    pub fn new(reservation: Reservation) -> Window {
         let (credit, preferred_bytes) = (WINDOW_BYTES_MIN, WINDOW_BYTES_MIN);
-        Window { unread: VecDeque::new(), credit, waiting: 0, preferred_bytes, lease }
+        Window { unread: VecDeque::new(), credit, waiting: 0, preferred_bytes, reservation }
     }
 
     /// Checks and records the header of a packet with bytes.
@@ -86,14 +86,14 @@ impl Window {
         self.credit + self.unread.len()
     }
 
-    /// Adjusts the lease, and returns the size of the window.
+    /// Adjusts the reservation, and returns the size of the window.
     fn resize(&mut self) -> usize {
-        let is_large = self.preferred_bytes > WINDOW_BYTES_MIN && !self.lease.is_scarce();
+        let is_large = self.preferred_bytes > WINDOW_BYTES_MIN && !self.reservation.is_scarce();
         let wanted = (self.unread.len() + self.waiting).clamp(
             if is_large { self.preferred_bytes } else { WINDOW_BYTES_MIN },
             WINDOW_BYTES_MAX,
         );
-        let leased = self.lease.resize(wanted.max(self.used_bytes()) - WINDOW_BYTES_MIN);
-        self.used_bytes().max(WINDOW_BYTES_MIN + leased)
+        let reserved = self.reservation.resize(wanted.max(self.used_bytes()) - WINDOW_BYTES_MIN);
+        self.used_bytes().max(WINDOW_BYTES_MIN + reserved)
     }
 }

@@ -52,7 +52,7 @@ impl<H: ConnectionHandler> Port<H> {
         let mut place = registry.register_below(usize::MAX, address);
         let agreement = format!(":{}\r\n", admission.threads);
         let Ok(Ok(())) = timeout(idle_max, socket.send(agreement.as_bytes())).await else { return };
-        let multiplexer = Multiplexer::new(Side::Node, registry.budget().allowance().clone());
+        let multiplexer = Multiplexer::new(Side::Node, registry.budget().stream_budget().clone());
         let mut carrier = Carrier::new(socket, multiplexer);
         let error = loop {
             let idle = place.as_ref().map(|it| it.client().clone());
