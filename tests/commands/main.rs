@@ -20,6 +20,7 @@ mod lua;
 mod maxmemory;
 mod metering;
 mod modes;
+mod no_ops;
 mod once_and_feeds;
 mod page;
 mod pipelines;

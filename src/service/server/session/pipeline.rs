@@ -8,6 +8,7 @@ use resp::Reply;
 use super::context::{Context, Wait};
 use super::data::legacy::PredictedCounts;
 use super::data::questions::{Asking, Inquiry, is_about_subscribers};
+use super::data::write_streaks::WriteStreaks;
 use super::order::Arrivals;
 use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
@@ -92,6 +93,7 @@ pub struct Pipeline {
     /// Whether the batch may hold a call that the audit trail records.
     pub may_be_audited: bool,
     pub arrivals: Arrivals,
+    pub streaks: WriteStreaks,
     pub rewind: Rewind,
     pub round: CurrentRound,
     pub counts: PredictedCounts,

@@ -65,8 +65,25 @@ pub fn all_absent<'k>(
     view: &View,
     keys: impl IntoIterator<Item = &'k Bytes>,
 ) -> Result<bool, Failure> {
-    for key in keys {
-        if view.exists(key)? {
+    holds_for_all(keys, |key| Ok(!view.exists(key)?))
+}
+
+/// Returns `reply` for a command that would add nothing. It returns `None` above `maxmemory`, where only
+/// the log can decide whether the command is refused.
+pub(super) fn unless_out_of_memory(
+    view: &View,
+    reply: Option<Reply>,
+) -> Result<Option<Reply>, Failure> {
+    Ok(if reply.is_some() && view.is_out_of_memory()? { None } else { reply })
+}
+
+/// Returns whether `test` holds for all `items`.
+pub(super) fn holds_for_all<T>(
+    items: impl IntoIterator<Item = T>,
+    mut test: impl FnMut(T) -> Result<bool, Failure>,
+) -> Result<bool, Failure> {
+    for item in items {
+        if !test(item)? {
             return Ok(false);
         }
     }

@@ -6,7 +6,8 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::outcome::Outcome;
+use crate::command::context::ReadContext;
+use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{Time, TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
@@ -26,7 +27,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key seconds [NX | XX | GT | LT]",
         summary: "Gives a key a TTL in seconds.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More {
+            dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_expire(args)?)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "pexpire",
@@ -40,7 +44,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key milliseconds [NX | XX | GT | LT]",
         summary: "Gives a key a TTL in milliseconds.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More {
+            dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_pexpire(args)?)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "expireat",
@@ -54,7 +61,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key unix-time-seconds [NX | XX | GT | LT]",
         summary: "Makes a key expire at a Unix time in seconds.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More {
+            dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_expireat(args)?)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "pexpireat",
@@ -68,7 +78,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key unix-time-milliseconds [NX | XX | GT | LT]",
         summary: "Makes a key expire at a Unix time in milliseconds.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More {
+            dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_pexpireat(args)?)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "persist",
@@ -82,7 +95,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key",
         summary: "Removes a key's expiry time, so that it is kept indefinitely.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More { dry_run: Some(has_no_deadline), ..More::NONE },
     },
     Spec {
         name: "ttl",
@@ -267,6 +280,20 @@ fn change_deadline(
     }
     keyspace.notify_deadline(key, deadline_ms);
     Ok(Reply::Integer(1))
+}
+
+fn keeps_deadline(view: &View, call: ExpireCall) -> Result<Option<Reply>, Failure> {
+    let deadline_ms = call.time.deadline_ms(view.clock(), call.name)?;
+    // GT and LT are left to the log, whose timestamp decides them.
+    let conditions = Conditions { greater: false, less: false, ..call.conditions };
+    let header = view.find_header(call.key)?;
+    let changes = header.is_some_and(|it| conditions.allow(it.deadline_ms, deadline_ms));
+    Ok((!changes).then_some(Reply::Integer(0)))
+}
+
+fn has_no_deadline(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let header = view.find_header(&args[1])?;
+    Ok(header.is_none_or(|it| it.deadline_ms == 0).then_some(Reply::Integer(0)))
 }
 
 fn first_key(args: &[Bytes]) -> Result<&Bytes, Reply> {

@@ -1,10 +1,13 @@
 //! RENAME, RENAMENX, COPY, MOVE and SWAPDB.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::admission::Admitted;
 use crate::command::audit;
+use crate::command::context::ReadContext;
 use crate::command::legacy::v1_commands::check_copied_size;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, is, parse_db_below};
@@ -28,7 +31,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key newkey:key",
         summary: "Renames a key, overwriting any key that has the new name.",
         complexity: "O(N) for a value of N bytes",
-        more: More::NONE,
+        more: More { dry_run: Some(has_no_source), ..More::NONE },
     },
     Spec {
         name: "renamenx",
@@ -42,7 +45,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key newkey:key",
         summary: "Renames a key if no key has the new name.",
         complexity: "O(N) for a value of N bytes",
-        more: More::NONE,
+        more: More { dry_run: Some(renames_nothing), ..More::NONE },
     },
     Spec {
         name: "copy",
@@ -120,6 +123,8 @@ fn two_keys(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Reply> {
     Ok((&args[1], &args[2]))
 }
 
+const NO_SOURCE: Reply = Reply::Error(Cow::Borrowed("ERR no such key"));
+
 fn rename(keyspace: &mut Keyspace, (from, to): (&Bytes, &Bytes)) -> Outcome {
     move_value(keyspace, from, to, true)?;
     Ok(Reply::OK)
@@ -127,6 +132,15 @@ fn rename(keyspace: &mut Keyspace, (from, to): (&Bytes, &Bytes)) -> Outcome {
 
 fn renamenx(keyspace: &mut Keyspace, (from, to): (&Bytes, &Bytes)) -> Outcome {
     Ok(Reply::Integer(i64::from(move_value(keyspace, from, to, false)?)))
+}
+
+fn has_no_source(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    if view.exists(&args[1])? { Ok(None) } else { Err(NO_SOURCE.into()) }
+}
+
+fn renames_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    has_no_source(view, args)?;
+    Ok(view.exists(&args[2])?.then_some(Reply::Integer(0)))
 }
 
 /// Renames a key, and returns whether it did. An existing destination is overwritten only if
@@ -138,7 +152,7 @@ fn move_value(
     replace: bool,
 ) -> Result<bool, Failure> {
     let Some(stored) = keyspace.find(from)? else {
-        return Err(Reply::error("ERR no such key").into());
+        return Err(NO_SOURCE.into());
     };
     if from == to {
         return Ok(false);

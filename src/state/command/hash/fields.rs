@@ -4,9 +4,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::random::random_fields;
+use crate::command::collection::holds_for_all;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
-use crate::command::collection::{all_absent, check_elements, collection, elements};
+use crate::command::collection::unless_out_of_memory;
+use crate::command::collection::{check_elements, collection, elements};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
@@ -71,7 +73,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key field value",
         summary: "Sets a hash field if it does not exist.",
         complexity: "O(log N) for a hash of N fields",
-        more: More::NONE,
+        more: More { dry_run: Some(sets_nothing), ..More::NONE },
     },
     Spec {
         name: "hget",
@@ -297,6 +299,11 @@ fn hsetnx(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(1))
 }
 
+fn sets_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let Some(hash) = elements(view, &args[1], Type::Hash)? else { return Ok(None) };
+    unless_out_of_memory(view, hash.contains(&args[2])?.then_some(Reply::Integer(0)))
+}
+
 fn value_of(view: &View, args: &[Bytes]) -> Result<Option<Bytes>, Failure> {
     match elements(view, &args[1], Type::Hash)? {
         Some(hash) => Ok(hash.get(&args[2])?),
@@ -369,7 +376,10 @@ fn hdel(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 }
 
 fn deletes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    Ok(all_absent(view, [&args[1]])?.then_some(Reply::Integer(0)))
+    let Some(hash) = elements(view, &args[1], Type::Hash)? else {
+        return Ok(Some(Reply::Integer(0)));
+    };
+    Ok(holds_for_all(&args[2..], |field| Ok(!hash.contains(field)?))?.then_some(Reply::Integer(0)))
 }
 
 fn field_and_integer(args: &[Bytes]) -> Result<(&[Bytes], i64), Failure> {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::End;
+use crate::command::collection::unless_out_of_memory;
 use crate::command::collection::{all_absent, check_elements, collection, elements};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
@@ -54,7 +55,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key element ...",
         summary: "Inserts elements at the head of a list, but only if the list exists.",
         complexity: "O(N log M) for N given elements and a list of M",
-        more: More::NONE,
+        more: More { dry_run: Some(pushes_nothing), ..More::NONE },
     },
     Spec {
         name: "rpushx",
@@ -68,7 +69,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key element ...",
         summary: "Inserts elements at the tail of a list, but only if the list exists.",
         complexity: "O(N log M) for N given elements and a list of M",
-        more: More::NONE,
+        more: More { dry_run: Some(pushes_nothing), ..More::NONE },
     },
     Spec {
         name: "lpop",
@@ -142,6 +143,10 @@ fn push(keyspace: &mut Keyspace, call: Push) -> Outcome {
     let count = list.count();
     list.finish_as(call.end.push_event())?;
     Ok(Reply::Integer(count as i64))
+}
+
+fn pushes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    unless_out_of_memory(view, all_absent(view, [&args[1]])?.then_some(Reply::Integer(0)))
 }
 
 struct Pop<'a> {

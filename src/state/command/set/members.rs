@@ -4,8 +4,10 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::RANDOM_ORDER;
+use crate::command::collection::holds_for_all;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
+use crate::command::collection::unless_out_of_memory;
 use crate::command::collection::{
     all_absent, check_elements, collection, elements, sort_if_integers,
 };
@@ -30,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key member ...",
         summary: "Adds members to a set, and returns how many of them are new.",
         complexity: "O(N log M) for N given members in a set of M",
-        more: More::NONE,
+        more: More { dry_run: Some(adds_nothing), ..More::NONE },
     },
     Spec {
         name: "srem",
@@ -146,7 +148,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key member",
         summary: "Removes a member from one set and adds it to another.",
         complexity: "O(log N) for N members in both sets",
-        more: More { dry_run: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(moves_nothing), ..More::NONE },
     },
     Spec {
         name: "sscan",
@@ -191,8 +193,21 @@ fn srem(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(removed as i64))
 }
 
-fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+fn adds_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let Some(set) = elements(view, &args[1], Type::Set)? else { return Ok(None) };
+    let has_all = holds_for_all(&args[2..], |member| Ok(set.contains(member)?))?;
+    unless_out_of_memory(view, has_all.then_some(Reply::Integer(0)))
+}
+
+fn moves_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     Ok(all_absent(view, [&args[1]])?.then_some(Reply::Integer(0)))
+}
+
+fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let Some(set) = elements(view, &args[1], Type::Set)? else {
+        return Ok(Some(Reply::Integer(0)));
+    };
+    Ok(holds_for_all(&args[2..], |member| Ok(!set.contains(member)?))?.then_some(Reply::Integer(0)))
 }
 
 fn smembers(view: &View, args: &[Bytes]) -> Outcome {

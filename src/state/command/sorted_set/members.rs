@@ -4,9 +4,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{members_reply, score_argument};
+use crate::command::collection::holds_for_all;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
-use crate::command::collection::{all_absent, check_elements, collection, elements};
+use crate::command::collection::unless_out_of_memory;
+use crate::command::collection::{check_elements, collection, elements};
 use crate::command::context::ReadContext;
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
@@ -29,7 +31,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [NX | XX] [GT | LT] [CH] [INCR] (score:double member) ...",
         summary: "Sets the scores of sorted set members, and returns how many members are new.",
         complexity: "O(N log M) for N given members in a set of M",
-        more: More::NONE,
+        more: More { dry_run: Some(keeps_scores), ..More::NONE },
     },
     Spec {
         name: "zincrby",
@@ -281,11 +283,23 @@ fn zrem(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(removed))
 }
 
-pub(super) fn removes_nothing(
-    view: &ReadContext,
-    args: &[Bytes],
-) -> Result<Option<Reply>, Failure> {
-    Ok(all_absent(view, [&args[1]])?.then_some(Reply::Integer(0)))
+fn keeps_scores(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let call = Add::parse(args)?;
+    let set = elements(view, &args[1], Type::SortedSet)?;
+    let is_kept = |(given, member): &(f64, &Bytes)| {
+        let old = set.as_ref().map(|set| set.score(member)).transpose()?.flatten();
+        Ok(call.score(old, *given)?.is_none_or(|new| Some(new.to_bits()) == old.map(f64::to_bits)))
+    };
+    let keeps_all = !call.adds && holds_for_all(&call.pairs, is_kept)?;
+    unless_out_of_memory(view, keeps_all.then_some(Reply::Integer(0)))
+}
+
+fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let Some(set) = elements(view, &args[1], Type::SortedSet)? else {
+        return Ok(Some(Reply::Integer(0)));
+    };
+    let has_none = holds_for_all(&args[2..], |member| Ok(set.score(member)?.is_none()))?;
+    Ok(has_none.then_some(Reply::Integer(0)))
 }
 
 fn zcard(view: &View, args: &[Bytes]) -> Outcome {

@@ -8,11 +8,10 @@ use std::ops::Range;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::members::removes_nothing;
 use super::members_reply;
 use crate::command::collection::{collection, elements, ranks, source_view};
 use crate::command::double;
-use crate::command::outcome::Outcome;
+use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::{DROP, OVERWRITE, READ};
 use crate::command::spec::{
@@ -190,7 +189,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key start stop:integer",
         summary: "Removes the members in a range of ranks.",
         complexity: "O(M log N) for N members, of which M are removed",
-        more: More { dry_run: Some(removes_nothing), ..More::NONE },
+        more: More {
+            dry_run: Some(|view, args| is_empty_range(view, by_rank(args)?)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "zremrangebyscore",
@@ -204,7 +206,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key min:double max:double",
         summary: "Removes the members in a range of scores.",
         complexity: "O(M log N) for N members, of which M are removed",
-        more: More { dry_run: Some(removes_nothing), ..More::NONE },
+        more: More {
+            dry_run: Some(|view, args| is_empty_range(view, by_score(args)?)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "zremrangebylex",
@@ -218,7 +223,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key min:string max:string",
         summary: "Removes the members in a lexicographic range; all scores should be equal.",
         complexity: "O(M log N) for N members, of which M are removed",
-        more: More { dry_run: Some(removes_nothing), ..More::NONE },
+        more: More {
+            dry_run: Some(|view, args| is_empty_range(view, by_lex(args)?)),
+            ..More::NONE
+        },
     },
 ];
 
@@ -511,6 +519,12 @@ fn by_score(args: &[Bytes]) -> Result<(&Bytes, Bounds<'_>), Reply> {
 
 fn by_lex(args: &[Bytes]) -> Result<(&Bytes, Bounds<'_>), Reply> {
     Ok((&args[1], Bounds::parse(By::Lex, &args[2], &args[3])?))
+}
+
+fn is_empty_range(view: &View, (key, bounds): (&Bytes, Bounds)) -> Result<Option<Reply>, Failure> {
+    let set = elements(view, key, Type::SortedSet)?;
+    let range = set.map(|set| bounds.to_ranks(&set, false)).transpose()?;
+    Ok(range.is_none_or(|range| range.is_empty()).then_some(Reply::Integer(0)))
 }
 
 fn remove_range(keyspace: &mut Keyspace, (key, bounds): (&Bytes, Bounds)) -> Outcome {

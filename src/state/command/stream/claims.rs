@@ -4,17 +4,20 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::delivery::Delivery;
+use super::reading::BLOCKED_SEEN_EVERY_MS;
 use super::{
-    add_to_counter, entry_reply, first_id, id_argument, id_reply, now_ms, stream_and_group,
+    add_to_counter, entry_reply, first_id, id_argument, id_reply, now_ms, now_ms_of,
+    stream_and_group,
 };
-use crate::command::collection::check_elements;
+use crate::command::collection::{check_elements, elements};
+use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::UPDATE;
 use crate::command::spec::{Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
 use crate::keyspace::{
     Candidate, Collection, Consumer, Entry, Keyspace, Metering, Pending, ReadStream, StreamGroup,
-    StreamId, V2, entry_reply_bytes,
+    StreamId, Type, V2, entry_reply_bytes,
 };
 
 /// The specs of the commands in this module.
@@ -45,7 +48,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key group consumer min-idle-time start:string [COUNT count] [JUSTID]",
         summary: "Transfers pending entries that have been idle long enough to another consumer.",
         complexity: "O(N log M) for N examined entries among M pending ones",
-        more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
+        more: More {
+            dry_run: Some(claims_nothing),
+            tips: &[Tip::NondeterministicOutput],
+            ..More::NONE
+        },
     },
     Spec {
         name: "ak.xconsumer",
@@ -286,6 +293,32 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
     mark_seen(&mut stream, group, consumer, (now_ms, !claimed.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(vec![id_reply(cursor), Reply::Array(claimed), Reply::Array(deleted)]))
+}
+
+/// Returns the reply if no entry that XAUTOCLAIM examines is idle or deleted, and its consumer was seen
+/// recently.
+fn claims_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let (call, now_ms) = (AutoClaim::parse(args)?, now_ms_of(view));
+    let Some(stream) = elements(view, call.key, Type::Stream)? else { return Ok(None) };
+    let Some(group) = stream.group(&args[2])? else { return Ok(None) };
+    let is_recent = |it: Consumer| now_ms.saturating_sub(it.seen_ms) < BLOCKED_SEEN_EVERY_MS;
+    if !stream.consumer(group, &args[3])?.is_some_and(is_recent) {
+        return Ok(None);
+    }
+    let mut attempts = call.count.saturating_mul(ATTEMPTS_PER_ENTRY);
+    let (mut cursor, mut is_unchanged) = (StreamId::MIN, true);
+    stream.search_pending(group, None, call.first, &mut |pending| {
+        if attempts == 0 {
+            cursor = pending.id;
+            return Ok(false);
+        }
+        attempts -= 1;
+        is_unchanged = pending.idle_ms(now_ms, view.rules()) < call.idle_ms_min
+            && stream.entry(pending.id)?.is_some();
+        Ok(is_unchanged)
+    })?;
+    let none = || Reply::Array(Vec::new());
+    Ok(is_unchanged.then(|| Reply::Array(vec![id_reply(cursor), none(), none()])))
 }
 
 /// The arguments of AK.XCONSUMER. Unlike XCLAIM, it can make a deleted entry pending, and it takes

@@ -7,7 +7,9 @@ use super::{
     first_id, id_argument, id_or_edge, id_reply, last_id, no_group, now_ms, now_ms_of, stream,
     wrong_options,
 };
+use crate::command::collection::holds_for_all;
 use crate::command::collection::{check_elements, collection, elements};
+use crate::command::context::ReadContext;
 use crate::command::legacy::v1_commands::delete_pending_singly;
 use crate::command::legacy::v1_texts;
 use crate::command::outcome::{Failure, Outcome, help_reply};
@@ -48,7 +50,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key group id ...",
         summary: "Acknowledges entries for a group, and returns how many were pending.",
         complexity: "O(N log M) for N ids and M pending entries",
-        more: More::NONE,
+        more: More { dry_run: Some(acknowledges_nothing), ..More::NONE },
     },
     Spec {
         name: "xpending",
@@ -336,6 +338,14 @@ fn acknowledge(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     }
     stream.finish()?;
     Ok(Reply::Integer(acknowledged))
+}
+
+fn acknowledges_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let nothing = Some(Reply::Integer(0));
+    let Some(stream) = elements(view, &args[1], Type::Stream)? else { return Ok(nothing) };
+    let Some(group) = stream.group(&args[2])? else { return Ok(nothing) };
+    let is_done = |id: &Bytes| Ok(stream.pending(group, id_argument(id, 0)?)?.is_none());
+    Ok(if holds_for_all(&args[3..], is_done)? { nothing } else { None })
 }
 
 fn pending(view: &View, args: &[Bytes]) -> Outcome {

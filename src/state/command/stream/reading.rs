@@ -71,8 +71,8 @@ const fn stream_keys(start: usize) -> KeySpec {
 const SEEN_EVERY_MS: u64 = 50;
 /// The minimum interval at which a blocking XREADGROUP updates its consumer's last-seen time while
 /// it finds no entries. The interval is longer than `SEEN_EVERY_MS`, because idle consumers repeat
-/// that call indefinitely.
-const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
+/// that call indefinitely. The same holds for XAUTOCLAIM.
+pub(super) const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
 /// When a consumer rereads its pending entries, they are fetched in batches of this size instead of
 /// all at once, because the reply may reach its size limit after only a few entries.

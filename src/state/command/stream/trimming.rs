@@ -6,12 +6,14 @@ use resp::Reply;
 use super::idempotence::Message;
 use super::references::References;
 use super::{id_argument, stream};
+use crate::command::collection::elements;
+use crate::command::context::ReadContext;
 use crate::command::legacy::v1_commands::in_nodes_v1;
-use crate::command::outcome::Outcome;
+use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::DROP;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, write_kind};
-use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId};
+use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, Type};
 use crate::store::StoreError;
 
 /// The specs of the commands in this module.
@@ -27,7 +29,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
     syntax: "key (MAXLEN | MINID) [= | ~] threshold [LIMIT count] [KEEPREF | DELREF | ACKED]",
     summary: "Deletes the oldest entries of a stream, and returns their number.",
     complexity: "O(log N + M) for N entries, of which M are removed; DELREF and ACKED add O(log N) for each pending one",
-    more: More { tips: &[Tip::NondeterministicOutput], ..More::NONE },
+    more: More { dry_run: Some(trims_nothing), tips: &[Tip::NondeterministicOutput], ..More::NONE },
 }];
 
 /// The default number of entries in one node of Redis' radix tree. Trimming with `~` deletes only
@@ -203,6 +205,18 @@ impl<'a> Trim<'a> {
         let trimming = Options::parse(args, false)?.trimming.ok_or_else(missing)?;
         Ok(Trim { key: &args[1], trimming })
     }
+}
+
+fn trims_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let call = Trim::parse(args)?;
+    let Some(stream) = elements(view, call.key, Type::Stream)? else {
+        return Ok(Some(Reply::Integer(0)));
+    };
+    let is_within = match call.trimming.threshold {
+        Threshold::Length(length) => stream.entries() <= length,
+        Threshold::Id(id) => stream.entries_before(id)? == 0,
+    };
+    Ok(is_within.then_some(Reply::Integer(0)))
 }
 
 fn trim(keyspace: &mut Keyspace, call: Trim) -> Outcome {

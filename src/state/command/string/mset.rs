@@ -3,6 +3,9 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::collection::all_absent;
+use crate::command::collection::unless_out_of_memory;
+use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{DeadlineOptions, SYNTAX, Time, check_pair, integer, is, wrong_arity};
 use crate::command::spec::access::{INSERT, OVERWRITE};
@@ -37,7 +40,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "(key value) ...",
         summary: "Sets several string keys atomically, but only if none of them exists.",
         complexity: "O(N) for N keys",
-        more: More::NONE,
+        more: More { dry_run: Some(sets_nothing), ..More::NONE },
     },
     Spec {
         name: "msetex",
@@ -93,6 +96,11 @@ fn msetnx(keyspace: &mut Keyspace, pairs: &[Bytes]) -> Outcome {
     }
     mset(keyspace, pairs)?;
     Ok(Reply::Integer(1))
+}
+
+fn sets_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let has_any = !all_absent(view, args[1..].iter().step_by(2))?;
+    unless_out_of_memory(view, has_any.then_some(Reply::Integer(0)))
 }
 
 struct MsetexCall<'a> {

@@ -4,7 +4,9 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::compare::{CompareKind, Comparison};
-use super::values::string_of;
+use super::values::{into_string, string_of};
+use crate::command::collection::unless_out_of_memory;
+use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{DeadlineOptions, SYNTAX, Time, TimeFormat, check_pair, is};
 use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE};
@@ -28,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
         summary: "Sets a key to a string, with an optional condition and expiry time.",
         complexity: "O(1)",
-        more: More { level: level_of_set, ..More::NONE },
+        more: More { dry_run: Some(sets_nothing), level: level_of_set, ..More::NONE },
     },
     Spec {
         name: "setnx",
@@ -43,6 +45,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Sets a key to a string if the key does not exist.",
         complexity: "O(1)",
         more: More {
+            dry_run: Some(setnx_sets_nothing),
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `NX`" }),
             ..More::NONE
         },
@@ -298,6 +301,31 @@ fn set(keyspace: &mut Keyspace, call: SetCall) -> Outcome {
         (false, true) => Reply::OK,
         (false, false) => Reply::Null,
     })
+}
+
+fn sets_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let call = SetCall::parse_set(args)?;
+    let Some(condition) = call.condition else { return Ok(None) };
+    call.time.map(|time| time.deadline_ms(view.clock(), call.name)).transpose()?;
+    let value = || view.find(call.key)?.map(|old| into_string(view, old)).transpose();
+    let fails = match (condition, view.find_header(call.key)?) {
+        (Condition::Absent, old) => old.is_some(),
+        (Condition::Present, old) => old.is_none(),
+        (Condition::If(comparison), None) => !comparison.holds_for_none(),
+        // A long string is left to the log, which need not read one of another length.
+        (Condition::If(_), Some(old)) if old.is_paged => false,
+        (Condition::If(Comparison { kind, operand }), Some(_)) => match kind {
+            CompareKind::Equal => value()?.as_ref() != Some(operand),
+            CompareKind::NotEqual => value()?.as_ref() == Some(operand),
+            CompareKind::DigestEqual | CompareKind::DigestNotEqual => false,
+        },
+    };
+    let old = if fails && call.get { value()? } else { None };
+    unless_out_of_memory(view, fails.then(|| old.map_or(Reply::Null, Reply::Bulk)))
+}
+
+fn setnx_sets_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    unless_out_of_memory(view, view.exists(&args[1])?.then_some(Reply::Integer(0)))
 }
 
 fn setnx(keyspace: &mut Keyspace, call: SetCall) -> Outcome {

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
     SYNTAX, Time, TimeFormat, WRONG_TYPE, check_pair, integer, integer_argument, is, next_time,
@@ -58,7 +59,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
         summary: "Returns the string stored at a key, and optionally changes its expiry time.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More { dry_run: Some(only_reads), ..More::NONE },
     },
     Spec {
         name: "mget",
@@ -272,6 +273,18 @@ fn getex(keyspace: &mut Keyspace, call: GetexCall) -> Outcome {
         keyspace.notify_deadline(call.key, deadline_ms);
     }
     Ok(Reply::Bulk(value))
+}
+
+fn only_reads(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let call = GetexCall::parse(args)?;
+    let Some(header) = view.find_header(call.key)? else { return Ok(Some(Reply::Null)) };
+    let keeps_deadline = match call.deadline {
+        Deadline::Keep => true,
+        Deadline::Remove => header.deadline_ms == 0,
+        Deadline::Set(_) => false,
+    };
+    let stored = if keeps_deadline { view.find(call.key)? } else { None };
+    stored.map(|stored| into_string(view, stored).map(Reply::Bulk)).transpose()
 }
 
 fn key_and_value(args: &[Bytes]) -> Result<(&Bytes, &Bytes), Failure> {

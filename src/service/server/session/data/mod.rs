@@ -18,6 +18,7 @@ pub mod scripts;
 pub mod tentative;
 pub mod tracking;
 pub mod write;
+pub mod write_streaks;
 
 pub use self::reader::Reader;
 pub use self::tracking::ClientTracking;

@@ -2,6 +2,7 @@
 //! log.
 
 use super::reader::{BRIEF, PANICKED};
+use super::write_streaks::may_skip_log;
 use super::{DataContext, dry_run, scripts, sort_rows};
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::arakoon::once;
@@ -86,12 +87,14 @@ fn run_marked(
     }
     // Try a dry run, which executes the command without the log to see whether it writes. Scripts
     // are excluded, because `try_script` has already tried those that might be read-only.
-    if data.pipeline.is_empty()
-        && !spec.runs_lua()
-        && once.is_none()
-        && let Some(handled) = dry_run::handle(data, call)
-    {
-        return handled;
+    if data.pipeline.is_empty() && !spec.runs_lua() && once.is_none() && may_skip_log(call) {
+        let is_tried = data.pipeline.streaks.should_try(call);
+        let response = is_tried.then(|| dry_run::handle(data, call)).flatten().transpose()?;
+        let is_no_op = response.is_some() || data.pipeline.arrivals.is_no_op();
+        data.pipeline.streaks.record(call, is_no_op);
+        if let Some(response) = response {
+            return Ok(response);
+        }
     }
     // The command will scan, which needs sorted memtables. Sort them now, because sorting them
     // while the log entry is applied would delay all other writes.

@@ -21,6 +21,7 @@ use crate::server::session::commands::cluster;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
 use crate::server::session::data::questions::Asking;
 use crate::server::session::data::write::{once_mark, unless_deleting};
+use crate::server::session::data::write_streaks::may_skip_log;
 use crate::server::session::data::{DataContext, scripts, sort_rows, tentative};
 use crate::server::session::pipeline::TransactionItem;
 use crate::server::session::sampling::Sampler;
@@ -110,6 +111,15 @@ fn is_like_write(cx: Context, transaction: &Transaction) -> bool {
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
 fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
+    may_stay_on_view(cx, transaction, |_| false)
+}
+
+/// Like [`may_only_read`], but also allows the other writes for which `is_tried` holds.
+fn may_stay_on_view(
+    cx: Context,
+    transaction: &Transaction,
+    is_tried: impl Fn(Admitted) -> bool,
+) -> bool {
     let counts_in_log = |call| {
         cx.counts_by_table() && cx.check_writable().is_ok()
             || cx.shared.pubsub.counts(&scopes_of(call)) && !cx.lacks_disk_space()
@@ -120,7 +130,10 @@ fn may_only_read(cx: Context, transaction: &Transaction) -> bool {
         return false;
     }
     let mut writes = transaction.calls().filter(|call| call.spec().is_write());
-    writes.all(|call| call.spec().runs_lua() && scripts::should_try_on_view(cx, call))
+    writes.all(|call| match call.spec().runs_lua() {
+        true => scripts::should_try_on_view(cx, call),
+        false => is_tried(call),
+    })
 }
 
 /// Returns whether only the log can make a transaction's changes of subscriptions atomic with the rest.
@@ -169,15 +182,33 @@ fn run_queued(
 ) -> Handled {
     let cx = data.cx;
     let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
-    let tries_view = may_only_read(cx, transaction) && !must_log_changes(cx, transaction, watched);
+    let is_alone = data.pipeline.is_empty();
+    let is_optional = |call: Admitted| {
+        is_alone
+            && may_skip_log(call)
+            && call.spec().more.waits.is_none()
+            && cx.check_writable().is_ok()
+    };
+    let may_be_no_op = may_stay_on_view(cx, transaction, is_optional)
+        && !must_log_changes(cx, transaction, watched);
+    let tries_view =
+        may_be_no_op && (data.pipeline.streaks.should_try(exec) || may_only_read(cx, transaction));
     if transaction.calls().any(cluster::scans_all_keys) {
         cx.require_long_step()?;
     }
     if tries_view || !only_writes {
         data.pipeline.require_empty()?;
     }
-    if tries_view && let Some(handled) = on_view::run(data, transaction, watched, sampler) {
-        return handled;
+    let response = tries_view
+        .then(|| on_view::run(data, transaction, watched, sampler))
+        .flatten()
+        .transpose()?;
+    if may_be_no_op && transaction.any(Spec::is_write) {
+        let is_no_op = response.is_some() || data.pipeline.arrivals.is_no_op();
+        data.pipeline.streaks.record(exec, is_no_op);
+    }
+    if let Some(response) = response {
+        return Ok(response);
     }
     if transaction.any(|spec| spec.does(Behaviour::Scans)) {
         sort_rows(cx)?;

@@ -1,5 +1,5 @@
 //! Runs EXEC on a read-only view of the store, without a log entry. This works if each command of
-//! the transaction is either a read or a script that turns out to write nothing.
+//! the transaction is either a read, or a write or script that turns out to change nothing.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -55,7 +55,7 @@ enum Viewed<'a> {
     Parts(Vec<Part>),
     /// The transaction is aborted, and this is EXEC's reply.
     Aborted(Reply),
-    /// Holds a script that cannot finish on a read-only view of the store, usually because it
+    /// Holds a write or script that cannot finish on a read-only view of the store, usually because it
     /// writes. The transaction must then go through the log.
     Writes(Admitted<'a>),
 }
@@ -146,8 +146,10 @@ pub(super) fn run(
             Some(Ok(merge(data, transaction, parts)))
         }
         Ok(Viewed::Aborted(reply)) => Some(Ok(reply.into())),
-        Ok(Viewed::Writes(script)) => {
-            scripts::remember_writer(cx, script);
+        Ok(Viewed::Writes(call)) => {
+            if call.spec().runs_lua() {
+                scripts::remember_writer(cx, call);
+            }
             None
         }
         Err(no_result) => Some(no_result.handle(cx, transaction.first_key())),
@@ -258,9 +260,13 @@ impl<'a> Job<'a> {
             // if the transaction went through the log. Other commands get descending seeds, so that
             // the two do not collide.
             let is_write = call.spec().is_write();
-            let seed =
-                views.seed.wrapping_add(if is_write { scripts_before } else { !(position as u64) });
-            scripts_before += u64::from(is_write);
+            let is_script = is_write && call.spec().runs_lua();
+            let seed = views.seed.wrapping_add(if is_script {
+                scripts_before
+            } else {
+                !(position as u64)
+            });
+            scripts_before += u64::from(is_script);
             let args = scan.as_ref().map_or(Ok(call.args()), |scan| scan.as_deref());
             let steps_before = views.left.steps;
             let action = match subscribers::is_query(call) {
@@ -285,6 +291,8 @@ impl<'a> Job<'a> {
                     let _running = scripts::register_running(self.cx, call, scripts, budget);
                     let outcome = match action {
                         Action::Read(read) => Some(context.run_sharing_quota(read, args)),
+                        // A dry run relies on valid arguments.
+                        Action::Write { check, .. } if !is_script && check(args).is_err() => None,
                         _ => dry_run::on_view(call, context),
                     };
                     let has_hit_limit = matches!(&outcome, Some(Err(it)) if it.rolls_back());

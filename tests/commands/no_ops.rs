@@ -1,0 +1,92 @@
+//! A write that changes nothing stays out of the log, and has the reply that the log would give it.
+
+use resp::Reply;
+
+use crate::support::client::{Client, is_error, request};
+
+const DATA: &str = "SET s v;SET t v EX 1000;HSET h f v;SADD set m;ZADD z 1 m;RPUSH l a;XADD x 1-1 f v;\
+    XADD x 2-1 f v;XGROUP CREATE x g 0;XREADGROUP GROUP g c COUNT 1 STREAMS x >";
+
+const NO_OPS: &str = "SET s w NX;SET s w NX PX 1000;SET s w NX GET;SET h w NX;SET h w NX GET;SET no w XX;\
+    SET no w XX GET;SET s w IFEQ other;SET s w IFNE v GET;SET no w IFEQ v;SET h w IFEQ v;SETNX s w;\
+    SET s w NX EX 9223372036854775;MSETNX no w s w;GETEX s;GETEX s PERSIST;GETEX no EX 5;GETEX h;\
+    EXPIRE no 5;EXPIRE t 5 NX;PEXPIRE s 5 XX;EXPIREAT no 5;PEXPIREAT no 5;PERSIST s;PERSIST no;\
+    RENAME no other;RENAMENX no s;RENAMENX s t;RENAMENX s s;HSETNX h f w;HSETNX s f w;HDEL h no;HDEL no f;\
+    HDEL s f;SADD set m m;SADD s m;SREM set no;SMOVE no s m;ZADD z 1 m;ZADD z NX 2 m;ZADD z XX CH 2 no;\
+    ZADD z GT 0 m;ZADD no XX 1 m;ZREM z no;ZREMRANGEBYSCORE z 5 6;ZREMRANGEBYRANK z 1 5;\
+    ZREMRANGEBYLEX z [x +;ZPOPMIN no;LPUSHX no a;RPUSHX no a;LPOP no;LPOP no 2;RPOPLPUSH no l;LTRIM l 0 5;\
+    XACK x g 5-5;XACK x no 1-1;XACK x g invalid;XTRIM x MAXLEN 2;XTRIM x MINID ~ 1;XTRIM no MAXLEN 0;\
+    XAUTOCLAIM x g c 1000 0;XAUTOCLAIM x g c 0 2-0";
+
+const WRITES: &str = "SET no w NX;SET s w XX;SET s w IFEQ v;SET s w IFNE w;SET no w IFNE v;SETNX no w;\
+    MSETNX no s other t;GETEX s EX 5;GETEX t PERSIST;EXPIRE s 5;EXPIRE s 5 NX;EXPIRE t 5 XX;EXPIRE t 5 LT;\
+    PERSIST t;RENAME s t;RENAMENX s no;HSETNX h no w;HSETNX no f w;HDEL h no f;SADD set m no;SADD no m;\
+    SREM set no m;SMOVE set no m;ZADD z 1 m 2 no;ZADD z GT 2 m;ZADD z INCR 1 m;ZADD no 1 m;ZREM z no m;\
+    ZREMRANGEBYSCORE z 1 1;ZREMRANGEBYRANK z 0 0;ZREMRANGEBYLEX z - +;LPUSHX l a;XACK x g 5-5 1-1;\
+    XTRIM x MAXLEN 1;XTRIM x MINID 2;XAUTOCLAIM x g c 0 0;XAUTOCLAIM x g new 1000 0";
+
+fn client() -> Client {
+    let mut client = Client::new();
+    client.send(DATA.split(';').map(request).collect());
+    client
+}
+
+/// Returns whether the pipeline has entered the log, and its last reply.
+fn send(client: &mut Client, lines: &str) -> (bool, Reply) {
+    let (submissions, mut replies) = client.send(lines.split(';').map(request).collect());
+    (!submissions.is_empty(), replies.pop().expect("a reply"))
+}
+
+/// Returns a command alone, in a transaction, and in a script whose text is its own.
+fn forms(line: &str) -> [String; 3] {
+    let comment = line.replace(' ', "_");
+    let script = format!("EVAL return(redis.pcall(unpack(ARGV)))--_{comment} 0 {line}");
+    [line.to_owned(), format!("MULTI;EXISTS s;{line};EXEC"), script]
+}
+
+#[test]
+fn a_write_enters_the_log_exactly_if_it_changes_something() {
+    for (lines, changes) in [(NO_OPS, false), (WRITES, true)] {
+        for form in lines.split(';').flat_map(forms) {
+            // A write behind another one of its pipeline always enters the log.
+            let (_, expected) =
+                send(&mut client(), &format!("SET first 1;{form};SET last 1;{form}"));
+            let mut client = client();
+            let (is_logged, _) = send(&mut client, &form);
+            assert_eq!((is_logged, send(&mut client, &form).1), (changes, expected), "{form}");
+        }
+    }
+}
+
+#[test]
+fn a_reply_from_a_view_equals_that_from_the_log() {
+    for line in NO_OPS.split(';').chain(WRITES.split(';')) {
+        let (_, expected) = send(&mut client(), &format!("SET first 1;{line}"));
+        assert_eq!(send(&mut client(), line).1, expected, "{line}");
+    }
+}
+
+#[test]
+fn the_deletion_of_a_missing_key_is_logged_for_an_undo_unless_a_script_makes_it() {
+    for line in ["DEL no", "UNLINK no other"] {
+        assert_eq!(forms(line).map(|form| send(&mut client(), &form).0), [true, true, false]);
+    }
+}
+
+#[test]
+fn an_invalid_command_of_a_transaction_gets_its_error() {
+    let (_, reply) = send(&mut client(), "MULTI;LPOP no -1;EXEC");
+    assert!(matches!(&reply, Reply::Array(all) if is_error(&all[0], "out of range")), "{reply:?}");
+}
+
+#[test]
+fn a_connection_that_has_kept_writing_soon_stays_out_of_the_log_again() {
+    for form in ["SET KEY w NX", "MULTI;SET KEY w NX;EXEC"] {
+        let mut client = client();
+        for number in 0..99 {
+            send(&mut client, &form.replace("KEY", &number.to_string()));
+        }
+        let logged = [(); 20].map(|()| send(&mut client, &form.replace("KEY", "s")).0);
+        assert_eq!(logged, std::array::from_fn(|call| call < 5), "{form}");
+    }
+}
