@@ -9,11 +9,12 @@
 //! - `release-0.7.0-bundles` has the bundles of a new cluster, and of one that grows from a single node.
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use arakoon_replication::config::Config;
 use arakoon_tools::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PASSWORD};
 use tempfile::TempDir;
-use test_support::Cluster;
+use test_support::{Cluster, WAIT_TIMEOUT};
 
 use crate::common::{ask, extract, files, lose, open, start, unpack_backup, unpack_node};
 use crate::reopening::{Expected, assert_reply, check_replay, remove_store};
@@ -89,6 +90,46 @@ fn a_node_of_the_engine_fjall_has_all_its_data() {
     let mut cluster = open(fixture, "fjall");
     check_replay(&cluster, fixture);
     Contents::check_and_continue(&mut cluster);
+}
+
+/// Waits until the files in `directory` have changed `count` times, or have stopped changing.
+fn await_changes(directory: &Path, count: usize) {
+    let list = || -> Vec<_> {
+        let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        files.map(|file| (file.file_name(), file.metadata().map_or(0, |it| it.len()))).collect()
+    };
+    for change in 0..count {
+        let longest = if change == 0 { WAIT_TIMEOUT } else { Duration::from_millis(500) };
+        let (before, deadline) = (list(), Instant::now() + longest);
+        while list() == before {
+            if Instant::now() >= deadline {
+                return;
+            }
+            std::thread::yield_now();
+        }
+    }
+}
+
+#[test]
+fn a_node_of_the_engine_fjall_survives_kills_during_its_rebuild() {
+    let fixture = "release-0.7.0-fjall";
+    let mut cluster = open(fixture, "fjall");
+    let rebuilds = |cluster: &Cluster| cluster.log(0).matches("rebuilding the store").count();
+    let mut interrupted = 0;
+    for changes in [1, 2, 3, 5, 8] {
+        lose(&mut cluster);
+        std::fs::create_dir(cluster.dir(0)).expect("create a directory");
+        extract(fixture, cluster.dir(0));
+        cluster.start_node(0);
+        await_changes(&cluster.dir(0).join("store"), changes);
+        cluster.kill(0);
+        let before = rebuilds(&cluster);
+        cluster.start_node(0);
+        cluster.wait_until_healthy();
+        Contents::released().check(&cluster);
+        interrupted += rebuilds(&cluster) - before;
+    }
+    assert!(interrupted > 0, "no kill has interrupted a rebuild");
 }
 
 #[test]

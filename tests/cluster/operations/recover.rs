@@ -86,6 +86,22 @@ fn a_deposed_master_with_the_longer_log_is_refused() {
     assert_has(&cluster, "paid");
 }
 
+#[test]
+fn a_survivor_with_the_engine_sled_rows_is_recovered() {
+    let dir = tempfile::TempDir::new().expect("create a directory");
+    let mut cluster = Cluster::start_custom(dir, 3, "", |_| "sled-rows", "test");
+    set(&cluster, "saved");
+    assert_eq!(cluster.redis_cli(cluster.master(), &["save"]), "OK");
+    set(&cluster, "logged");
+    let survivor = cluster.master();
+    cluster.kill_all();
+    (0..3).filter(|it| *it != survivor).for_each(|lost| wipe(&cluster, lost));
+    let (done, output) = recover(&cluster, survivor, &["--yes"]);
+    assert!(done, "{output}");
+    cluster.start_all();
+    ["saved", "logged"].into_iter().for_each(|key| assert_has(&cluster, key));
+}
+
 /// Returns a stopped cluster in which n1 still has its old data, n2 is empty and n3 is recovered.
 fn recovered_n3() -> Cluster {
     let mut cluster = Cluster::start();
