@@ -3,9 +3,12 @@
 mod data;
 mod directives;
 mod growth;
+mod histories;
+mod loading;
 mod logins;
 mod page;
 mod restores;
+mod restrictions;
 
 use std::fs::{self, File};
 use std::path::PathBuf;

@@ -2,7 +2,7 @@
 
 use super::*;
 
-const DIR: &str = "--dir data";
+pub const DIR: &str = "--dir data";
 const WAYS_TO_PUT_BACK: [&str; 5] = [
     "cp backup.rdb data/dump.rdb",
     "cp -p backup.rdb data/dump.rdb",
@@ -10,7 +10,7 @@ const WAYS_TO_PUT_BACK: [&str; 5] = [
     "rm -f data/dump.rdb && cp -a backup.rdb data/dump.rdb && chmod -R u+w data",
     "tar -xf backup.tar -C data",
 ];
-const BACK_UP: &str = "cp -p data/dump.rdb backup.rdb && tar -cf backup.tar -C data dump.rdb";
+pub const BACK_UP: &str = "cp -p data/dump.rdb backup.rdb && tar -cf backup.tar -C data dump.rdb";
 const HARMLESS: [&str; 5] = [
     "true",
     "chmod -R u+w data",
@@ -20,18 +20,18 @@ const HARMLESS: [&str; 5] = [
 ];
 
 impl Site {
-    fn sh(&self, script: &str) {
+    pub fn sh(&self, script: &str) {
         let status = Command::new("sh").args(["-ec", script]).current_dir(&self.dir).status();
         assert!(status.unwrap().success(), "{script}");
     }
 
-    fn shut_down(&self, mut node: Running, option: &str) {
+    pub fn shut_down(&self, mut node: Running, option: &str) {
         self.ask(&format!("SHUTDOWN {option}"));
         assert!(node.succeeds());
     }
 
     /// Runs the command with this number among those that a refusal names.
-    fn follow_advice(&self, number: usize) {
+    pub fn follow_advice(&self, number: usize) {
         let output = self.read("output");
         self.sh(output.lines().last().unwrap().split('`').nth(1 + 2 * number).expect(&output));
     }
@@ -50,7 +50,7 @@ impl Site {
         self.start(flags)
     }
 
-    fn redis(&self, flags: &str) -> Running {
+    pub fn redis(&self, flags: &str) -> Running {
         let line = format!("--bind 127.0.0.1 --port {} {flags}", self.port);
         let redis = self.spawn(Command::new("redis-server").args(line.split_whitespace()));
         self.await_line(redis, "Ready to accept")
@@ -64,7 +64,7 @@ impl Site {
 }
 
 /// Returns a node whose backup has the value `saved`, and which has the value `later`.
-fn with_backup() -> (Site, Running) {
+pub fn with_backup() -> (Site, Running) {
     let site = Site::new();
     site.sh("mkdir data");
     let node = site.start(DIR);

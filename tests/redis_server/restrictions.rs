@@ -1,0 +1,132 @@
+//! The directives that take something away from all clients.
+
+use super::*;
+
+/// The commands of Redis to disable, and calls of ours that they take away or leave.
+const COUNTERPARTS: [(&str, &[&str], &[&str]); 4] = [
+    (
+        "FLUSHALL CONFIG SYNC SLOWLOG XIDMPRECORD",
+        &[
+            "AK.DELPREFIX k",
+            "AK.DELRANGE - +",
+            "AK.IMPORT ABORT",
+            "AK.UPGRADE",
+            "AK.EXPORT READ",
+            "AK.BACKUP STATUS",
+            "AK.MEMBER REMOVE n",
+            "AK.TOP HELP",
+            "AK.XPRODUCERS s 1 1 1 1",
+        ],
+        &["AK.PREFIX k", "AK.IMPORT STATUS", "AK.MEMBER DESCRIBE", "AK.MGET k"],
+    ),
+    (
+        "KEYS SCAN MGET SET XINFO FAILOVER REPLICAOF CLUSTER",
+        &[
+            "AK.PREFIX k",
+            "AK.RANGE - +",
+            "AK.ASSERTRANGE - + KEYS 0",
+            "AK.DELPREFIX k",
+            "AK.FEED CREATE f PREFIX k",
+            "AK.FEED LIST",
+            "AK.MGET k",
+            "AK.CONFIRM k w",
+            "AK.IMPORT STATUS",
+            "AK.MEMBER LIST",
+            "SENTINEL FAILOVER mymaster",
+        ],
+        &["AK.VERSION k", "AK.STATS"],
+    ),
+    (
+        "GET KEYS DEL XADD XCLAIM",
+        &[
+            "AK.PREFIX k WITHVALUES",
+            "AK.RANGE - + WITHVALUES",
+            "AK.ASSERT k VALUE v",
+            "AK.FEED DROP f",
+            "AK.XCONSUMER s g c 1 1 1",
+        ],
+        &["AK.PREFIX k", "AK.VERSION k", "AK.DELPREFIX other"],
+    ),
+    (
+        "GET EXISTS DEL UNLINK INFO",
+        &["AK.VERSION k", "AK.DELPREFIX k", "AK.STATS"],
+        &["AK.PREFIX k"],
+    ),
+];
+
+fn disable(site: &Site, names: &str) {
+    let lines = names.split_whitespace().map(|name| format!("rename-command {name} \"\"\n"));
+    site.write("redis.conf", lines.collect::<String>());
+}
+
+fn script(call: &str) -> String {
+    format!(r#"EVAL "return redis.call(unpack(ARGV))" 0 {call}"#)
+}
+
+#[test]
+fn a_disabled_command_disables_its_counterparts_on_every_path() {
+    let site = Site::new();
+    for (names, denied, allowed) in COUNTERPARTS {
+        disable(&site, names);
+        let _node = site.start("");
+        site.ask("MSET k v");
+        for call in denied {
+            site.expect(call, "rename-command has disabled");
+            site.expect(&format!("AK.ONCE id {call}"), "-ERR");
+            site.expect(&format!("MULTI; AK.ASSERT other ABSENT; {call}; EXEC"), "-EXECABORT");
+            site.expect(&script(call), "from script");
+            // A session runs the requests behind a read or write together with it.
+            for first in [vec!["STRLEN", "k"], vec!["INCR", "n"]] {
+                let replies = site.connect().pipeline(&[first, call.split(' ').collect()]).unwrap();
+                assert!(text::of(&replies[1]).contains("has disabled"), "{call}: {replies:?}");
+            }
+        }
+        for call in allowed {
+            assert!(!site.ask(call).starts_with('-'), "{names}: {call}");
+        }
+        site.expect("GETRANGE k 0 9", r#""v""#);
+    }
+    disable(&site, "");
+    let _node = site.start("");
+    site.expect(&script("AK.DELPREFIX k"), ":1");
+}
+
+#[test]
+fn neither_the_proxy_nor_a_setting_enables_a_counterpart() {
+    let site = Site::new();
+    disable(&site, "FLUSHDB");
+    let (_node, proxied) = (site.start(""), Site::new());
+    let line =
+        format!("proxy --listen 127.0.0.1:{} --connect 127.0.0.1:{}", proxied.port, site.port);
+    let _proxy = proxied.spawn(isolated_command(program()).args(line.split(' ')));
+    eventually("it listens", || std::net::TcpStream::connect(("127.0.0.1", proxied.port)).ok());
+    for site in [&site, &proxied] {
+        site.expect("SET k v; AK.DELPREFIX ''", "rename-command has disabled");
+        site.expect("AK.ONCE id AK.DELPREFIX ''", "rename-command has disabled");
+        site.expect("MULTI; AK.DELPREFIX ''; EXEC", "-EXECABORT");
+        site.expect("CONFIG SET script-disabled-commands flushdb", "change the directive");
+        site.expect(&script("AK.DELPREFIX ''"), "Unknown Redis command");
+        site.expect(&script("AK.PREFIX ''"), r#"["k"]"#);
+    }
+}
+
+#[test]
+fn fewer_than_16_databases_are_enforced_and_hide_no_key() {
+    let site = Site::new();
+    let node = site.start("--databases 4");
+    site.expect("CONFIG GET databases", r#""4""#);
+    site.expect("SELECT 3; SET k v; COPY k k DB 2", ":1");
+    for call in ["SELECT 4", "MOVE k 4", "COPY k c DB 15", "SWAPDB 0 4", "AK.ONCE id MOVE k 4"] {
+        site.expect(&format!("SELECT 3; {call}"), "-ERR DB index is out of range");
+        site.expect(&format!("MULTI; {call}; EXEC"), "-");
+    }
+    site.expect("CONFIG SET databases 16", "change the directive databases");
+    site.expect("CONFIG SET databases 20; SELECT 7; SET k v", "+OK");
+    site.expect("CONFIG GET databases", r#""20""#);
+    drop(node);
+    let _node = site.start("--databases 4");
+    assert!(site.read("output").contains("database 7 has keys"));
+    site.expect("CONFIG GET databases", r#""8""#);
+    site.expect("SELECT 7; GET k", r#""v""#);
+    site.expect("SELECT 8", "out of range");
+}
