@@ -4,9 +4,9 @@
 //! client therefore slows only its own export, and costs little memory.
 
 use std::io::{self, Write};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Receiver, SyncSender, TryRecvError, TrySendError};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
@@ -14,6 +14,7 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use super::clients::registry::Client;
+use super::dumps::{RedisFiles, Sending};
 use crate::export::{self, Control, ExportError, Options, Summary, Target};
 use crate::node::snapshot::SnapshotDirectory;
 use crate::store::Rows;
@@ -89,6 +90,8 @@ pub(super) enum Part {
 pub(super) struct Exports {
     permits: Arc<Semaphore>,
     prefers_valkey: AtomicBool,
+    /// It is set only in the mode for Redis' arguments.
+    files: OnceLock<RedisFiles>,
 }
 
 impl Default for Exports {
@@ -96,6 +99,7 @@ impl Default for Exports {
         Exports {
             permits: Arc::new(Semaphore::new(EXPORTS_MAX)),
             prefers_valkey: AtomicBool::new(false),
+            files: OnceLock::new(),
         }
     }
 }
@@ -104,6 +108,11 @@ impl Exports {
     /// Records whether the node stands in for Valkey, which cannot load Redis' newer formats.
     pub fn set_prefers_valkey(&self, prefers_valkey: bool) {
         self.prefers_valkey.store(prefers_valkey, Ordering::Relaxed);
+    }
+
+    /// Records all later exports, because their clients may write them over Redis' files.
+    pub fn record_beside(&self, files: RedisFiles) {
+        self.files.get_or_init(|| files);
     }
 
     /// Returns the formats in the order in which they are tried.
@@ -131,9 +140,11 @@ impl Exports {
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| too_many())?;
         let (sender, parts) = mpsc::sync_channel(QUEUED_CHUNKS_MAX);
         let (control, targets) = (Arc::new(Control::default()), self.targets());
-        let (mut queue, shared_control) = (Queue { sender, client }, control.clone());
+        let sending = self.files.get().cloned().map(Sending::new);
+        let (mut queue, shared_control) = (Queue { sender, client, sending }, control.clone());
         let spawned = thread::Builder::new().name("export".into()).spawn(move || {
             let result = run(&snapshots, index, order, &targets, &mut queue, &shared_control);
+            queue.sending = None;
             // Release the permit before the client sees the end, so that it can start another
             // export at once.
             drop(permit);
@@ -241,6 +252,7 @@ impl Drop for Unparker {
 struct Queue {
     sender: SyncSender<Part>,
     client: Option<Arc<Client>>,
+    sending: Option<Sending>,
 }
 
 impl Queue {
@@ -265,6 +277,7 @@ impl Queue {
 impl Write for Queue {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let chunk = &bytes[..bytes.len().min(CHUNK_BYTES_MAX)];
+        self.sending.iter_mut().for_each(|sending| sending.note(chunk));
         self.push(Part::Chunk(Bytes::copy_from_slice(chunk))).map(|()| chunk.len())
     }
 

@@ -44,7 +44,7 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<Option<Loader>> {
         let Verdict::Load(source) = files.judge(&found, &plan.options)? else {
             // A load may have been interrupted.
             let _ = fs::remove_dir_all(temporary_dir(files));
-            return files.accept(&node_dir, &found).map(|()| None);
+            return files.keep_node(&found).map(|()| None);
         };
         source
     } else {
@@ -52,7 +52,7 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<Option<Loader>> {
         let Some(source) = files.source()? else {
             data_directory::create(&RealDisk, &node_dir)?;
             let _lock = data_directory::lock(&node_dir)?;
-            return files.accept(&node_dir, &[]).map(|()| None);
+            return files.accept(&node_dir, &[], &[]).map(|()| None);
         };
         Some(source)
     };

@@ -15,7 +15,8 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, bail};
 use parking_lot::Mutex;
 
-use super::record::{Fingerprint, Generations, RECORD, Record, Stamp, preallocate};
+use super::record::{Fingerprint, Generations, RECORD, Record, Stamp, id_of, preallocate};
+use super::unloaded::requested_ids;
 
 /// If the node's directory has this file, the next start keeps the node's data.
 pub(super) const KEEP_MARKER: &str = "keep";
@@ -23,7 +24,7 @@ pub(super) const KEEP_MARKER: &str = "keep";
 pub(super) const LOAD_MARKER: &str = "load";
 
 /// It is held while a running node changes its record, because a stop does not wait for a save.
-static CHANGING: Mutex<()> = Mutex::new(());
+pub(super) static CHANGING: Mutex<()> = Mutex::new(());
 
 /// Where Redis keeps its data.
 #[derive(Clone, Debug)]
@@ -42,24 +43,27 @@ pub struct RedisFiles {
     pub mode: u32,
 }
 
-impl Record {
-    /// Links the originals into a directory that no other set of originals has.
-    fn keep_originals(&self, dir: &Path) -> anyhow::Result<()> {
-        let hash = blake3::hash(&serde_json::to_vec(&self.originals)?).to_string();
-        let kept = dir.join(format!("redis-original-{hash:.12}"));
-        for original in &self.originals {
-            if original.is_in(dir)? {
-                let path = kept.join(&original.name);
-                let parent = path.parent().unwrap_or(&kept);
-                fs::create_dir_all(parent)?;
-                link(&dir.join(&original.name), &path)?;
-                [parent, &kept, dir].into_iter().try_for_each(sync)?;
-                tracing::info!("Redis' original file is kept as {}", path.display());
-            }
+/// Puts those of `files` that `dir` still has into the directory `kept`.
+pub(super) fn keep_in(
+    kept: &Path,
+    dir: &Path,
+    files: &[Fingerprint],
+    put: fn(&Path, &Path) -> io::Result<()>,
+) -> anyhow::Result<()> {
+    for file in files {
+        if file.is_in(dir)? {
+            let path = kept.join(&file.name);
+            let parent = path.parent().unwrap_or(kept);
+            fs::create_dir_all(parent)?;
+            put(&dir.join(&file.name), &path)?;
+            [parent, kept, dir].into_iter().try_for_each(sync)?;
+            tracing::info!("Redis' file is kept as {}", path.display());
         }
-        Ok(())
     }
+    Ok(())
+}
 
+impl Record {
     /// Removes the recorded files that are unchanged, except for those with the names `kept`.
     fn remove_outdated(&self, dir: &Path, kept: &[&Path]) -> anyhow::Result<()> {
         for file in self.all().filter(|file| !kept.contains(&file.name.as_path())) {
@@ -149,10 +153,17 @@ impl RedisFiles {
         }
     }
 
-    /// Records that the data of the node in `node_dir` supersedes the files `found`.
-    pub fn accept(&self, node_dir: &Path, found: &[Fingerprint]) -> anyhow::Result<()> {
+    /// Records that the data of the node in `node_dir` supersedes the files `found`, of which it has not
+    /// loaded `unloaded`.
+    pub fn accept(
+        &self,
+        node_dir: &Path,
+        found: &[Fingerprint],
+        unloaded: &[Fingerprint],
+    ) -> anyhow::Result<()> {
         let old = Record::read(node_dir)?;
-        let mut record = old.clone();
+        let (unloaded, sent) = (unloaded.to_vec(), Vec::new());
+        let mut record = Record { unloaded, sent, is_following: true, ..old.clone() };
         for list in [&mut record.originals, &mut record.written] {
             list.retain(|known| found.iter().all(|file| file.name != known.name || file == known));
         }
@@ -169,6 +180,9 @@ impl RedisFiles {
                 return Err(error);
             }
             tracing::warn!("cannot record Redis' files: {error:#}");
+        }
+        for id in requested_ids(node_dir)? {
+            remove_if_present(&node_dir.join(format!("{LOAD_MARKER}-{id}")))?;
         }
         remove_if_present(&node_dir.join(LOAD_MARKER))?;
         remove_if_present(&node_dir.join(KEEP_MARKER))?;
@@ -192,7 +206,7 @@ impl RedisFiles {
             originals.extend((is_second_name || previous.knows(&file)).then_some(file));
         }
         Record { originals, ..Record::default() }.write(new)?;
-        self.accept(new, found)?;
+        self.accept(new, found, &[])?;
         if self.has_node()? {
             let time = humantime::format_rfc3339_millis(SystemTime::now()).to_string();
             let kept = node_dir.with_added_extension(format!("replaced-{}", time.replace(':', "")));
@@ -253,9 +267,16 @@ impl RedisFiles {
     /// Removes the append-only files, and keeps those that are Redis' originals.
     pub(in crate::server) fn remove_append_only(&self) -> anyhow::Result<()> {
         self.change(|record, _| {
-            record.keep_originals(&self.dir)?;
+            self.keep_files(record)?;
             record.remove_outdated(&self.dir, &[Path::new(&self.dump)])
         })
+    }
+
+    /// Links the originals, and the unloaded files, into directories that no other set of files has.
+    fn keep_files(&self, record: &Record) -> anyhow::Result<()> {
+        let kept = self.dir.join(format!("redis-original-{}", id_of(&record.originals)?));
+        keep_in(&kept, &self.dir, &record.originals, link)?;
+        self.link_unloaded(record)
     }
 
     /// Runs `work`, and renews the stamps of the files that nobody else has touched. `work` gets
@@ -276,22 +297,6 @@ impl RedisFiles {
             record.stamps.extend(stamp(&name).map(|new| (name, new)));
         }
         record.write(&node_dir).and(result)
-    }
-
-    /// Records what backup jobs do beside a running node, so that it is no restore after a crash:
-    /// they move a file away, link it or change its permissions.
-    pub(in crate::server) fn follow_jobs(&self) -> anyhow::Result<()> {
-        let (_changing, node_dir) = (CHANGING.lock(), self.node_dir());
-        let old = Record::read(&node_dir)?;
-        let mut record = old.clone();
-        record.stamps.retain(|name, stamp| {
-            let Some(new) = Stamp::of(&self.dir.join(name)) else { return false };
-            if (new.access, new.links) != (stamp.access, stamp.links) {
-                (stamp.access, stamp.links, stamp.changed) = (new.access, new.links, new.changed);
-            }
-            true
-        });
-        if record == old { Ok(()) } else { record.write(&node_dir) }
     }
 
     /// Lets a later start notice if the files that this start has accepted are overwritten.
@@ -362,7 +367,8 @@ impl RedisFiles {
         let content = Fingerprint::of(dir, new)?.context("the new file was removed")?;
         let (found, _changing) = (self.fingerprints()?, CHANGING.lock());
         let mut record = Record::read(&node_dir)?;
-        for file in found {
+        let export = record.arrived_export(dir);
+        for file in found.into_iter().filter(|file| export.as_ref() != Some(&file.name)) {
             let times = |stamp: &Stamp| (stamp.created, stamp.modified);
             let is_put = record.stamps.get(&file.name).map(times)
                 != Stamp::of(&dir.join(&file.name)).as_ref().map(times);
@@ -389,12 +395,13 @@ impl RedisFiles {
         record.written.extend(written.clone());
         (record.is_changing, record.index) = (true, index);
         record.write(&node_dir)?;
-        record.keep_originals(dir)?;
+        self.keep_files(&record)?;
         second_name.into_iter().try_for_each(|name| fs::rename(copy, dir.join(name)))?;
         fs::rename(new, dir.join(&self.dump))?;
         sync(dir)?;
         record.remove_outdated(dir, &names)?;
-        let mut record = Record { written, index, ..Record::default() };
+        let Record { sent, is_following, .. } = record;
+        let mut record = Record { written, index, sent, is_following, ..Record::default() };
         self.record_names(&mut record);
         record.stamp_all(dir, &node_dir);
         record.write(&node_dir)?;
@@ -407,7 +414,7 @@ pub fn foreign_file(node_dir: &Path) -> anyhow::Result<Option<PathBuf>> {
     if !node_dir.join(RECORD).exists() || node_dir.join(KEEP_MARKER).exists() {
         return Ok(None);
     }
-    let (dir, record) = (node_dir.with_file_name(""), Record::read(node_dir)?);
+    let (dir, record) = (node_dir.with_file_name(""), Record::read_after_jobs(node_dir)?);
     let mut names: BTreeSet<PathBuf> = record.all().map(|file| file.name.clone()).collect();
     names.extend(record.configured_names.iter().cloned());
     // A rollback to 0.6.0 drops the configured names, so Redis' defaults stand in for them.
@@ -449,16 +456,24 @@ fn is_full_disk(error: &io::Error) -> bool {
 }
 
 /// Atomically gives a file a second name, or a copy where the file system has no hard links.
-fn link(from: &Path, to: &Path) -> io::Result<()> {
-    let (from, temporary) = (from.canonicalize()?, to.with_added_extension("part"));
+pub(super) fn link(from: &Path, to: &Path) -> io::Result<()> {
+    let from = from.canonicalize()?;
+    create(to, |new| fs::hard_link(&from, new).or_else(|_| fs::copy(&from, new).map(drop)))
+}
+
+/// Atomically copies a file.
+pub(super) fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    create(to, |new| fs::copy(from, new).map(drop))
+}
+
+fn create(path: &Path, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
+    let temporary = path.with_added_extension("part");
     remove_if_present(&temporary)?;
-    if fs::hard_link(&from, &temporary).is_err() {
-        fs::copy(&from, &temporary)?;
-    }
-    sync(&temporary)?;
-    fs::rename(&temporary, to)?;
+    let created = fill(&temporary)
+        .and_then(|()| sync(&temporary))
+        .and_then(|()| fs::rename(&temporary, path));
     // A rename does nothing if both names belong to one file.
-    remove_if_present(&temporary)
+    created.and(remove_if_present(&temporary))
 }
 
 fn remove_if_present(path: &Path) -> io::Result<()> {
@@ -499,7 +514,7 @@ mod tests {
                 };
                 let node_dir = files.node_dir();
                 fs::create_dir(&node_dir).unwrap();
-                files.accept(&node_dir, &[]).unwrap();
+                files.accept(&node_dir, &[], &[]).unwrap();
                 if has_saved {
                     files.replace(1, |_| Ok(())).unwrap();
                 }

@@ -4,7 +4,9 @@
 //! Sessions request a file here, and the thread in `startup/dump_writer.rs` writes it.
 
 mod files;
+mod jobs;
 mod record;
+mod unloaded;
 mod verdict;
 
 use std::sync::OnceLock;
@@ -13,6 +15,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 
 pub use self::files::{RedisFiles, foreign_file, retire};
+pub(super) use self::jobs::Sending;
 pub use self::record::Fingerprint;
 pub use self::verdict::Verdict;
 use crate::node::{Handle, clock};
@@ -41,8 +44,8 @@ pub(super) struct SaveStatus {
 /// The requests for an RDB file, and their outcome.
 pub(super) struct Dumps {
     files: Mutex<RedisFiles>,
-    /// Whether the exit writes a file. It is set by SHUTDOWN, or else when the exit begins.
-    pub saves_at_exit: OnceLock<bool>,
+    /// Whether the exit writes a file. It is set once the exit has begun.
+    saves_at_exit: OnceLock<bool>,
     node: Handle,
     state: Mutex<State>,
     has_request: Condvar,
@@ -85,6 +88,30 @@ impl Dumps {
         }
     }
 
+    /// Begins the exit, unless it has begun, and returns whether it writes a file. SHUTDOWN calls this before
+    /// its connection closes, because a script then takes the server for stopped, and may restore a file.
+    pub fn begin_exit(&self, saves: bool) -> bool {
+        *self.saves_at_exit.get_or_init(|| {
+            self.follow_jobs(true);
+            saves
+        })
+    }
+
+    pub fn is_exiting(&self) -> bool {
+        self.saves_at_exit.get().is_some()
+    }
+
+    /// Records what backup jobs have done to the files. Only [`Dumps::begin_exit`] sets `is_last`.
+    pub fn follow_jobs(&self, is_last: bool) {
+        let followed = self.files().follow_jobs(is_last);
+        if let Err(error) = &followed {
+            tracing::debug!("cannot record Redis' files: {error:#}");
+        }
+        if followed.unwrap_or(true) {
+            self.state.lock().saved_index = 0;
+        }
+    }
+
     /// Returns why the last attempt has failed, if it has.
     pub fn failure(&self) -> Option<String> {
         self.state.lock().failure.clone()
@@ -104,7 +131,7 @@ impl Dumps {
         (state.finished >= request).then(|| state.failure.clone().map_or(Ok(()), Err))
     }
 
-    /// Returns whether the last file includes every applied entry.
+    /// Returns whether the last file is still there, and includes every applied entry.
     pub fn is_current(&self) -> bool {
         let applied = self.node.store().applied();
         self.state.lock().saved_index >= applied

@@ -52,6 +52,21 @@ impl Fingerprint {
     }
 }
 
+/// Returns a short name for a set of files.
+pub(super) fn id_of(files: &[Fingerprint]) -> anyhow::Result<String> {
+    Ok(format!("{:.12}", blake3::hash(&serde_json::to_vec(files)?).to_string()))
+}
+
+/// An export that the running node has sent to a client.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Sent {
+    /// The number of first bytes that `blake3` covers.
+    pub head_bytes: usize,
+    pub blake3: String,
+    /// When it has ended, in milliseconds since the epoch.
+    pub ended_ms: Option<u64>,
+}
+
 /// Seconds and nanoseconds since the epoch.
 pub(super) type Time = (i64, i64);
 
@@ -86,10 +101,16 @@ impl Stamp {
             is_preallocated: file.blocks() * 512 >= file.len() + PREALLOCATED_BYTES,
         })
     }
+
+    /// Returns whether both stamps are of one file, which may have been overwritten in place.
+    pub fn is_same_file(&self, other: &Stamp) -> bool {
+        // Inode numbers are reused, and change at each mount of some file systems.
+        self.created == other.created && (self.created.is_some() || self.inode == other.inode)
+    }
 }
 
 /// Allocates space behind the end of a file, where the file system can. Overwriting the file frees that
-/// space, but `chown` does not. Nothing else tells `cp -p` of the same content from a change of the owner.
+/// space, but `touch` and `chown` do not. Nothing else tells them from `cp` of the same content.
 pub(super) fn preallocate(path: &Path) {
     let attempt = || {
         let file = File::options().write(true).open(path)?;
@@ -125,6 +146,14 @@ pub(super) struct Record {
     pub is_changing: bool,
     /// Whether a foreign file has made a save fail. Redis would have overwritten that file.
     pub has_conflict: bool,
+    /// The files that the last start has found and not loaded, until they are kept.
+    pub unloaded: Vec<Fingerprint>,
+    /// Whether the node still follows what jobs do to the files. It stays set after a kill.
+    pub is_following: bool,
+    /// The exports that the running node has just sent.
+    pub sent: Vec<Sent>,
+    /// The stamps of the files that a job has moved away from the running node.
+    pub moved: BTreeMap<PathBuf, Stamp>,
 }
 
 impl Record {
@@ -153,6 +182,7 @@ impl Record {
             |file: &Fingerprint| Some((file.name.clone(), Stamp::of(&dir.join(&file.name))?));
         self.stamps = self.all().filter_map(stamp).collect();
         self.lock = Stamp::of(&node_dir.join(LOCK));
+        self.moved.clear();
         (self.is_changing, self.has_conflict) = (false, false);
     }
 }

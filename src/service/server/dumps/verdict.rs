@@ -1,8 +1,14 @@
 //! Decides at a start whether the node's directory or Redis' files hold the data.
 //!
-//! The node keeps its data while Redis' files are as it has left them. If someone has replaced or
-//! deleted the files that Redis would load, it loads what is there. In any other case the operator
-//! decides, by creating one of two marker files.
+//! These rules hold, and the earlier one wins where the files cannot tell two histories apart:
+//!
+//! 1. No start drops acknowledged writes because of a file that nobody has rewritten or deleted.
+//! 2. A dump that the running node has just sent to a client is its own; see [`super::jobs`].
+//! 3. A start that serves something else than Redis would keeps Redis' files, and logs the command that
+//!    loads them; see [`super::unloaded`].
+//! 4. If someone has replaced or deleted the files that Redis would load, the start loads what is there.
+//!
+//! In any other case the operator decides, by creating a marker file.
 //!
 //! A restored file can have the content of the node's last save, so metadata counts too. Copying a
 //! volume and `chown -R` change the metadata of all files. An attribute therefore counts only if it
@@ -14,6 +20,7 @@ use anyhow::bail;
 
 use super::files::{KEEP_MARKER, LOAD_MARKER, RedisFiles};
 use super::record::{Fingerprint, Generations, LOCK, RECORD, Record, Stamp, Time};
+use super::unloaded::requested_ids;
 use crate::directory::{ServerOptions, open};
 
 /// Where a start takes the data from.
@@ -28,17 +35,19 @@ pub enum Verdict {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Change {
     None,
-    /// Only the change time differs, as after `chmod`, or after `cp -p` of the same content.
+    /// The metadata differs, but does not tell `touch` or `chmod` from a copy of the same content.
     Touched,
     Deleted,
     Replaced,
 }
 
 /// The attributes of a file that have changed.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Differences {
-    /// It is another file, or has another modification time.
-    rewritten: bool,
+    /// It is another file, or has been overwritten with one of another modification time.
+    replaced: bool,
+    /// It has another modification time.
+    dated: bool,
     /// Its modification time is later, and not only because an archive has rounded it.
     newer: bool,
     /// Its change time differs.
@@ -49,21 +58,25 @@ struct Differences {
 
 impl Differences {
     const ALL: Differences =
-        Differences { rewritten: true, newer: true, touched: true, truncated: true };
+        Differences { replaced: true, dated: true, newer: true, touched: true, truncated: true };
 
     fn between(old: &Stamp, new: &Stamp) -> Differences {
-        // Inode numbers are reused, and change at each mount of some file systems.
-        let is_other =
-            old.created != new.created || new.created.is_none() && old.inode != new.inode;
+        // A file that still has the space behind its end has not been overwritten, whatever its times are.
+        if old.is_same_file(new) && old.is_preallocated && new.is_preallocated {
+            return Differences::default();
+        }
         let ms = |(seconds, nanoseconds): Time| {
             i128::from(seconds) * 1000 + i128::from(nanoseconds / 1_000_000)
         };
+        let dated = old.modified != new.modified;
+        let truncated = old.is_preallocated && !new.is_preallocated && old.changed != new.changed;
         Differences {
-            rewritten: is_other || old.modified != new.modified,
+            replaced: !old.is_same_file(new) || truncated && dated,
+            dated,
             newer: ms(new.modified) > ms(old.modified) + 1 && new.modified.1 != 0,
             // A backup job may make a hard link.
             touched: old.changed != new.changed && new.links <= old.links,
-            truncated: old.is_preallocated && !new.is_preallocated && old.changed != new.changed,
+            truncated,
         }
     }
 
@@ -73,17 +86,26 @@ impl Differences {
         // A file from a machine with another clock may have been dated in the future all along.
         let newer = new.modified > time && new.modified <= new.changed;
         Differences {
-            rewritten: newer || new.created > Some(time),
+            replaced: new.created > Some(time),
+            dated: newer,
             newer,
             touched: new.changed > time,
             truncated: false,
         }
     }
 
+    fn may_be_copy(self) -> bool {
+        self.replaced || self.dated
+    }
+
     fn beyond(self, common: Differences) -> Change {
-        if self.rewritten && !common.rewritten || self.newer && !common.newer {
+        let in_place = !common.may_be_copy();
+        if self.replaced && in_place {
             Change::Replaced
-        } else if self.touched && !common.touched || self.truncated && !common.rewritten {
+        } else if (self.dated || self.truncated) && in_place
+            || self.newer && !common.newer
+            || self.touched && !common.touched
+        {
             Change::Touched
         } else {
             Change::None
@@ -106,7 +128,7 @@ struct Evidence<'a> {
 impl<'a> Evidence<'a> {
     fn read(files: &'a RedisFiles, found: &'a [Fingerprint]) -> anyhow::Result<Evidence<'a>> {
         let node_dir = files.node_dir();
-        let mut record = Record::read(&node_dir)?;
+        let mut record = Record::read_after_jobs(&node_dir)?;
         // In the middle of a save, release 0.6.0 listed both the old and the new file.
         let dumps = record.all().filter(|file| file.name == Path::new(&files.dump)).count();
         record.is_changing |= record.lock.is_none() && dumps > 1;
@@ -134,7 +156,7 @@ impl<'a> Evidence<'a> {
     }
 
     fn is_copy(&self) -> bool {
-        self.common.rewritten
+        self.common.may_be_copy()
     }
 
     /// Returns whether the files may have been copied at different moments of a running node.
@@ -258,19 +280,21 @@ impl RedisFiles {
         if has(KEEP_MARKER) {
             return Ok(Verdict::Keep);
         }
+        match &requested_ids(&self.node_dir())?[..] {
+            [] => {}
+            [id] => return self.unloaded_source(id, found).map(Verdict::Load),
+            _ => bail!(
+                "{} has several files {LOAD_MARKER}-*; remove all but one",
+                self.node_dir().display()
+            ),
+        }
         let evidence = Evidence::read(self, found)?;
         let Some(Finding { what, source, is_clear }) = evidence.finding(options)? else {
-            if has(LOAD_MARKER) {
-                return self.source().map(Verdict::Load);
-            }
-            if evidence.common.touched && !evidence.generations.is_saved() && !found.is_empty() {
-                tracing::warn!(
-                    "all files were copied or touched, and the node keeps its writes since the last \
-                     save; to load Redis' files instead, stop it with SHUTDOWN NOSAVE and run `{}`",
-                    self.touch_command(LOAD_MARKER)
-                );
-            }
-            return Ok(Verdict::Keep);
+            return if has(LOAD_MARKER) {
+                self.source().map(Verdict::Load)
+            } else {
+                Ok(Verdict::Keep)
+            };
         };
         // A directory without a record may come from `arakoon restore`.
         let is_clear = is_clear
@@ -296,7 +320,7 @@ impl RedisFiles {
         format!("To keep the node's data, run `{}`", self.touch_command(KEEP_MARKER))
     }
 
-    fn touch_command(&self, marker: &str) -> String {
+    pub(super) fn touch_command(&self, marker: &str) -> String {
         let path = self.node_dir().join(marker).display().to_string();
         format!("touch '{}'", path.replace('\'', "'\\''"))
     }

@@ -15,8 +15,9 @@ use crate::server::session::{SaveStep, Saving};
 use crate::server::{Backend, Shared};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// How often the directive `save` is checked.
-const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How often the directive `save` and the files are checked. If a job moves a file away, and a kill follows within
+/// this time and before any write, that looks like a deletion after the kill.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// The delay before a failed save is retried, if saves are scheduled. A success clears the alert.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// An automatic save waits this many times as long as the last one took, so that a large data set does not
@@ -36,6 +37,7 @@ pub(super) fn start(
     shared.exports.set_prefers_valkey(prefers_valkey);
     let targets = shared.exports.targets();
     let files = dumps.files();
+    shared.exports.record_beside(files.clone());
     if let Err(error) = files.preallocate_accepted() {
         tracing::warn!("cannot record Redis' files: {error:#}");
     }
@@ -61,12 +63,14 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
     loop {
         let files = dumps.files();
         // From SHUTDOWN on, a script takes the server for stopped.
-        if dumps.saves_at_exit.get().is_none() {
+        if !dumps.is_exiting() {
             let before = std::mem::replace(&mut snapshots, count_snapshots());
-            let noted = if before == snapshots { Ok(()) } else { files.note_snapshot() };
-            if let Err(error) = noted.and_then(|()| files.follow_jobs()) {
+            if before != snapshots
+                && let Err(error) = files.note_snapshot()
+            {
                 tracing::debug!("cannot record Redis' files: {error:#}");
             }
+            dumps.follow_jobs(false);
         }
         let (passed, unsaved) = (ended.elapsed(), dumps.status().unsaved_changes);
         if renewed.take_if(|at| unsaved > 0 && at.elapsed() >= APPEND_ONLY_GRACE).is_some() {
@@ -136,12 +140,9 @@ fn write(
 /// Writes the last file of a node whose clients are gone, if Redis would.
 pub(super) async fn save_at_exit(shared: &Shared, dumps: &Dumps) {
     let files = dumps.files();
-    // A job may have moved the last file away. After SHUTDOWN, which has just written it, a missing
-    // file is instead the work of a script that takes the server for stopped.
-    let is_moved = dumps.saves_at_exit.get().is_none() && files.existing_dump().is_none();
-    let saves = *dumps.saves_at_exit.get_or_init(|| !shared.save_points().is_empty());
+    let saves = dumps.begin_exit(!shared.save_points().is_empty());
     let is_saved = || dumps.is_current() && dumps.status().unsaved_changes == 0;
-    if saves && (is_moved || !is_saved()) {
+    if saves && !is_saved() {
         tracing::info!("writing {} before the exit; a kill loses no data", files.dump);
         let request = dumps.request();
         while dumps.outcome(request).is_none() {

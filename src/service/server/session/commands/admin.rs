@@ -177,7 +177,7 @@ pub fn shutdown(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     // Every acknowledged write is already on disk, so the options concern only the RDB file.
     if let Some(dumps) = cx.shared.dumps.get() {
         let is_scheduled = !given("NOSAVE") && !cx.shared.save_points().is_empty();
-        dumps.saves_at_exit.get_or_init(|| given("SAVE") || is_scheduled);
+        dumps.begin_exit(given("SAVE") || is_scheduled);
     }
     cx.backend.shut_down();
     Ok(Reply::OK)
