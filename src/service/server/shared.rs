@@ -22,6 +22,7 @@ use super::parameters::rewrite::Rewriter;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::query_cursors::QueryCursors;
+use super::restrictions::Restrictions;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
 use super::statistics::acl_log::Denied;
@@ -75,8 +76,8 @@ pub struct Shared {
     pub(super) dumps: OnceLock<Dumps>,
     /// The file that CONFIG REWRITE changes.
     pub(super) rewriter: OnceLock<Rewriter>,
-    /// The commands that `rename-command` has removed.
-    pub(super) disabled_commands: OnceLock<Vec<String>>,
+    /// It is set only in the mode for Redis' arguments.
+    pub(super) restrictions: OnceLock<Restrictions>,
     /// The part of the reply to AK.MEMBER DESCRIBE that is fixed at the start.
     pub(super) description: OnceLock<Description>,
     pub(super) long_reads: Arc<LongReads>,
@@ -117,7 +118,7 @@ impl Shared {
             exports: Exports::default(),
             dumps: OnceLock::new(),
             rewriter: OnceLock::new(),
-            disabled_commands: OnceLock::new(),
+            restrictions: OnceLock::new(),
             description: OnceLock::new(),
             long_reads: Arc::default(),
             query_cursors: QueryCursors::new(seed),

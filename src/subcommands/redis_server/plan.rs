@@ -66,7 +66,8 @@ impl Plan {
             STORED_DEFAULTS.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
         let mut sorted = Sorted { stored, ..Sorted::default() };
         given.all.iter().try_for_each(|directive| sorted.add(directive))?;
-        let Sorted { parameters, stored, save, disabled_commands, mut notes } = sorted;
+        let Sorted { parameters, stored, save, disabled_commands, few_databases, mut notes } =
+            sorted;
 
         let (files, ports) = (files(given, umask)?, access::ports(given, umask)?);
         let address = ports.tcp.first().map_or((Ipv4Addr::LOCALHOST, 0).into(), |it| it.address);
@@ -102,6 +103,7 @@ impl Plan {
                 stored,
                 directives,
                 disabled_commands,
+                few_databases,
                 config_file: config_file(given),
                 loader: None,
             },
@@ -166,6 +168,7 @@ struct Sorted {
     stored: BTreeMap<String, String>,
     save: Option<String>,
     disabled_commands: Vec<String>,
+    few_databases: Option<usize>,
     notes: Vec<String>,
 }
 
@@ -230,9 +233,10 @@ impl Sorted {
             Class::Stored => {
                 // In the spelling of CONFIG GET, an unchanged value needs no write, which a full disk refuses.
                 let respelled = match name.as_str() {
-                    "databases" if matches!(value.parse::<usize>(), Ok(1..DATABASES_MIN)) => {
-                        note("there are always at least 16");
-                        Some(DATABASES_MIN.to_string())
+                    "databases" => {
+                        self.few_databases = value.parse().ok().filter(|it| (1..DATABASES_MIN).contains(it));
+                        let count = self.few_databases.map(|_| DATABASES_MIN as u64);
+                        count.or(memory_bytes(value.as_bytes())).map(|it| it.to_string())
                     }
                     "notify-keyspace-events" => EventClasses::parse(value.as_bytes()).map(|it| it.to_string()),
                     _ => memory_bytes(value.as_bytes()).map(|it| it.to_string()),

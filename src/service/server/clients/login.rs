@@ -10,10 +10,12 @@
 //! [`ReadBarrier`] that was created after the login has passed. Otherwise a client could keep a
 //! login that the cluster had ended long before.
 
+use std::borrow::Cow;
 use std::hint::black_box;
 use std::sync::{Arc, LazyLock};
 
 use bytes::Bytes;
+use resp::Reply;
 
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::users::{UserTable, needs_no_password};
@@ -23,6 +25,10 @@ use crate::server::users::{CurrentUsers, Knowledge, Users};
 
 /// The longest password, in bytes. It bounds the work that a stranger can cause with one request.
 pub(in crate::server) const PASSWORD_BYTES_MAX: usize = 16 << 10;
+
+/// The error for a failed login.
+pub(in crate::server) const WRONG_PASSWORD: Reply =
+    Reply::Error(Cow::Borrowed("WRONGPASS invalid username-password pair or user is disabled."));
 
 /// A disabled user with one password. It stands in for an unknown user, so that the time of a
 /// failed login does not tell which users exist.

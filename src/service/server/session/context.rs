@@ -14,7 +14,7 @@ use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
 use crate::keyspace::subscribers::Scope;
-use crate::keyspace::{ChannelMessage, V3, V6, V7};
+use crate::keyspace::{ChannelMessage, DATABASES_MIN, V3, V6, V7};
 use crate::node::ReplySlot;
 use crate::server::backend::refusal;
 use crate::server::clients::state::{ClientFlag, ClientState};
@@ -272,8 +272,7 @@ impl Context<'_> {
 
 impl NodePolicy for Context<'_> {
     fn is_disabled(&self, name: &[u8]) -> bool {
-        let is_named = |disabled: &String| disabled.as_bytes().eq_ignore_ascii_case(name);
-        self.shared.disabled_commands.get().is_some_and(|names| names.iter().any(is_named))
+        self.shared.restrictions.get().is_some_and(|it| it.is_disabled(name))
     }
 
     fn allows_debug(&self) -> bool {
@@ -341,11 +340,16 @@ pub fn refusal_reply(
 pub struct Lookahead<'a> {
     requests: &'a VecDeque<Request>,
     origin: Origin<'a>,
+    shared: &'a Shared,
 }
 
 impl<'a> Lookahead<'a> {
-    pub fn new(requests: &'a VecDeque<Request>, origin: Origin<'a>) -> Lookahead<'a> {
-        Lookahead { requests, origin }
+    pub fn new(
+        requests: &'a VecDeque<Request>,
+        origin: Origin<'a>,
+        shared: &'a Shared,
+    ) -> Lookahead<'a> {
+        Lookahead { requests, origin, shared }
     }
 
     /// Returns the queued requests, starting with the current one, without any check.
@@ -362,9 +366,13 @@ impl<'a> Lookahead<'a> {
     /// fails the checks made before any command runs. The caller must stop at a command that can
     /// change the connection's mode, because those checks depend on it.
     pub fn calls(self) -> impl Iterator<Item = Admitted<'a>> {
+        let restrictions = self.shared.restrictions.get();
+        let is_allowed = move |call: &Admitted| {
+            restrictions.is_none_or(|it| it.check(*call, || DATABASES_MIN).is_ok())
+        };
         self.requests.iter().map_while(move |request| match &request.arguments[..] {
             [] => None,
-            args => admit(args, self.origin).ok(),
+            args => admit(args, self.origin).ok().filter(is_allowed),
         })
     }
 }

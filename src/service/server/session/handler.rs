@@ -26,7 +26,8 @@ use crate::server::session::{Log, Session, Step};
 use crate::server::shared::Shared;
 use crate::server::statistics::experience::Wait;
 
-const LOCAL: [IpAddr; 2] = [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
+pub(in crate::server) const LOCAL: [IpAddr; 2] =
+    [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 const PROTECTED: &str = "-DENIED this server is running in protected mode and has no password, so it \
     serves only local clients; set requirepass, or `protected-mode no` in a trusted network\r\n";
 

@@ -7,7 +7,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::Host;
+use super::{Host, logins_file};
 use crate::command::users::Seed;
 use crate::directory::ClusterIdentity;
 use crate::directory::ServerOptions;
@@ -92,10 +92,11 @@ pub(super) fn for_node(
         user_seed,
         last_users_change: users_marker.at_start.unwrap_or_default(),
         on_node_event: {
-            let shared = shared.clone();
+            let (shared, directory) = (shared.clone(), directory.clone());
             Arc::new(move |news| {
                 if let NodeEvent::Users(applied) = &news {
                     users_marker.update(applied);
+                    logins_file::update(&directory, applied);
                 }
                 events::route(&shared, news);
             })

@@ -9,10 +9,9 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use tokio::task::spawn_blocking;
 
-use super::addresses;
 use super::mode::{Mode, RedisMode};
-use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
-use crate::command::acl::PasswordHash;
+use super::{CLIENT_SHUTDOWN_TIMEOUT, Host, addresses, logins_file};
+use crate::command::acl::{PasswordHash, User};
 use crate::command::users::{Seed, has_manager};
 use crate::config::Config;
 use crate::directory::ClusterIdentity;
@@ -22,13 +21,13 @@ use crate::directory::{data_directory, lost_log, open};
 use crate::disk::RealDisk;
 use crate::node::startup::{OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
-use crate::server::connection::ImmediateHandler;
+use crate::server::clients::registry::Client;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::socket::Socket;
 use crate::server::dumps;
 use crate::server::http::HttpServer;
 use crate::server::parameters::directives::check_settings;
-use crate::server::startup::loading::Loading;
+use crate::server::startup::loading::{Loading, Logins};
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
 use crate::server::users::read_seed;
@@ -147,14 +146,21 @@ pub async fn load(
     if let Mode::Redis(redis) = &mode {
         exposed.clients = redis.is_exposed(&options.config.tls);
     }
-    // A witness never learns whether there are users.
-    let has_users = options.membership.own().is_witness()
-        || users_marker.at_start.is_some()
-        || matches!(mode, Mode::Password(_))
-        || !user_seed.users().is_empty();
-    let has_users = has_users || matches!(&mode, Mode::Redis(redis) if !redis.admits_all());
+    let logins = match (&mode, users_marker.at_start) {
+        (Mode::Redis(redis), _) => redis.logins(),
+        (Mode::Password(password), _) => {
+            let rule = format!("#{}", PasswordHash::of(password)).into();
+            Logins::among(User::open_default().with_rules(&[rule]).into_iter().collect())
+        }
+        (Mode::Configured, Some(index)) => Logins::among(logins_file::read(directory, index)),
+        // A witness never learns whether there are users.
+        _ if options.membership.own().is_witness() || !user_seed.users().is_empty() => {
+            Logins::among(Vec::new())
+        }
+        _ => Logins::open(),
+    };
     sockets.extend(clients.map(Socket::Tcp));
-    let listener = reply_loading(&options, host, &sockets, &tls, &threads, has_users)?;
+    let listener = reply_loading(&options, host, &sockets, &tls, &threads, logins)?;
     let (copied, early_stop) = (options.clone(), host.early_stop.clone());
     // This thread must stay free to receive signals.
     let opened = spawn_blocking(move || open::open(&copied, Incarnation(0), &early_stop));
@@ -261,7 +267,7 @@ async fn load_redis_files(
         return loaded?.map(|()| Vec::new());
     }
     let sockets = redis.ports.open()?;
-    let listener = reply_loading(options, host, &sockets, tls, threads, !redis.admits_all())?;
+    let listener = reply_loading(options, host, &sockets, tls, threads, redis.logins())?;
     loading.await??;
     listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
     Ok(sockets)
@@ -274,11 +280,12 @@ fn reply_loading(
     sockets: &[Socket],
     tls: &NodeTls,
     threads: &Arc<IoThreads>,
-    has_users: bool,
+    logins: Logins,
 ) -> anyhow::Result<ClientListener> {
     let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
-    let loading = Arc::new(loading.with_users(has_users));
-    let (tls, handler) = (tls.clients.clone(), move |_, _| ImmediateHandler(loading.clone()));
+    let loading = Arc::new(loading.with_logins(logins));
+    let handler = move |client: Arc<Client>, _| loading.clone().handler(client.address().ip());
+    let tls = tls.clients.clone();
     let mut listener =
         ClientListener::start_on(Vec::new(), host.limits, tls, threads.clone(), handler.clone())?;
     for socket in sockets {

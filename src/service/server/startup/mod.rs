@@ -11,6 +11,7 @@ mod description;
 mod dump_writer;
 mod load;
 mod loading;
+mod logins_file;
 pub mod mode;
 pub mod open_files;
 mod own_proxy;
@@ -204,7 +205,6 @@ impl Server {
             for (name, value) in redis.directives {
                 shared.parameters.set_directive(name, value);
             }
-            shared.disabled_commands.get_or_init(|| redis.disabled_commands);
             config_file = redis.config_file;
             if sockets.is_empty() {
                 sockets = redis.ports.open()?;

@@ -13,17 +13,19 @@ use resp::Reply;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
+use super::loading::Logins;
 use super::redis_ports::RedisPorts;
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::batch;
 use crate::command::session::cluster_settings::DISABLED_COMMANDS;
 use crate::command::users::{UserTable, load_form};
 use crate::config::{ClientCertificates, TlsConfig};
-use crate::keyspace::{ScriptLimits, V2, V3, V5, V7};
+use crate::keyspace::{DATABASES_MIN, Meta, ScriptLimits, V2, V3, V5, V7};
 use crate::server::dumps::RedisFiles;
 use crate::server::node_backend::NodeBackend;
 use crate::server::parameters::directives::stored_form;
 use crate::server::parameters::rewrite::RedisConf;
+use crate::server::restrictions::Restrictions;
 use crate::server::users::STARTUP_USER;
 use crate::server::{Backend, ClientRefusal, ClientSubmission, Shared};
 use crate::store::{Rows, StoreError};
@@ -56,6 +58,8 @@ pub struct RedisMode {
     pub directives: BTreeMap<&'static str, String>,
     /// The commands that `rename-command` has removed.
     pub disabled_commands: Vec<String>,
+    /// The directive `databases`, if it is below the number that every keyspace has.
+    pub few_databases: Option<usize>,
     /// The file that CONFIG REWRITE changes.
     pub config_file: Option<RedisConf>,
     /// It is set if Redis' files must be loaded.
@@ -66,14 +70,14 @@ pub struct RedisMode {
 pub type Loader = Box<dyn FnOnce() -> anyhow::Result<()> + Send + Sync>;
 
 impl RedisMode {
-    /// Returns whether every client that can connect may run any command.
-    pub(super) fn admits_all(&self) -> bool {
-        let is_open =
-            |user: &Arc<User>| user.is_enabled() && user.is_nopass() && user.is_unrestricted();
-        let is_protected =
-            self.directives.get("protected-mode").is_some_and(|value| value == "yes");
-        self.users.iter().all(is_open)
-            && (!is_protected || self.ports.tcp.iter().all(|port| port.address.ip().is_loopback()))
+    /// Returns who can log in while the node loads. The directives replace the stored users at each start.
+    pub(super) fn logins(&self) -> Logins {
+        Logins {
+            is_complete: true,
+            is_protected: self.directives.get("protected-mode").is_some_and(|it| it == "yes"),
+            disabled_commands: self.disabled_commands.clone(),
+            ..Logins::among(self.users.iter().map(|user| User::clone(user)).collect())
+        }
     }
 
     /// Returns whether another machine could connect without a certificate if there were no password.
@@ -164,7 +168,9 @@ impl Log<'_> {
             }
         }
         // Scripts run again from the log, so what they may call is stored with the data.
-        let (names, mut version) = (redis.disabled_commands.join(" "), V3);
+        let restrictions = self.restrictions(redis).await?;
+        let (names, mut version) = (restrictions.disabled_in_scripts().join(" "), V3);
+        self.shared.restrictions.get_or_init(|| restrictions);
         if self.read(|rows| Ok(ScriptLimits::read_with_disabled(rows)?.1)).await? != names {
             commands.push(stored_form(DISABLED_COMMANDS, &names).map_err(anyhow::Error::msg)?);
             version = V7;
@@ -193,6 +199,24 @@ impl Log<'_> {
         self.run(manager(&stored)?, V2, &creation).await?;
         // The users' rules may name commands of version 5.
         self.run_all(STARTUP_USER.as_bytes(), version.max(V5), &commands).await
+    }
+
+    /// Returns the restrictions of the directives. They hide no database that has keys.
+    async fn restrictions(&self, redis: &RedisMode) -> anyhow::Result<Restrictions> {
+        let meta = self.read(|rows| Meta::read(rows)).await?;
+        let used = (1..).zip(meta.databases.iter()).filter(|(_, database)| database.keys > 0);
+        let needed = used.map(|(count, _)| count).max().unwrap_or(0);
+        if redis.few_databases.is_some_and(|count| count < needed) {
+            tracing::warn!(
+                "databases is raised to {needed}, because database {} has keys; move them, or raise the directive",
+                needed - 1
+            );
+        }
+        let databases = redis.few_databases.map(|count| count.max(needed));
+        Restrictions::new(
+            redis.disabled_commands.clone(),
+            databases.filter(|it| *it < DATABASES_MIN),
+        )
     }
 
     async fn run_all(

@@ -28,6 +28,11 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
             parameters.get(rest, &node, settings, registry, &shared.users, cx.is_cluster_enabled());
         if let Reply::Map(pairs) = &mut reply {
             pairs.extend(disabled_in_scripts(cx, rest));
+            let databases = pairs.iter_mut().find(|(name, _)| *name == Reply::bulk("databases"));
+            if let Some(((_, value), restrictions)) = databases.zip(shared.restrictions.get()) {
+                *value =
+                    Reply::bulk(restrictions.databases(node.data.databases as usize).to_string());
+            }
         }
         Ok(reply)
     } else if is(subcommand, "SET") {

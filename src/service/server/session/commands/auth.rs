@@ -10,7 +10,7 @@ use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::parse::SYNTAX;
 use crate::command::users::DeniedIn;
 use crate::server::ClientRefusal;
-use crate::server::clients::login::authenticate;
+use crate::server::clients::login::{WRONG_PASSWORD, authenticate};
 use crate::server::session::context::{Context, log_failure};
 use crate::server::statistics::acl_log::Denied;
 use crate::server::users::Knowledge;
@@ -67,7 +67,7 @@ pub fn verify<'a>(
         (Some((user, hash)), Knowledge::Known) => Ok(Verified(user.clone(), hash, password)),
         (None, Knowledge::Known) => {
             log_failure(cx.shared, cx.client, Denied::login(place, command, name));
-            Err(Reply::error("WRONGPASS invalid username-password pair or user is disabled."))
+            Err(WRONG_PASSWORD)
         }
         (_, Knowledge::Presumed | Knowledge::Missing) => {
             Err(cx.refuse(&ClientRefusal::Loading, None))

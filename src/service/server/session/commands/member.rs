@@ -121,7 +121,8 @@ fn describe(cx: Context) -> Reply {
     description.settings = shared.parameters.customized(shared.clients.registry());
     let open = users.table.iter().filter(|user| needs_no_password(user));
     description.open_users = open.map(|user| user.name().escape_ascii().to_string()).collect();
-    description.disabled_commands = shared.disabled_commands.get().cloned().unwrap_or_default();
+    description.disabled_commands =
+        shared.restrictions.get().map(|it| it.disabled().to_vec()).unwrap_or_default();
     if shared.dumps.get().is_some() {
         // The mode has set this key, and not the operator.
         description.cluster.remove("redis_cluster");

@@ -43,17 +43,20 @@ pub fn is_further_db(number: &[u8]) -> bool {
     parse_db(number).is_ok_and(|db| usize::from(db) >= DATABASES_MIN)
 }
 
+/// Returns the number of the keyspace's databases.
+pub fn stored_databases(cx: Context) -> Result<usize, ClientRefusal> {
+    let mut count = DATABASES_MIN;
+    cx.backend
+        .with_rows(&mut |rows| count = keyspace::Databases::read_count(rows).unwrap_or(count))?;
+    Ok(count)
+}
+
 /// Parses the argument of SELECT, and checks that the database exists.
 pub fn existing_db(cx: Context, number: &[u8]) -> Result<u8, Reply> {
     let db = parse_db(number)?;
-    let mut count = DATABASES_MIN;
-    if usize::from(db) >= count {
-        let viewed = cx
-            .backend
-            .with_rows(&mut |rows| count = keyspace::Databases::read_count(rows).unwrap_or(count));
-        viewed.map_err(|refusal| cx.refuse(&refusal, None))?;
-    }
-    if usize::from(db) < count {
+    if usize::from(db) < DATABASES_MIN
+        || usize::from(db) < stored_databases(cx).map_err(|refusal| cx.refuse(&refusal, None))?
+    {
         return Ok(db);
     }
     // A node that has not caught up may not know all databases yet.

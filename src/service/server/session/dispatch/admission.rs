@@ -8,9 +8,10 @@ use super::{Stage, Stop, answer, refusal};
 use crate::command::acl::User;
 use crate::command::admission::{self, Admitted, ClientMode, Origin, Reason, Rejection};
 use crate::command::spec::Behaviour;
+use crate::keyspace::DATABASES_MIN;
 use crate::server::clients::state::ClientFlag;
 use crate::server::secrets::redact;
-use crate::server::session::commands::sentinel_port;
+use crate::server::session::commands::{sentinel_port, stored_databases};
 use crate::server::session::context::{Context, Response};
 use crate::server::session::raising::{self, Raised};
 use crate::server::session::state::SessionState;
@@ -50,10 +51,10 @@ pub fn admit<'a>(
     if !mode.in_transaction {
         state.queued_version = 0;
     }
-    let request = match admit_from(Origin::Client(mode, cx, user), mode, args) {
+    let request = match admit_from(cx, Origin::Client(mode, cx, user), mode, args) {
         Ok(request) => request,
         Err(rejection) => {
-            let raised = || admit_from(Origin::Client(mode, raised, user), mode, args);
+            let raised = || admit_from(cx, Origin::Client(mode, raised, user), mode, args);
             reconsider(*cx, state, rejection, raised)?
         }
     };
@@ -82,17 +83,26 @@ fn reconsider<'a>(
 
 #[inline(always)]
 fn admit_from<'a>(
+    cx: &Context,
     origin: Origin<'a>,
     mode: ClientMode,
     args: &'a [Bytes],
 ) -> Result<AdmittedRequest<'a>, Rejection<'a>> {
     let call = admission::admit(args, origin).map_err(|it| without_secrets(it, args))?;
+    check_restrictions(cx, call)?;
     if mode.in_transaction || !call.spec().does(Behaviour::RunsOnce) {
         return Ok(AdmittedRequest { call, origin, once_id: None });
     }
     let call =
         admission::admit_wrapped(call, origin).map_err(|it| without_secrets(it, &args[2..]))?;
+    check_restrictions(cx, call)?;
     Ok(AdmittedRequest { call, origin, once_id: Some(&args[1]) })
+}
+
+#[inline(always)]
+fn check_restrictions<'a>(cx: &Context, call: Admitted<'a>) -> Result<(), Rejection<'a>> {
+    let Some(restrictions) = cx.shared.restrictions.get() else { return Ok(()) };
+    restrictions.check(call, || stored_databases(*cx).unwrap_or(DATABASES_MIN))
 }
 
 /// Returns whether `call` is queued although it needs the cluster version `version`. If so, EXEC will

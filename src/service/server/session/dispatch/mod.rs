@@ -88,7 +88,14 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         preparation::end_caching(state, call);
         preparation::use_replica_cache(cx, state, call, once_id.is_some())?;
         let asking = preparation::join_submission(cx, state, call, requests.len() == 1)?;
-        Err(Stop(run(cx, state, call, once_id, asking, Lookahead::new(requests, origin))))
+        Err(Stop(run(
+            cx,
+            state,
+            call,
+            once_id,
+            asking,
+            Lookahead::new(requests, origin, cx.shared),
+        )))
     };
     let Err(Stop(handled)) = stages();
     match (audited, &handled) {

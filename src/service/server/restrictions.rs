@@ -1,0 +1,128 @@
+//! What Redis' directives take away from all clients: the commands of `rename-command`, those of our own
+//! commands that have them as counterparts, and the databases from `databases` on.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use crate::command::acl::User;
+use crate::command::admission::{Admitted, Origin, Reason, Rejection, admit};
+use crate::command::connection::Connection;
+use crate::command::generic::rename_copy::check_databases;
+use crate::command::parse::{DB_OUT_OF_RANGE, integer, is, parse_db, shown};
+use crate::command::session::cluster_settings::DISABLED_COMMANDS;
+use crate::command::spec::{Flag, Kind, Spec};
+use crate::command::table;
+use crate::keyspace::DATABASES_MIN;
+
+/// The options with which a command that scripts can call has further counterparts.
+const OPTIONS: [&str; 2] = ["WITHVALUES", "VALUE"];
+
+/// The restrictions of a node in the mode for Redis' arguments.
+pub(super) struct Restrictions {
+    disabled: Vec<String>,
+    /// A user whose rules deny the disabled commands, so that both have the same counterparts.
+    user: User,
+    /// The directive `databases`, if it is below the number that every keyspace has.
+    databases: Option<usize>,
+}
+
+impl Restrictions {
+    /// `disabled` has the names of commands in lower case.
+    pub fn new(disabled: Vec<String>, databases: Option<usize>) -> anyhow::Result<Restrictions> {
+        let rules: Vec<Bytes> = disabled.iter().map(|name| format!("-{name}").into()).collect();
+        let user = User::open_default().with_rules(&rules);
+        let user = user.map_err(|error| anyhow::anyhow!("rename-command: {error:?}"))?;
+        Ok(Restrictions { disabled, user, databases })
+    }
+
+    /// Returns the commands that `rename-command` names.
+    pub fn disabled(&self) -> &[String] {
+        &self.disabled
+    }
+
+    pub fn is_disabled(&self, name: &[u8]) -> bool {
+        self.disabled.iter().any(|disabled| is(name, disabled))
+    }
+
+    /// Returns the commands that scripts cannot call. Scripts are checked by the name alone, so this includes a
+    /// command that lacks a counterpart only with some option.
+    pub fn disabled_in_scripts(&self) -> Vec<&str> {
+        let lacks_counterpart = |spec: &&Spec| {
+            let mut args = vec![Bytes::from(spec.name); spec.arity.unsigned_abs() as usize];
+            args.extend(OPTIONS.into_iter().filter(|_| spec.arity < 0).map(Bytes::from));
+            !spec.has(Flag::NoScript)
+                && !self.is_disabled(spec.name.as_bytes())
+                && admit(&args, Origin::Log).is_ok_and(|call| self.lacks_counterpart(call))
+        };
+        let ours = table::all().filter(lacks_counterpart).map(|spec| spec.name);
+        self.disabled.iter().map(String::as_str).chain(ours).collect()
+    }
+
+    /// Returns the number of databases for clients, if the keyspace has `stored`. CONFIG SET can raise that.
+    pub fn databases(&self, stored: usize) -> usize {
+        self.databases.filter(|_| stored == DATABASES_MIN).unwrap_or(stored)
+    }
+
+    /// Checks a client's call. `stored` returns the number of the keyspace's databases.
+    pub fn check<'a>(
+        &self,
+        call: Admitted<'a>,
+        stored: impl FnOnce() -> usize,
+    ) -> Result<(), Rejection<'a>> {
+        let refusal = if self.lacks_counterpart(call) {
+            Some(Reply::error(format!(
+                "ERR unknown command '{}', because rename-command has disabled one of its counterparts in Redis",
+                shown(&call.args()[0])
+            )))
+        } else if call.spec().name == "config|set" {
+            let pairs = call.args()[2..].as_chunks::<2>().0;
+            pairs.iter().find_map(|[name, value]| self.refusal_of_setting(name, value))
+        } else {
+            let is_missing = |count: &usize| names_database_from(call, *count);
+            let count = self.databases.filter(is_missing);
+            count.filter(|count| self.databases(stored()) == *count).map(|_| DB_OUT_OF_RANGE)
+        };
+        let reason = Reason::Malformed;
+        refusal.map_or(Ok(()), |reply| {
+            Err(Rejection { call: Some(*call), reason, reply, denial: None })
+        })
+    }
+
+    fn lacks_counterpart(&self, call: Admitted) -> bool {
+        let name = call.spec().name;
+        // The write that AK.ONCE wraps is checked by itself.
+        let is_ours = name.starts_with("ak.") && name != "ak.once" || name.starts_with("sentinel");
+        // Growth needs this call, and it has none of the effects of AK.MEMBER's counterparts.
+        let describes = || name == "ak.member" && is(&call.args()[1], "DESCRIBE");
+        is_ours
+            && !self.disabled.is_empty()
+            && !describes()
+            && self.user.dry_run(call.args()) != Reply::OK
+    }
+
+    /// Returns the error for a setting that would undo a restriction, or would be hidden by one.
+    fn refusal_of_setting(&self, name: &[u8], value: &[u8]) -> Option<Reply> {
+        let is_listed = |name: &&str| value.split(|byte| *byte == b' ').any(|it| is(it, name));
+        let directive = if is(name, DISABLED_COMMANDS) {
+            (!self.disabled_in_scripts().iter().all(is_listed)).then_some("rename-command")?
+        } else {
+            let is_hidden =
+                self.databases.is_some() && integer(value) <= Some(DATABASES_MIN as i64);
+            (is(name, "databases") && is_hidden).then_some("databases")?
+        };
+        Some(Reply::error(format!(
+            "ERR CONFIG SET failed (possibly related to argument '{}') - change the directive {directive}, and restart",
+            shown(name)
+        )))
+    }
+}
+
+/// Returns whether a call names a database whose number is at least `count`.
+fn names_database_from(call: Admitted, count: usize) -> bool {
+    match call.spec().kind {
+        Kind::Connection(Connection::Select) => {
+            parse_db(&call.args()[1]).is_ok_and(|db| usize::from(db) >= count)
+        }
+        _ => check_databases(call.args(), count).is_err_and(|error| error == DB_OUT_OF_RANGE),
+    }
+}
