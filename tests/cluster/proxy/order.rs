@@ -28,6 +28,36 @@ fn a_subscription_does_not_wait_behind_unread_messages() {
     }
 }
 
+#[test]
+fn a_script_that_waits_for_the_memory_of_its_reply_is_not_overtaken() {
+    let cluster = Cluster::single_node();
+    let [mut admin, mut first, mut second] = [(); 3].map(|()| connect(cluster.address(0)));
+    let push = format!("RPUSH list {}", "x".repeat(30_000));
+    (0..200).for_each(|_| drop(ask(&mut admin, &push)));
+    assert_eq!(ask(&mut admin, "CONFIG SET maxmemory-clients 16mb"), "+OK");
+    let mut await_calls = |command: &str, count| {
+        eventually("the requests have arrived", || {
+            (ask(&mut admin, "CLIENT LIST").matches(command).count() == count).then_some(())
+        });
+    };
+    let mut stalled = [(); 20].map(|()| connect(cluster.address(0)));
+    for client in &mut stalled {
+        client.send_bytes("LRANGE list 0 -1\r\n".repeat(2).as_bytes()).expect("send");
+    }
+    await_calls("cmd=lrange", stalled.len());
+    // It changes nothing unless it runs after the later write.
+    let script = "if redis.call('get', KEYS[1]) then redis.call('set', KEYS[1], 'old') end \
+        return redis.call('lrange', 'list', 0, 99)";
+    first.send(&["EVAL", script, "1", "key"]).expect("send the script");
+    await_calls("cmd=eval", 1);
+    second.send(&["SET", "key", "new"]).expect("send the write");
+    await_calls("cmd=set", 1);
+    drop(stalled);
+    assert!(matches!(first.receive(), Ok(Reply::Array(_))));
+    assert_eq!(second.receive().expect("a reply"), Reply::OK);
+    assert_eq!(ask(&mut second, "GET key"), "\"new\"");
+}
+
 /// Sends `SET key` with the value `old`, and then with a newer one from another client, while the master
 /// stands still. `is_new` says that the first write is the first request of its connection.
 fn race_at_stalled_master(old: &str, is_new: bool) {

@@ -140,6 +140,7 @@ impl Reason {
             EarlierRequest
                 | ReadLease
                 | ColdRows
+                | Memory
                 | Users
                 | Output
                 | Pause

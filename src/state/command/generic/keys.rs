@@ -4,9 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::audit;
-use crate::command::collection::all_absent;
-use crate::command::context::ReadContext;
-use crate::command::outcome::{Failure, Outcome};
+use crate::command::outcome::Outcome;
 use crate::command::parse::{SYNTAX, is};
 use crate::command::spec::access::{INSPECT, REMOVE};
 use crate::command::spec::{
@@ -28,11 +26,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key ...",
         summary: "Deletes keys atomically, and returns how many existed.",
         complexity: "O(N) for N keys",
-        more: More {
-            dry_run: Some(deletes_nothing),
-            tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum],
-            ..More::NONE
-        },
+        more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
     },
     Spec {
         name: "unlink",
@@ -46,11 +40,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key ...",
         summary: "Deletes keys in the same way as DEL.",
         complexity: "O(N) for N keys",
-        more: More {
-            dry_run: Some(deletes_nothing),
-            tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum],
-            ..More::NONE
-        },
+        more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
     },
     Spec {
         name: "exists",
@@ -194,10 +184,6 @@ fn delete(keyspace: &mut Keyspace, keys: &[Bytes]) -> Outcome {
         },
     )?;
     Ok(Reply::Integer(deleted))
-}
-
-fn deletes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    Ok(all_absent(view, &args[1..])?.then_some(Reply::Integer(0)))
 }
 
 fn exists(view: &View, args: &[Bytes]) -> Outcome {
