@@ -67,9 +67,9 @@ fn a_reply_from_a_view_equals_that_from_the_log() {
 }
 
 #[test]
-fn the_deletion_of_a_missing_key_is_logged_for_an_undo_unless_a_script_makes_it() {
+fn the_deletion_of_a_missing_key_is_logged_for_an_undo() {
     for line in ["DEL no", "UNLINK no other"] {
-        assert_eq!(forms(line).map(|form| send(&mut client(), &form).0), [true, true, false]);
+        assert_eq!(forms(line).map(|form| send(&mut client(), &form).0), [true; 3]);
     }
 }
 
@@ -89,4 +89,12 @@ fn a_connection_that_has_kept_writing_soon_stays_out_of_the_log_again() {
         let logged = [(); 20].map(|()| send(&mut client, &form.replace("KEY", "s")).0);
         assert_eq!(logged, std::array::from_fn(|call| call < 5), "{form}");
     }
+}
+
+#[test]
+fn taking_an_expired_lock_needs_one_entry() {
+    let mut client = client();
+    client.node.0.lock().stamp_ms += 2_000_000;
+    let (submissions, replies) = client.send(vec![request("SET t w NX")]);
+    assert_eq!((submissions.len(), replies), (1, vec![Reply::OK]));
 }

@@ -170,6 +170,7 @@ fn all_keys(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     Ok(&args[1..])
 }
 
+/// This has no dry run, because an undo must learn that a client has deleted a key which was missing.
 fn delete(keyspace: &mut Keyspace, keys: &[Bytes]) -> Outcome {
     let mut deleted = 0;
     keyspace.change_many(

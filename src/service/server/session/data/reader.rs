@@ -217,6 +217,11 @@ impl Reader {
         !self.ahead.is_empty()
     }
 
+    /// Returns whether another request is queued behind the current one.
+    pub fn is_followed(&self) -> bool {
+        self.replica.queued > 1
+    }
+
     /// Returns whether the current read is being retried because it found an expired key.
     pub fn is_retrying(&self) -> bool {
         self.attempt.retry.is_some()
@@ -408,7 +413,7 @@ impl Reader {
         if !had_set_clock && !may_be_stale {
             return Err(retry_after_pushes(cx));
         }
-        if !observed.expired_key || may_be_stale || attempts == ATTEMPTS_MAX {
+        if !observed.expired_key || observed.needs_log || may_be_stale || attempts == ATTEMPTS_MAX {
             return Ok(value);
         }
         match cx.check_writable() {

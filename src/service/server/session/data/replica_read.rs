@@ -20,7 +20,7 @@ pub struct ReplicaRead {
     /// Whether the session has seen the read index of `waiter`.
     has_index: bool,
     /// The number of queued requests, including the current one.
-    queued: usize,
+    pub(super) queued: usize,
     /// Until when the current request waits for a key to expire.
     expiry_until_us: Option<u64>,
 }

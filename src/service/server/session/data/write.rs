@@ -15,7 +15,7 @@ use crate::command::spec::Behaviour;
 use crate::keyspace::{ReadError, V2, V4, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
-use crate::server::session::context::{Context, Handled, Response, Wait};
+use crate::server::session::context::{Context, Handled, Reason, Response, Wait};
 use crate::store::Loads;
 
 /// The estimate for a value that is not in memory. If that is too low, the entry's budget defers the later writes.
@@ -89,7 +89,11 @@ fn run_marked(
     // are excluded, because `try_script` has already tried those that might be read-only.
     if data.pipeline.is_empty() && !spec.runs_lua() && once.is_none() && may_skip_log(call) {
         let is_tried = data.pipeline.streaks.should_try(call);
-        let response = is_tried.then(|| dry_run::handle(data, call)).flatten().transpose()?;
+        let response = match is_tried.then(|| dry_run::handle(data, call)).flatten() {
+            // The rows of a batch are loaded in parallel, but those of dry runs one after the other.
+            Some(Err(Wait::Park(Reason::ColdRows, _))) if data.reader.is_followed() => None,
+            handled => handled.transpose()?,
+        };
         let is_no_op = response.is_some() || data.pipeline.arrivals.is_no_op();
         data.pipeline.streaks.record(call, is_no_op);
         if let Some(response) = response {

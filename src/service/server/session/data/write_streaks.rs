@@ -15,17 +15,12 @@ const COUNTERS: usize = 31;
 #[derive(Default)]
 pub struct WriteStreaks([u8; COUNTERS]);
 
-/// Returns whether a call that is neither a script nor a part of one may stay out of the log.
+/// Returns whether a call may stay out of the log. A SET without a condition never does.
 #[inline]
 pub fn may_skip_log(call: Admitted) -> bool {
     let is_condition = |word| ["NX", "XX", "IFEQ", "IFNE"].iter().any(|name| is(word, name));
     call.dry_run().is_some()
-        && match call.spec().name {
-            // An undo must not restore a key that was deleted after the mistake had removed it.
-            "del" | "unlink" => false,
-            "set" => call.args()[3..].iter().any(|word| is_condition(word)),
-            _ => true,
-        }
+        && (call.spec().name != "set" || call.args()[3..].iter().any(|word| is_condition(word)))
 }
 
 impl WriteStreaks {

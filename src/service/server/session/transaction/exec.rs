@@ -182,7 +182,7 @@ fn run_queued(
 ) -> Handled {
     let cx = data.cx;
     let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
-    let is_alone = data.pipeline.is_empty();
+    let is_alone = data.pipeline.is_empty() && !data.reader.is_followed();
     let is_optional = |call: Admitted| {
         is_alone
             && may_skip_log(call)

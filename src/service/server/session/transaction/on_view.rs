@@ -69,7 +69,8 @@ pub(super) fn run(
     sampler: Option<&mut Sampler>,
 ) -> Option<Handled> {
     let cx = data.cx;
-    data.tracking.track(cx, transaction.calls().flat_map(|call| call.keys()));
+    let reading = transaction.calls().filter(|it| !it.spec().is_write() || it.spec().runs_lua());
+    data.tracking.track(cx, reading.flat_map(|call| call.keys()));
     // Resolve SCAN cursors before opening the view of the store, because the cursor table has its
     // own lock.
     let scan_args = |call: Admitted| {
@@ -107,6 +108,7 @@ pub(super) fn run(
         denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
         spooled = spooling.finish();
         views.observed.reply_bytes += spooled.bytes();
+        views.observed.needs_log = matches!(viewed, Ok(Viewed::Writes(_)));
         Ok((viewed?, views.observed))
     });
     // No earlier write can take back the change of a watched key.
