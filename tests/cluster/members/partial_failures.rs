@@ -7,6 +7,7 @@ use resp::Reply;
 use test_support::{Cluster, eventually};
 
 use super::{join, member, wait_for_members};
+use crate::tools::arakoon;
 
 fn write(cluster: &Cluster) {
     eventually("a write succeeds", || {
@@ -37,6 +38,24 @@ fn a_removal_that_cannot_complete_can_be_withdrawn_and_blocks_no_replacement() {
     join(&mut cluster, new, &["replace", &lost], &[], &[]);
     let stayed = format!("{leaving} voter active");
     wait_for_members(&cluster, &[&stayed, "n3 witness active", "n4 voter active"]);
+}
+
+#[test]
+fn a_strict_status_needs_every_vote_of_three() {
+    let mut cluster = Cluster::stopped(3, "");
+    cluster.set_each_node_settings(&["", "", "role = \"witness\""]);
+    cluster.start_all();
+    let status = |cluster: &Cluster, option| {
+        arakoon(cluster, &format!("status --config cluster.toml {option}"))
+    };
+    eventually("no risk is left", || {
+        status(&cluster, "--json").has(&["\"quorum\": true", "\"risks\": []"]).then_some(())
+    });
+    cluster.kill(2);
+    write(&cluster);
+    let risk = ["n1 or n2 would leave no majority; first start, repair or replace n3"];
+    eventually("the risk is named", || status(&cluster, "--disk").has(&risk).then_some(()));
+    status(&cluster, "--strict").fails_with(&[]);
 }
 
 #[test]

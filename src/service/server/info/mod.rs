@@ -426,6 +426,25 @@ fn keyspace(facts: &Facts, add: Add) {
     }
 }
 
+/// Adds what `arakoon status --strict` needs beyond [`NodeInfo`]. An empty field is left out.
+fn redundancy(facts: &Facts, add: Add) {
+    let Facts { node, shared, .. } = facts;
+    let unreachable = node.peers.iter().filter(|peer| !peer.reachable).map(|peer| &*peer.name);
+    let own = node.members.iter().find(|member| member.name == node.name);
+    let setting = |key: &str| {
+        let value = shared.description.get().and_then(|it| it.cluster.get(key));
+        value.map_or("", |it| it.trim_matches('"')).to_owned()
+    };
+    let fields = [
+        ("unreachable_peers", Vec::from_iter(unreachable).join(",")),
+        ("backups_locked_out", shared.stats.locked_out.hosts(shared.clock.now_us()).join(",")),
+        ("zone", own.and_then(|member| member.zone.clone()).unwrap_or_default()),
+        ("on_zone_loss", setting("on_zone_loss")),
+        ("expected_backups", setting("expected_backups")),
+    ];
+    fields.iter().filter(|(_, value)| !value.is_empty()).for_each(|(name, value)| add(name, value));
+}
+
 fn arakoon(facts: &Facts, add: Add) {
     let log = facts.shared.unwritten_log();
     let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
@@ -441,6 +460,7 @@ fn arakoon(facts: &Facts, add: Add) {
         ..facts.node.clone()
     };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
+    redundancy(facts, add);
     if let Some(check) = facts.shared.snapshots.get().map(CheckStatus::of) {
         add("check_part", &check.part.unwrap_or("none"));
         add("check_bytes", &check.checked_bytes);

@@ -10,6 +10,7 @@ use super::experience::Waits;
 use super::findings::Findings;
 use super::histogram::Histogram;
 use super::latency::LatencyMonitor;
+use super::locked_out::LockedOut;
 use super::long_calls::LongCalls;
 use super::monitors::{self, Monitors};
 use super::profile::Profile;
@@ -34,6 +35,7 @@ pub struct Statistics {
     pub(in crate::server) profile: Profile,
     pub(in crate::server) long_calls: LongCalls,
     pub(in crate::server) findings: Findings,
+    pub(in crate::server) locked_out: LockedOut,
     pub(in crate::server) waits: Waits,
     pub(in crate::server) proxies: ProxyReports,
 }

@@ -8,6 +8,7 @@ pub(super) mod experience;
 pub(super) mod findings;
 pub(super) mod hot_keys;
 pub mod latency;
+pub(super) mod locked_out;
 pub(super) mod long_calls;
 pub(super) mod monitors;
 pub(super) mod profile;

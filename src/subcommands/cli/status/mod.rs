@@ -14,7 +14,7 @@ use clap::Args;
 use serde_json::{Map, Value, json};
 
 use super::cluster_args::ClusterArgs;
-use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters};
+use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks};
 use crate::admin::top;
 use crate::client::{ClientError, Report};
 use crate::status::diagnosis::RESTARTING;
@@ -49,8 +49,9 @@ pub struct StatusArgs {
     /// Print the status as one JSON object, with all fields.
     #[arg(long)]
     json: bool,
-    /// Also exit with 1 while requests fail or wait, connections or keys are lost, a node keeps restarting,
-    /// or dump.rdb cannot be written.
+    /// Also exit with 1 unless the cluster survives the loss of any one machine and its backup is current,
+    /// and while requests fail or wait, connections or keys are lost, a node keeps restarting, or dump.rdb
+    /// cannot be written.
     #[arg(long)]
     strict: bool,
     /// The cluster to query.
@@ -85,7 +86,7 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<ExitCode> {
         (false, false) => to_text(&status) + &causes,
     };
     print(&text)?;
-    let needs_attention = clients_suffer || keeps_restarting || dump_warning(&status).is_some();
+    let needs_attention = clients_suffer || keeps_restarting || !risks(&status).is_empty();
     let succeeds = status.is_healthy() && !(args.strict && needs_attention);
     Ok(if succeeds { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
@@ -163,26 +164,24 @@ fn summary(cluster: &ClusterStatus) -> String {
     if !cluster.is_empty() {
         text += &versions::describe(&nodes.collect::<Vec<_>>());
     }
-    text.extend(dump_warning(cluster).map(|warning| format!("Warning: {warning}.\n")));
-    text.extend(backup_warning(cluster).map(|warning| format!("Warning: {warning}.\n")));
+    text.extend(risks::of_machines(cluster).iter().map(|risk| format!("Risk: {risk}.\n")));
+    text.extend(copy_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
 }
 
-/// Returns whether the backup that follows the cluster is stalled, if there is one. All nodes that know
-/// of it must agree, because the backup may be unable to reach one of them.
-fn is_backup_stalled(cluster: &ClusterStatus) -> Option<bool> {
-    cluster.reachable().filter_map(|(_, status)| status.health.backup_stalled).min()
+/// Returns what fails `--strict`, besides the findings.
+fn risks(cluster: &ClusterStatus) -> Vec<String> {
+    risks::of_machines(cluster).into_iter().chain(copy_warnings(cluster)).collect()
+}
+
+fn copy_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
+    dump_warning(cluster).into_iter().chain(risks::of_backup(cluster))
 }
 
 fn dump_warning(cluster: &ClusterStatus) -> Option<String> {
     let mut reports = cluster.nodes.iter().filter_map(|node| node.report.as_ref().ok());
     let failure = reports.find_map(|report| report.fields.get("dump_failure"))?;
     Some(format!("{failure}. Copies of that file lack new writes; remove the cause, and send SAVE"))
-}
-
-fn backup_warning(cluster: &ClusterStatus) -> Option<String> {
-    let text = "the backup saves nothing; check that each `arakoon backup --follow` runs, and read its output";
-    is_backup_stalled(cluster)?.then(|| text.to_owned())
 }
 
 fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
@@ -237,8 +236,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
     };
     let named = cluster.named();
     let mut warnings = [members::disagreements(&named), security::warnings(&named)].concat();
-    warnings.extend(backup_warning(cluster));
-    warnings.extend(dump_warning(cluster));
+    warnings.extend(copy_warnings(cluster));
     json!({
         "master": cluster.master().map(|(member, _)| member.name.as_str()),
         "master_unknown": cluster.unknown_master(),
@@ -249,7 +247,8 @@ fn to_json(cluster: &ClusterStatus) -> Value {
         "misplaced": cluster.misplaced(),
         "advice": other_clusters::advice(cluster),
         "cluster_version": versions::cluster_version(cluster.reachable().map(|(_, it)| it)),
-        "backup_stalled": is_backup_stalled(cluster),
+        "backup_stalled": risks::is_backup_stalled(cluster),
+        "risks": risks(cluster),
         "warnings": warnings,
         "nodes": cluster.nodes.iter().map(node).collect::<Vec<_>>(),
     })

@@ -3,6 +3,7 @@
 mod members;
 pub mod other_clusters;
 pub(super) mod patience;
+pub mod risks;
 mod strangers;
 
 pub use self::strangers::Reference;

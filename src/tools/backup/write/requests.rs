@@ -75,8 +75,11 @@ pub fn tell_all(
 ) {
     let tell = move |address: &str| {
         let mut client = connector.open(address, SAVED_TIMEOUT)?;
-        connector.log_in(&mut client)?;
-        send(&mut client)
+        match connector.log_in(&mut client) {
+            // The node refuses the request too, and learns from it that a backup is locked out.
+            Ok(()) | Err(ClientError::Refused(_)) => send(&mut client),
+            Err(error) => Err(error),
+        }
     };
     std::thread::scope(|scope| {
         for address in addresses {

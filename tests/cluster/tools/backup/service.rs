@@ -51,7 +51,9 @@ fn a_backup_that_saves_nothing_shows_in_its_probe_and_on_the_nodes() {
     wait_for_probe(&http, "/livez", 200, "runs");
     follower.wait_for("WARNING: the backup has saved nothing");
     wait_for(&cluster, 0, "/metrics", 200, "\narakoon_backup_stalled 1");
-    arakoon(&cluster, "status --config cluster.toml").succeeds_with(&["the backup saves nothing"]);
+    let locked_out = ["the backup on 127.0.0.1 is locked out"];
+    arakoon(&cluster, "status --config cluster.toml").succeeds_with(&locked_out);
+    arakoon(&cluster, "status --config cluster.toml --strict").fails_with(&locked_out);
     set_user(&cluster, "backup +ak.backup");
     wait_for_probe(&http, "/metrics", 200, "\narakoon_backup_ready 1");
     wait_for_status(&cluster, false);
@@ -64,6 +66,14 @@ fn a_backup_that_saves_nothing_shows_in_its_probe_and_on_the_nodes() {
         arakoon(&cluster, &format!("{line} --encrypt-to {}", KEYS[0].0)).fails_with(&["in place"]);
         cluster.report(0).filter(|it| it.text("backup_stalled") == "1")
     });
+    arakoon(&cluster, "status --config cluster.toml --strict")
+        .fails_with(&["the backup saves nothing"]);
+
+    // A wrong password shows at once, although this node has never known that backup.
+    ask(&cluster, &["CONFIG", "SET", "requirepass", PASSWORD]);
+    arakoon(&cluster, &line.replace("sesame", "wrong")).fails_with(&["WRONGPASS"]);
+    let strict = format!("status --config cluster.toml --strict --pass {PASSWORD}");
+    arakoon(&cluster, &strict).fails_with(&locked_out);
 }
 
 #[test]

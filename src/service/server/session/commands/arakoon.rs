@@ -32,6 +32,7 @@ pub fn at_least(cx: Context, index: &[u8]) -> Result<Reply, Reply> {
 pub(super) fn backup(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
     let request = Request::parse(&args[1..]).ok_or(SYNTAX)?;
     let source = cx.backend.backup_source().ok_or_else(|| ClientRefusal::Loading.reply(None))?;
+    cx.shared.stats.locked_out.note(args, cx.client.address(), false, cx.shared.clock.now_us());
     Ok(source.serve(&request))
 }
 

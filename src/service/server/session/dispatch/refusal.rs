@@ -31,6 +31,10 @@ pub fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Reject
         Reason::NotLoggedIn | Reason::Denied => {
             // ACL LOG must count the denial only once.
             state.pipeline.require_no_tentative()?;
+            if call.spec().name == "ak.backup" {
+                let (address, now_us) = (cx.client.address(), cx.shared.clock.now_us());
+                cx.shared.stats.locked_out.note(call.args(), address, true, now_us);
+            }
             let is_queued = state.transaction.is_open();
             let place = if is_queued { DeniedIn::Transaction } else { DeniedIn::TopLevel };
             let response = deny(cx, state, call, reply)?;
