@@ -17,19 +17,21 @@ use super::{ServeArgs, logging};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
 use crate::config::{ClientTlsMode, Config};
-use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::directory::users_marker::UsersMarker;
+use crate::directory::{ClusterIdentity, ServerOptions};
 use crate::node::{EarlyStop, Ended, clock};
 use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::mode::Mode;
 use crate::server::startup::{Host, LoadOutcome, Server, load, open_files};
 use crate::store::engine_panic_is_caught;
+use crate::terminal::one_line;
 use crate::terminal::stop_signals::Signals;
 
 /// The exit code of a node whose disk failed.
 const EXIT_STORAGE_FAILED: i32 = 3;
+const REMOVED_STATUS: &str = "removed from its cluster; disable this service";
 
 /// Runs a node until SIGTERM or Ctrl-C, then stops it gracefully.
 pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
@@ -54,7 +56,26 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     }
     warn_of_redis_files(&options.node().dir);
     let mode = password(args)?.map_or(Mode::Configured, Mode::Password);
-    run_node(&options, mode, || ())
+    run_node(&options, mode, || ()).or_else(|error| {
+        // A supervisor would otherwise keep starting a removed node after a reboot.
+        let Some(code) = removed_exit_code().filter(|_| is_removed(&options)) else {
+            return Err(error);
+        };
+        tracing::error!("{}", one_line(&error));
+        notify::status(REMOVED_STATUS);
+        Ok(code)
+    })
+}
+
+/// Returns the code that lets a supervisor restart the node after SHUTDOWN, but not after its removal.
+fn removed_exit_code() -> Option<ExitCode> {
+    std::env::var("ARAKOON_REMOVED_EXIT_CODE").ok()?.parse::<u8>().ok().map(ExitCode::from)
+}
+
+fn is_removed(options: &ServerOptions) -> bool {
+    let list =
+        ClusterIdentity::read(&options.node().dir).ok().flatten().and_then(|stored| stored.list);
+    list.is_some_and(|(list, id)| list.get(id).is_some_and(|own| own.is_removed()))
 }
 
 /// Refuses a password or TLS on the command line of a node whose config would leave it without.
@@ -132,13 +153,11 @@ pub(super) fn run_node(
             Ok(ExitCode::SUCCESS)
         }
         Ended::Removed => {
-            notify::status("removed from its cluster; disable this service");
+            notify::status(REMOVED_STATUS);
             tracing::warn!(
                 "this node has been removed from its cluster, and exits; keep its directory until `arakoon status` shows that the cluster is healthy"
             );
-            // This lets a supervisor restart the node after SHUTDOWN, but not after its removal.
-            let code = std::env::var("ARAKOON_REMOVED_EXIT_CODE").unwrap_or_default();
-            Ok(code.parse::<u8>().map_or(ExitCode::SUCCESS, ExitCode::from))
+            Ok(removed_exit_code().unwrap_or(ExitCode::SUCCESS))
         }
         Ended::Superseded(above) => {
             notify::status("restarting");
