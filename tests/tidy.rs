@@ -135,6 +135,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "directory",
             "config",
             "disk",
+            "net",
             "terminal",
         ],
     ),

@@ -27,6 +27,7 @@ fn a_refusal_leaves_no_file() {
     refuses("", "log in as default without a password");
     site.expect("ACL SETUSER guest on nopass; CONFIG SET requirepass other", "+OK");
     refuses("", "password.txt");
+    refuses("", "with --user and --password-file");
     site.write("password.txt", "other");
     refuses("", "log in as guest without a password");
     site.expect("AUTH other; ACL DELUSER guest", ":1");

@@ -3,24 +3,31 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use anyhow::ensure;
-use clap::{Args, value_parser};
+use anyhow::{anyhow, ensure};
+use clap::{ArgGroup, Args, value_parser};
 
 use super::path_parser;
 use crate::admin::init::bundle::{self, Bundle};
 use crate::admin::init::single::SingleNode;
+use crate::admin::init::update::{self, Request, Updated};
 use crate::admin::init::{self, Deployment, Plan, Written};
 use crate::client::{ClientOptions, Cluster, Origin};
 use crate::config::{Config, check_name};
 use crate::net::ClientTlsOptions;
-use crate::terminal::{print, shell_word, table};
+use crate::terminal::{one_line, print, shell_word, table};
 
 const ID_DEFAULT: &str = "arakoon";
+
+/// The arguments that describe a new cluster. One that exists has these settings in its config.
+const FOR_NEW_CLUSTER: [&str; 8] =
+    ["id", "port", "peer_port", "http_port", "no_http", "listen_all", "data_dir", "expected_keys"];
 
 const EXAMPLES: &str = "\
 Examples:
   arakoon init --bundles --backup 10.0.0.10 --proxy 10.0.0.20 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --bundles --from 127.0.0.1:6379 10.0.0.1 10.0.0.2 10.0.0.3
+  arakoon init --bundles --add 10.0.0.4 --replace n2
+  arakoon init --bundles --renew
   arakoon init 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --id shop --tls --password-file password.txt db1.example db2.example db3.example
   arakoon init --zones east,west,north a=10.0.0.1 b=10.0.1.1 c=10.0.2.1
@@ -29,12 +36,15 @@ Examples:
 /// Arguments of `arakoon init`.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
+#[command(group = ArgGroup::new("new").args(FOR_NEW_CLUSTER).multiple(true).requires("hosts").conflicts_with("ExistingArgs"))]
+#[command(group = ArgGroup::new("running").args(["from", "bundles"]).multiple(true))]
 pub struct InitArgs {
     /// The host name or IP address of each node. Nodes without a name are called n1, n2 and so on.
-    /// A host that is repeated gets the next ports.
-    #[arg(required = true, value_name = "[NAME=]HOST", value_delimiter = ',')]
+    /// A host that is repeated gets the next ports. Without hosts, --bundles is for the cluster that
+    /// the config file describes.
+    #[arg(required_unless_present = "bundles", value_name = "[NAME=]HOST", value_delimiter = ',')]
     hosts: Vec<String>,
-    /// The config file to write. It must not exist.
+    /// The config file to write. For a new cluster, it must not exist.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml", value_parser = path_parser())]
     config: PathBuf,
     /// The cluster's name, which is also the master's name for Sentinel clients.
@@ -83,7 +93,27 @@ pub struct InitArgs {
     #[arg(long, value_name = "HOST,...", value_delimiter = ',', requires = "bundles")]
     proxy: Vec<String>,
     #[command(flatten)]
+    existing: ExistingArgs,
+    #[command(flatten)]
     single: SingleArgs,
+}
+
+#[derive(Args, Debug)]
+#[command(next_help_heading = "A cluster that exists, with --bundles and without hosts")]
+#[group(requires = "bundles", conflicts_with = "hosts")]
+struct ExistingArgs {
+    /// Add a member on each of these machines. It gets its vote once its bundle is installed.
+    #[arg(long, value_name = "[NAME=]HOST,...", value_delimiter = ',')]
+    add: Vec<String>,
+    /// The name or host of the member that each added one replaces. It leaves once the new one votes.
+    #[arg(long, value_name = "MEMBER,...", value_delimiter = ',', requires = "add")]
+    replace: Vec<String>,
+    /// Give all nodes new certificates.
+    #[arg(long)]
+    renew: bool,
+    /// Take the members from the config file, and contact no node, as before a restore or a recovery.
+    #[arg(long, conflicts_with = "from")]
+    offline: bool,
 }
 
 #[derive(Args, Debug)]
@@ -91,11 +121,11 @@ pub struct InitArgs {
 struct SingleArgs {
     /// The running node, as HOST:PORT or a URL, whose data, users and settings the cluster keeps. Its
     /// machine is the first host. It implies --tls, and logs in with the --password-file, by default
-    /// password.txt. The node is not changed.
+    /// password.txt. The node is not changed. Without hosts, it is any node of the cluster that exists.
     #[arg(long, value_name = "SERVER")]
     from: Option<String>,
     /// The administrator that the password belongs to, if that is not `default`.
-    #[arg(long, value_name = "NAME", requires = "from")]
+    #[arg(long, value_name = "NAME", requires = "running")]
     user: Option<String>,
     /// The authority of that node's certificate.
     #[arg(long, value_name = "FILE", requires = "from", value_parser = path_parser())]
@@ -104,7 +134,7 @@ struct SingleArgs {
     #[arg(long, value_name = "NAME", requires = "from")]
     sni: Option<String>,
     /// A client certificate for that node.
-    #[arg(long, value_name = "FILE", requires = "from", value_parser = path_parser())]
+    #[arg(long, value_name = "FILE", requires = "running", value_parser = path_parser())]
     cert: Option<PathBuf>,
     /// The private key of --cert.
     #[arg(long, value_name = "FILE", requires = "cert", value_parser = path_parser())]
@@ -127,6 +157,9 @@ fn parse_name(text: &str) -> Result<String, String> {
 
 /// Writes the files, and prints the next steps.
 pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
+    if args.hosts.is_empty() {
+        return update(args);
+    }
     let is_secured = args.bundles || args.single.from.is_some();
     let beside_config = is_secured.then(|| args.config.with_file_name(bundle::PASSWORD));
     let password_file = args.password_file.clone().or(beside_config);
@@ -147,12 +180,8 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
         expected_keys: args.expected_keys,
     };
     let Written { config, rows, bundles } = init::write(&plan, &deployment)?;
-    let mut output = table::render(&["FILE", "STATE", "PURPOSE"], &rows);
-    for warning in
-        config.warnings().into_iter().chain(deployment.single.iter().flat_map(SingleNode::warnings))
-    {
-        output += &format!("\nWarning: {warning}.\n");
-    }
+    let mut warnings = config.warnings();
+    warnings.extend(deployment.single.iter().flat_map(SingleNode::warnings));
     let steps = if args.bundles {
         installation_steps(&plan, &deployment, &bundles)
     } else if deployment.single.is_some() {
@@ -160,8 +189,63 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
     } else {
         next_steps(args, &config)
     };
+    report(&rows, &warnings, &steps)
+}
+
+fn report(rows: &[Vec<String>], warnings: &[String], steps: &str) -> anyhow::Result<ExitCode> {
+    let mut output = table::render(&["FILE", "STATE", "PURPOSE"], rows);
+    output.extend(warnings.iter().map(|warning| format!("\nWarning: {warning}.\n")));
     print(&format!("{output}\n{steps}"))?;
     Ok(ExitCode::SUCCESS)
+}
+
+/// Writes the bundles of a cluster that exists.
+fn update(args: &InitArgs) -> anyhow::Result<ExitCode> {
+    let ExistingArgs { add, replace, renew, offline } = &args.existing;
+    let mut client = args.single.client(args.password_file.as_deref());
+    client.user.take_if(|user| user == "default");
+    let Updated { rows, bundles, warnings } = update::run(&Request {
+        config: &args.config,
+        added: add,
+        replaced: replace,
+        zones: &args.zones,
+        backup: args.backup.as_deref(),
+        proxies: &args.proxy,
+        renews: *renew,
+        is_offline: *offline,
+        server: args.single.from.as_deref(),
+        client,
+    })?;
+    let mut steps =
+        "Next, install the bundles. A new machine needs the package first.\n\n".to_owned();
+    let options = if *offline { " --offline" } else { "" };
+    steps.extend(bundles.iter().map(|bundle| installation(bundle, &args.config, options)));
+    steps += "\nA machine that is already set up keeps its own settings, and takes the members, the password and\n\
+              the certificates from its bundle.\n";
+    report(&rows, &warnings, &steps)
+}
+
+impl SingleArgs {
+    fn client(&self, password_file: Option<&Path>) -> ClientOptions {
+        ClientOptions {
+            user: self.user.clone(),
+            password_file: password_file.map(Path::to_owned),
+            tls: ClientTlsOptions {
+                ca: self.cacert.clone(),
+                cert: self.cert.clone(),
+                key: self.key.clone(),
+                server_name: self.sni.clone(),
+                insecure: false,
+            },
+            ..ClientOptions::default()
+        }
+    }
+}
+
+/// Returns the line that installs `bundle`.
+fn installation(bundle: &Bundle, config: &Path, options: &str) -> String {
+    let file = shell_word(&bundle.path(config).to_string_lossy());
+    format!("    ssh root@{} arakoon install{options} <{file}\n", bundle.host)
 }
 
 fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<Deployment> {
@@ -171,7 +255,11 @@ fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<D
         proxies: args.proxy.clone(),
         ..Deployment::default()
     };
-    let SingleArgs { from, user, cacert, sni, cert, key } = &args.single;
+    let SingleArgs { from, user, cert, .. } = &args.single;
+    ensure!(
+        from.is_some() || (user.is_none() && cert.is_none()),
+        "a new cluster needs --from for --user and --cert"
+    );
     let (Some(server), Some(password_file)) = (from, password_file) else { return Ok(deployment) };
     ensure!(
         password_file.exists(),
@@ -179,20 +267,10 @@ fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<D
          and give it to the applications",
         password_file.display()
     );
-    let client = ClientOptions {
-        user: user.clone(),
-        password_file: Some(password_file.to_owned()),
-        tls: ClientTlsOptions {
-            ca: cacert.clone(),
-            cert: cert.clone(),
-            key: key.clone(),
-            server_name: sni.clone(),
-            insecure: false,
-        },
-        ..ClientOptions::default()
-    };
-    let cluster = Cluster::of_servers(&[server], &client, Origin::Option("--from"))?;
-    let single = SingleNode::fetch(&cluster)?;
+    let client = args.single.client(Some(password_file));
+    let cluster = Cluster::of_servers(&[server], &client, Origin::Option("--from"))
+        .map_err(|error| with_own_options(&error))?;
+    let single = SingleNode::fetch(&cluster).map_err(|error| with_own_options(&error))?;
     ensure!(
         args.id == ID_DEFAULT || args.id == single.id,
         "the cluster keeps its name {:?}; leave out --id",
@@ -204,14 +282,25 @@ fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<D
     Ok(deployment)
 }
 
+/// Rewrites the advice in a client's error, which names the connection options of other subcommands.
+fn with_own_options(error: &anyhow::Error) -> anyhow::Error {
+    let replacements = [
+        ("--pass-file", "--password-file"),
+        (" or in REDISCLI_AUTH", ""),
+        ("add --tls or use", "pass --cacert or use"),
+        ("leave out --tls and", "leave out --cacert and"),
+        (", and --tls", ", and whether it uses TLS"),
+    ];
+    anyhow!(replacements.iter().fold(one_line(error), |text, (old, new)| text.replace(old, new)))
+}
+
 fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) -> String {
     let word = |path: &Path| shell_word(&path.to_string_lossy());
     let mut text =
         "Next, install the package on each machine, and run these in this order:\n\n".to_owned();
     for bundle in bundles {
         let stop = if bundle.predecessor().is_some() { " --stop UNIT" } else { "" };
-        let (host, file) = (&bundle.host, word(&bundle.path(&plan.config)));
-        text += &format!("    ssh root@{host} arakoon install{stop} <{file}\n");
+        text += &installation(bundle, &plan.config, stop);
     }
     text += &format!("    arakoon status --config {}", word(&plan.config));
     if let (Some(user), Some(file)) = (&deployment.user, &plan.password_file) {
@@ -223,7 +312,8 @@ fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) 
                  A proxy takes over the node's address, as a standalone Redis.\n";
     }
     text + "Each bundle has its own copy of the config, so a later edit of that file does not reach it.\n\
-            Keep this directory secret and off the nodes, because its keys sign the certificates.\n"
+            Keep this directory secret and off the nodes, and keep a copy of it: its keys sign the certificates,\n\
+            and `arakoon init --bundles` writes the bundles of later machines from it.\n"
 }
 
 fn next_steps(args: &InitArgs, config: &Config) -> String {

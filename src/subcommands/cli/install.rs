@@ -35,12 +35,16 @@ pub struct InstallArgs {
     #[arg(long, value_name = "UNIT")]
     stop: Option<String>,
     /// Replace another config, other keys and other arguments of the services. The old files are kept
-    /// beside the new ones. Data is never replaced.
+    /// beside the new ones. Data is never replaced. A node restarts if its settings change.
     #[arg(long)]
     replace: bool,
     /// Install the bundle although its host is no address of this machine.
     #[arg(long)]
     behind_nat: bool,
+    /// Only put the files in place, as before a restore or a recovery. No node is contacted, and no
+    /// service is started or stopped.
+    #[arg(long, conflicts_with = "stop")]
+    offline: bool,
 }
 
 /// Installs the bundle, and waits until its services run.
@@ -62,6 +66,7 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
         stop: args.stop.as_deref(),
         replaces: args.replace,
         is_behind_nat: args.behind_nat,
+        is_offline: args.offline,
     };
     install::run(&Bundle::decode(&bytes)?, &options)?;
     Ok(ExitCode::SUCCESS)

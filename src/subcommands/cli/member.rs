@@ -213,7 +213,13 @@ fn add<'a>(
              With the same connection options, `arakoon member list` shows the progress."
         ),
     };
-    print(&format!("{state}\n\n{}", newcomer.steps()))?;
+    let shortcut = match newcomer.needs_certificates {
+        true => {
+            "\nWith the package, skip these steps: `arakoon init --bundles` writes its bundle for `arakoon install`."
+        }
+        false => "",
+    };
+    print(&format!("{state}{shortcut}\n\n{}", newcomer.steps()))?;
     if new.wait {
         wait_until(master, name, |it| it.is_some_and(|it| it.state != "joining"))?;
         old.map_or(Ok(()), |old| wait_until(master, old, |it| it.is_none()))?;

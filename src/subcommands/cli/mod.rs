@@ -82,7 +82,11 @@ Examples:
     export ARAKOON_CONFIG=cluster.toml
     arakoon failover --to n2
 
-  Add a member to a running cluster (prints the commands for the new machine):
+  Replace the machine of n2 in a cluster with the package:
+    arakoon init --bundles --add 10.0.0.4 --replace n2
+    ssh root@10.0.0.4 arakoon install <bundles/10.0.0.4
+
+  Add a member without the package (prints the commands for the new machine):
     arakoon member add n4 --client 10.0.0.4:4000 --peer 10.0.0.4:4500 --connect 10.0.0.1:4000
 
   Create the certificates for TLS, and print the lines to add to the config file:
@@ -129,7 +133,8 @@ enum Command {
     /// Give applications one address, on which the cluster is a standalone Redis without failovers.
     Proxy(proxy::ProxyArgs),
     /// Write the config file of a new cluster, or of one that grows from a single node, and optionally
-    /// its certificates, its password and a bundle for each machine.
+    /// its certificates, its password and a bundle for each machine. Later, add or replace machines, and
+    /// write their bundles again.
     Init(init::InitArgs),
     /// Check this machine, install its bundle from `init`, and start the package's services.
     Install(install::InstallArgs),

@@ -39,14 +39,14 @@ pub struct Data<'a> {
 }
 
 impl<'a> Data<'a> {
-    /// Finds the node's data. `is_installed` says whether the machine already has the bundle's keys.
-    /// `has_grown` asks whether the single node's data has reached further members.
+    /// Finds the node's data. `is_installed` says whether the machine already has keys of the cluster.
+    /// `has_grown` says whether the single node's data has reached further members.
     pub fn examine(
         bundle: &'a Bundle,
         node: NodeConfig,
         is_installed: bool,
         account: &Account,
-        has_grown: impl FnOnce() -> bool,
+        has_grown: bool,
     ) -> anyhow::Result<Data<'a>> {
         let target = node.dir.as_path();
         let parent = existing_parent(target);
@@ -83,7 +83,7 @@ impl<'a> Data<'a> {
             }
             _ if identity.is_none() || holds_node(target) => Source::Own,
             Some(dir) if holds_node(&temporary) => Source::Moving(dir),
-            Some(dir) if !has_grown() => bail!(
+            Some(dir) if !has_grown => bail!(
                 "{} does not have the data that `init --from` has seen. The first host of `init` must be \
                  the single node's machine. If that node runs in a container, stop it, and move its \
                  directory to {}",
@@ -95,8 +95,14 @@ impl<'a> Data<'a> {
         Ok(Data { node, source })
     }
 
-    pub fn must_join(&self) -> bool {
+    /// Returns whether the data must come from a cluster that has grown from a single node.
+    pub fn is_in_cluster(&self) -> bool {
         matches!(self.source, Source::Cluster)
+    }
+
+    /// Returns whether the data is still that of the single node.
+    pub fn takes_over(&self) -> bool {
+        matches!(self.source, Source::Single { .. } | Source::Moving(_))
     }
 
     pub fn has_running_predecessor(&self) -> bool {

@@ -1,5 +1,5 @@
 //! The files in `/etc` that a bundle sets. They are first written to a temporary directory, where the checks
-//! read them. A file that is replaced stays under another name.
+//! read them. A file that is replaced stays under another name, unless an update renews it.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
@@ -8,14 +8,18 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 
+use super::members::WRITE_AGAIN;
+use super::present::{ENVIRONMENT, Present};
 use super::services::{
-    self, Account, CONFIG_DIR, PROXY_CERT, PROXY_CLIENT_CA, PROXY_KEY, STATE_DIR,
+    self, Account, BACKUP_ARGS, CONFIG_DIR, PROXY_CERT, PROXY_CLIENT_CA, PROXY_KEY, STATE_DIR,
+    Service,
 };
-use crate::admin::init::bundle::{Bundle, CONFIG, PASSWORD};
-use crate::config::Config;
+use crate::admin::init::bundle::{Bundle, CONFIG, LOGIN, LOGIN_CERT, LOGIN_KEY, PASSWORD, USERS};
+use crate::config::{Config, PasswordSource};
 use crate::terminal::progress::print_line;
 
-const ENVIRONMENT: &str = "/etc/default/arakoon";
+/// The file with [`Bundle::updated_ms`] of the bundle that was installed last, or 0 for a first bundle.
+const STAMP: &str = "bundle-time";
 /// The only assignment in the package's own version of [`ENVIRONMENT`].
 const PACKAGED_ASSIGNMENT: &str = "ARAKOON_NODE=n1";
 
@@ -27,31 +31,61 @@ pub struct Files {
     secrets: Vec<PathBuf>,
     /// The variables to which the operator has given other values.
     overridden: Vec<&'static str>,
+    /// Whether the files renew those of the same cluster.
+    is_update: bool,
+    /// Whether the node gets other settings than it has.
+    pub changes_settings: bool,
     /// Keeps a second installation out.
     _lock: File,
 }
 
 impl Files {
-    pub fn stage(bundle: &Bundle, account: &Account) -> anyhow::Result<Files> {
+    /// `replaces` says whether an update also takes the bundle's settings.
+    pub fn stage(
+        bundle: &Bundle,
+        present: &Present,
+        services: &[Service],
+        account: &Account,
+        replaces: bool,
+    ) -> anyhow::Result<Files> {
         let lock = File::open(CONFIG_DIR).with_context(|| format!("cannot open {CONFIG_DIR}"))?;
         lock.try_lock().context("another installation is running")?;
-        let mut files =
-            Files { changes: Vec::new(), secrets: Vec::new(), overridden: Vec::new(), _lock: lock };
+        let mut files = Files {
+            changes: Vec::new(),
+            secrets: Vec::new(),
+            overridden: Vec::new(),
+            is_update: present.is_updated,
+            changes_settings: false,
+            _lock: lock,
+        };
         // An installation that was killed leaves its directory.
         let _ = fs::remove_dir_all(files.staged());
         let created = DirBuilder::new().mode(0o700).create(files.staged());
         created.with_context(|| format!("cannot write to {CONFIG_DIR}"))?;
-        for (name, bytes) in contents(bundle)? {
-            let is_secret = name == PASSWORD || name.ends_with(".key");
+        for (name, mut bytes) in contents(bundle)? {
+            let mut is_secret = [PASSWORD, LOGIN, USERS].contains(&name) || name.ends_with(".key");
+            if name == CONFIG {
+                let offered = &bundle.files[CONFIG];
+                let text =
+                    if replaces { offered.clone() } else { present.merge(bundle, offered)? };
+                if text != *offered {
+                    print_line(
+                        "This machine keeps settings that differ from the bundle's; --replace would take those.",
+                    );
+                }
+                files.changes_settings = present.differs_from(bundle, &text);
+                let source = Config::parse(Path::new(CONFIG), &text)?.auth.password;
+                is_secret = matches!(source, Some(PasswordSource::Inline(_)));
+                bytes = text.into();
+            }
             let target = Path::new(CONFIG_DIR).join(name);
             files.write(name, &bytes, is_secret.then_some(account))?;
-            // A node reads only the password of `default`. That of another user serves the installation.
-            if name != PASSWORD || bundle.user.is_none() || bundle.has_backup {
+            if is_needed(name, bundle, present) {
                 files.secrets.extend(is_secret.then(|| target.clone()));
                 files.compare(name, target, &bytes);
             }
         }
-        let text = files.environment(bundle)?;
+        let text = files.environment(present, services)?;
         files.write("environment", text.as_bytes(), None)?;
         files.compare("environment", ENVIRONMENT.into(), text.as_bytes());
         // The operator may have closed the file, because it holds a secret.
@@ -94,12 +128,9 @@ impl Files {
     }
 
     /// Returns the text of [`ENVIRONMENT`] with the variables of the bundle's services.
-    fn environment(&mut self, bundle: &Bundle) -> anyhow::Result<String> {
-        let text = fs::read_to_string(ENVIRONMENT)
-            .with_context(|| format!("cannot read {ENVIRONMENT}"))?;
-        let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
-        for (name, value) in services::of(bundle).into_iter().flat_map(|service| service.variables)
-        {
+    fn environment(&mut self, present: &Present, services: &[Service]) -> anyhow::Result<String> {
+        let mut lines: Vec<String> = present.environment.lines().map(str::to_owned).collect();
+        for (name, value) in services.iter().flat_map(|service| service.variables.clone()) {
             ensure!(!value.contains(['"', '\'', '\\', '\n']), "{name} cannot hold {value:?}");
             let new = format!("{name}=\"{value}\"");
             let assigns = |line: &&mut String| line.split('=').next().map(str::trim) == Some(name);
@@ -125,9 +156,17 @@ impl Files {
     }
 
     /// Fails if the bundle would replace what the operator or another bundle has set.
-    pub fn refuse_conflicts(&self, bundle: &Bundle) -> anyhow::Result<()> {
+    pub fn refuse_conflicts(&self, bundle: &Bundle, present: &Present) -> anyhow::Result<()> {
+        ensure!(
+            !self.differ() || installed_ms() <= bundle.updated_ms.unwrap_or(0),
+            "this machine is already set up from a newer bundle; {WRITE_AGAIN}, or pass --replace"
+        );
+        // An update leaves alone only the config of a node outside the cluster.
+        let is_renewed =
+            |path: &Path| self.is_update && (!path.ends_with(CONFIG) || present.config().is_some());
         let mut conflicts = Vec::new();
-        for (_, path) in self.changes.iter().filter(|(_, path)| path.exists()) {
+        for (_, path) in self.changes.iter().filter(|(_, path)| path.exists() && !is_renewed(path))
+        {
             if path == Path::new(ENVIRONMENT) {
                 conflicts
                     .extend(self.overridden.iter().map(|name| format!("{name} in {ENVIRONMENT}")));
@@ -153,9 +192,17 @@ impl Files {
         })
     }
 
-    pub fn install(&self) -> anyhow::Result<()> {
+    pub fn install(&self, bundle: &Bundle) -> anyhow::Result<()> {
+        let (stamp, updated_ms) =
+            (Path::new(CONFIG_DIR).join(STAMP), bundle.updated_ms.unwrap_or(0));
+        // The time comes first, so that no older bundle is taken for the completion of this one.
+        if self.differ() || !stamp.exists() || installed_ms() < updated_ms {
+            self.write(STAMP, format!("{updated_ms}\n").as_bytes(), None)?;
+            replace(&self.staged().join(STAMP), &stamp, false)?;
+        }
         for (staged, target) in &self.changes {
-            replace(staged, target)
+            let is_edited = target.ends_with(CONFIG) || target == Path::new(ENVIRONMENT);
+            replace(staged, target, is_edited || !self.is_update)
                 .with_context(|| format!("cannot write {}", target.display()))?;
         }
         Ok(File::open(CONFIG_DIR)?.sync_all()?)
@@ -166,6 +213,26 @@ impl Drop for Files {
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(self.staged());
     }
+}
+
+fn installed_ms() -> u64 {
+    let text = fs::read_to_string(Path::new(CONFIG_DIR).join(STAMP)).unwrap_or_default();
+    text.trim().parse().unwrap_or(0)
+}
+
+/// Returns whether a service reads the bundle's file `name`. The other files serve only the installation.
+fn is_needed(name: &str, bundle: &Bundle, present: &Present) -> bool {
+    if bundle.has_backup && services::has_own_login(bundle, present) {
+        let own = present.option(BACKUP_ARGS, "--pass-file");
+        if name == LOGIN
+            || own.is_some_and(|path| Path::new(CONFIG_DIR).join(name) == Path::new(path))
+        {
+            return false;
+        }
+    }
+    // A node reads only the password of `default`.
+    let is_other_login = name == bundle.login_file() && bundle.user.is_some();
+    ![LOGIN_CERT, LOGIN_KEY].contains(&name) && (bundle.has_backup || !is_other_login)
 }
 
 /// Returns the bundle's files, and the single node's TLS files, which never leave its machine.
@@ -194,12 +261,12 @@ fn is_superseded(config: &Path, bundle: &Bundle) -> bool {
     }
 }
 
-fn replace(staged: &Path, target: &Path) -> io::Result<()> {
+fn replace(staged: &Path, target: &Path, keeps_old: bool) -> io::Result<()> {
     let parent = target.with_file_name("");
     fs::create_dir_all(&parent)?;
     let mut names =
         (1..u32::MAX).map(|number| target.with_added_extension(format!("replaced-{number}")));
-    if let Some(kept) = names.find(|path| !path.exists()).filter(|_| target.exists()) {
+    if let Some(kept) = names.find(|path| !path.exists()).filter(|_| keeps_old && target.exists()) {
         fs::hard_link(target, &kept)?;
         print_line(&format!("The previous file is kept as {}.", kept.display()));
     }

@@ -1,24 +1,44 @@
-//! What an installation asks of the cluster: it adds its node, and waits until that serves.
+//! What an installation asks of the cluster: whether its node belongs there, and when that serves.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, anyhow, bail, ensure};
 
 use super::files::Files;
-use super::services::CONFIG_DIR;
-use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PASSWORD};
+use super::services::{CONFIG_DIR, NODE_UNIT};
+use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, LOGIN_CERT, LOGIN_KEY};
+use crate::admin::init::without_options;
 use crate::admin::join::{self, Join};
+use crate::admin::members::change;
 use crate::admin::members::listing::{self, Listed};
-use crate::admin::members::{change, wait_until};
-use crate::client::{ClientError, ClientOptions, Cluster, Master, Origin, Report};
+use crate::client::{ClientError, ClientOptions, Cluster, Master, Origin, Report, query};
 use crate::config::NodeConfig;
+use crate::directory::ClusterIdentity;
+use crate::status::{MemberInfo, NodeInfo};
 use crate::terminal::progress::print_line;
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long running nodes may take to elect a master.
+/// How long running nodes may take to elect a master, or to reach a node that has started.
 const PATIENCE: Duration = Duration::from_secs(90);
+const ELECTION_TIME: Duration = Duration::from_secs(15);
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
+
+/// The remedy for a bundle that no longer fits its cluster.
+pub const WRITE_AGAIN: &str =
+    "write the bundles again with `arakoon init --bundles`, and install the new one";
+
+/// What answers at the addresses of a bundle.
+pub enum Found {
+    Nothing,
+    /// The status of the node with the newest member list.
+    Nodes(Box<NodeInfo>),
+    /// Nodes with certificates of the bundle's authority, which refuse its password.
+    OtherPassword,
+    /// Servers that cannot be used, for this reason.
+    Refusal(String),
+}
 
 pub struct Members {
     client: ClientOptions,
@@ -30,111 +50,215 @@ impl Members {
     pub fn new(bundle: &Bundle, files: &Files) -> anyhow::Result<Members> {
         let mut client = ClientOptions {
             user: bundle.user.clone(),
-            password_file: Some(files.path(PASSWORD)),
+            password_file: Some(files.path(bundle.login_file())),
             ..ClientOptions::default()
         };
+        let optional = |name| bundle.files.contains_key(name).then(|| files.path(name));
         client.tls.ca = Some(files.path(AUTHORITY));
+        (client.tls.cert, client.tls.key) = (optional(LOGIN_CERT), optional(LOGIN_KEY));
         let cluster = Cluster::of_servers(&bundle.servers, &client, Origin::Option("the bundle"))?;
         Ok(Members { client, cluster })
     }
 
-    pub fn contact(&self) -> anyhow::Result<Master> {
-        Ok(self.cluster.master()?.with_patience(PATIENCE))
+    fn reports(&self) -> Vec<(String, Result<Report, ClientError>)> {
+        let at = |client| MemberInfo { client, ..MemberInfo::default() };
+        let members = Vec::from_iter(self.cluster.addresses().into_iter().map(at));
+        let reports = query::fetch_all(&self.cluster.connector, &members, REPLY_TIMEOUT);
+        self.cluster.addresses().into_iter().zip(reports).collect()
     }
 
-    /// Returns whether a node answers that is not its cluster's only member.
-    pub fn are_several(&self) -> bool {
-        self.cluster.contact(REPLY_TIMEOUT).is_ok_and(|contact| contact.status.members.len() > 1)
+    /// Asks all nodes at once. A node that does not know the users yet answers any login, so it counts last.
+    pub fn survey(&self) -> Found {
+        let rank = |found: &Found| match found {
+            Found::Nodes(node) if node.cluster_identity.is_some() => {
+                (4, node.list_epoch, node.is_master())
+            }
+            Found::OtherPassword => (3, 0, false),
+            Found::Nodes(_) => (2, 0, false),
+            Found::Refusal(_) => (1, 0, false),
+            Found::Nothing => (0, 0, false),
+        };
+        let found = self.reports().into_iter().map(|(address, report)| match report {
+            Ok(report) if !report.status.is_witness => Found::Nodes(Box::new(report.status)),
+            Err(ClientError::Refused(reason)) if reason.starts_with("WRONGPASS") => {
+                Found::OtherPassword
+            }
+            Err(ClientError::Refused(reason)) => {
+                Found::Refusal(without_options(&anyhow!("{address}: {reason}")).to_string())
+            }
+            _ => Found::Nothing,
+        });
+        found.max_by_key(rank).unwrap_or(Found::Nothing)
     }
 
-    /// Returns whether a master answers. Fails if nodes refuse the bundle's login, and none accepts it.
-    fn has_master(&self) -> anyhow::Result<bool> {
-        let (mut refusal, mut is_accepted) = (None, false);
-        for address in self.cluster.addresses() {
-            match self.report(&address) {
-                Ok(report) if report.status.is_master() => return Ok(true),
-                Ok(_) => is_accepted = true,
-                Err(ClientError::Refused(reason)) => refusal = Some((address, reason)),
-                Err(_) => {}
+    /// Like [`Members::survey`], but gives running nodes time for an election.
+    pub fn survey_after_election(&self) -> Found {
+        let began = Instant::now();
+        loop {
+            match self.survey() {
+                Found::Nodes(node)
+                    if node.master_address.is_none() && began.elapsed() < ELECTION_TIME =>
+                {
+                    std::thread::sleep(POLL_INTERVAL)
+                }
+                found => return found,
             }
         }
-        if let Some((address, reason)) = refusal.filter(|_| !is_accepted) {
-            bail!(
-                "{address} refuses the bundle's login. If the password has changed since `init`, add the \
-                 old one again with ACL SETUSER. The error is: {reason}"
-            );
-        }
-        Ok(false)
     }
 
-    fn report(&self, address: &str) -> Result<Report, ClientError> {
-        Report::fetch(&self.cluster.connector, address, REPLY_TIMEOUT)
+    /// Returns the status of the node at `address`, if one answers.
+    pub fn status_of(&self, address: &str) -> Option<NodeInfo> {
+        Some(Report::fetch(&self.cluster.connector, address, REPLY_TIMEOUT).ok()?.status)
     }
 
-    /// Adds `node`, and stores the members in its directory, so that it cannot bootstrap a second cluster.
-    pub fn join(&self, node: &NodeConfig) -> anyhow::Result<()> {
-        let mut master = self.contact()?;
-        if listing::fetch_from_master(&mut master)?.iter().all(|member| member.name != node.name) {
-            change(&mut master, &request("ADD", node))?;
-        }
-        join::prepare(&Join {
-            server: &self.cluster.addresses().join(","),
-            client: self.client.clone(),
-            name: &node.name,
-            config: Some(&Path::new(CONFIG_DIR).join(CONFIG)),
-            dir: &node.dir,
-            tls_dir: None,
+    /// Runs `requests` against the master. The advice in an error is for other subcommands, and is dropped.
+    fn with_master<T>(
+        &self,
+        requests: impl FnOnce(&mut Master) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let result =
+            self.cluster.master().and_then(|master| requests(&mut master.with_patience(PATIENCE)));
+        result.map_err(|error| without_options(&error))
+    }
+
+    /// Fails if the cluster works now, but would stop while the node `name` restarts. With fewer than three
+    /// votes that cannot be avoided.
+    pub fn check_restart(&self, name: &str) -> anyhow::Result<()> {
+        let members = self.with_master(listing::fetch_from_master)?;
+        let voters = Vec::from_iter(members.iter().filter(|it| it.votes()));
+        let down =
+            Vec::from_iter(voters.iter().filter(|it| !it.counts()).map(|it| it.name.as_str()));
+        ensure!(
+            voters.len() < 3
+                || down.contains(&name)
+                || voters.len() - down.len() > voters.len() / 2 + 1,
+            "{name} must restart, which would stop the cluster; first start or replace {}",
+            down.join(", ")
+        );
+        Ok(())
+    }
+
+    /// Stores the members in the directory of `node`, so that it cannot bootstrap a second cluster. If the
+    /// cluster `grows` from a single node, the node is first added.
+    pub fn join(&self, node: &NodeConfig, grows: bool) -> anyhow::Result<()> {
+        self.with_master(|master| {
+            if grows && listing::fetch_from_master(master)?.iter().all(|it| it.name != node.name) {
+                change(master, &request("ADD", node))?;
+            }
+            let joined = join::prepare(&Join {
+                server: &self.cluster.addresses().join(","),
+                client: self.client.clone(),
+                name: &node.name,
+                config: Some(&Path::new(CONFIG_DIR).join(CONFIG)),
+                dir: &node.dir,
+                tls_dir: None,
+            });
+            joined.map_err(|error| anyhow!("cannot join the cluster: {}", error.root_cause()))
         })
     }
 
     pub fn await_master(&self) -> anyhow::Result<()> {
         let began = Instant::now();
-        print_line("Waiting for a master.");
-        while !self.has_master()? {
-            ensure!(
-                began.elapsed() < PATIENCE,
-                "the cluster has no master; check that all nodes run, and reach each other's peer ports"
-            );
+        loop {
+            match self.survey() {
+                Found::Nodes(node) if node.master_address.is_some() => {
+                    return self.with_master(listing::fetch_from_master).map(drop);
+                }
+                Found::OtherPassword => bail!(other_password()),
+                _ => ensure!(
+                    began.elapsed() < PATIENCE,
+                    "the cluster has no master; check that all nodes run, and reach each other's peer ports"
+                ),
+            }
             std::thread::sleep(POLL_INTERVAL);
         }
-        listing::fetch_from_master(&mut self.contact()?).map(drop)
     }
 
     /// Waits until a new cluster serves, unless it still lacks a node.
     pub fn await_bootstrap(&self) -> anyhow::Result<()> {
-        for address in self.cluster.addresses() {
-            if let Err(ClientError::Unreachable(_)) = self.report(&address) {
-                print_line(&format!(
-                    "A new cluster serves once all nodes run. The next is {address}."
-                ));
-                return Ok(());
-            }
+        let reports = self.reports();
+        if let Some((address, _)) =
+            reports.iter().find(|it| matches!(it.1, Err(ClientError::Unreachable(_))))
+        {
+            print_line(&format!("A new cluster serves once all nodes run. The next is {address}."));
+            return Ok(());
         }
+        print_line("Waiting for a master.");
         self.await_master()
     }
 
-    /// Waits until `node` has the data of a growing cluster, and votes.
-    pub fn await_vote(&self, node: &NodeConfig) -> anyhow::Result<()> {
+    /// Waits until `node` has the data and its role, and any member that it replaces has left. `grows` is as
+    /// for [`Members::join`].
+    pub fn await_role(&self, node: &NodeConfig, grows: bool) -> anyhow::Result<()> {
         self.await_master()?;
-        let mut master = self.contact()?;
-        let members = listing::fetch(&mut master)?;
-        ensure!(
-            members.iter().any(|member| member.name == node.name),
-            "{} was removed from its cluster",
-            node.name
-        );
-        // After an earlier change of its members, the log has the single node's old addresses.
-        if members.len() == 1 && master.first_status().list_epoch > 0 {
-            change(&mut master, &request("UPDATE", node))?;
-        }
-        if members.len() > 1 {
-            let NodeConfig { name, peer, .. } = node;
-            print_line(&format!(
-                "Waiting until {name} has the data. The other nodes must reach {peer}."
-            ));
-        }
-        wait_until(&mut master, &node.name, |member| member.is_some_and(Listed::counts))
+        let NodeConfig { name, peer, .. } = node;
+        self.with_master(|master| {
+            // After an earlier change of its members, the log has the single node's old addresses.
+            if grows && listing::fetch(master)?.len() == 1 && master.first_status().list_epoch > 0 {
+                change(master, &request("UPDATE", node))?;
+            }
+            let (mut heard_at, mut printed_at) = (Instant::now(), Instant::now());
+            loop {
+                let members = listing::fetch_from_master(master)?;
+                let member = members.iter().find(|it| it.name == *name);
+                let member = member.with_context(|| format!("{name} was removed from its cluster"))?;
+                // For a moment after a restart, the master still describes the previous process.
+                let follows = || self.status_of(&member.client).is_none_or(|it| it.is_witness || it.master_address.is_some());
+                if has_role(member) && members.iter().all(|it| it.state != "leaving" || !it.counts()) && follows() {
+                    return Ok(());
+                }
+                if !member.is_silent() {
+                    heard_at = Instant::now();
+                }
+                ensure!(
+                    heard_at.elapsed() < PATIENCE,
+                    "the master does not hear from {name}; check that the other nodes reach {peer}, and see \
+                     `journalctl -u {NODE_UNIT}`"
+                );
+                if printed_at.elapsed() > PROGRESS_EVERY {
+                    let note = if member.is_silent() { format!("the master must reach {peer}") } else { member.note(&members) };
+                    print_line(&format!("Waiting for {name}, which is {}: {note}", member.state));
+                    printed_at = Instant::now();
+                }
+                std::thread::sleep(POLL_INTERVAL);
+            }
+        })
     }
+}
+
+fn has_role(member: &Listed) -> bool {
+    member.counts() || (member.role == "learner" && member.state == "active" && !member.is_silent())
+}
+
+pub fn other_password() -> String {
+    format!("the nodes refuse the bundle's login. If the password has changed, {WRITE_AGAIN}")
+}
+
+/// Waits until the other nodes have accepted the empty `node` as their member. They know it by its
+/// certificate, so this needs no password.
+pub fn await_admission(node: &NodeConfig) -> anyhow::Result<()> {
+    let (began, name) = (Instant::now(), &node.name);
+    loop {
+        if let Some(stored) = ClusterIdentity::read(&node.dir)? {
+            ensure!(stored.members.contains(name), not_a_member(name));
+            print_line(&format!(
+                "Warning: {name} is copying the data, which `arakoon status` shows. This machine has an old password, so {WRITE_AGAIN}."
+            ));
+            return Ok(());
+        }
+        ensure!(
+            began.elapsed() < PATIENCE,
+            "the other nodes have not accepted {name}; {WRITE_AGAIN}"
+        );
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+pub fn not_a_member(name: &str) -> String {
+    format!(
+        "{name} is no member of the cluster that runs. To use this machine, write its bundle with \
+         `arakoon init --bundles --add HOST`"
+    )
 }
 
 fn request<'a>(subcommand: &'a str, node: &'a NodeConfig) -> Vec<&'a str> {

@@ -4,8 +4,10 @@
 //! step can be repeated, so the same command completes an installation that was interrupted.
 
 mod data;
+mod entry;
 mod files;
 mod members;
+mod present;
 mod services;
 
 use std::net::TcpListener;
@@ -15,9 +17,13 @@ use anyhow::{Context, bail, ensure};
 use rustix::process::geteuid;
 
 use self::data::Data;
+use self::entry::Entry;
 use self::files::Files;
-use self::members::Members;
-use self::services::{Account, NODE_UNIT, PROXY_UNIT, is_active, systemctl};
+use self::members::{Found, Members};
+use self::present::Present;
+use self::services::{
+    Account, NODE_ARGS, NODE_UNIT, PROXY_ARGS, PROXY_UNIT, Service, is_active, systemctl,
+};
 use crate::admin::init::bundle::{Bundle, CONFIG};
 use crate::check::{self, Finding};
 use crate::config::Config;
@@ -34,20 +40,31 @@ pub struct Options<'a> {
     pub replaces: bool,
     /// Whether the machine may lack the bundle's address.
     pub is_behind_nat: bool,
+    /// Whether only the files are put in place.
+    pub is_offline: bool,
+}
+
+/// An installation that has passed its checks.
+struct Plan<'a> {
+    account: Account,
+    files: Files,
+    services: Vec<Service>,
+    /// The units that would otherwise run on with their old arguments or settings.
+    stopped: Vec<&'static str>,
+    data: Option<Data<'a>>,
+    entry: Entry,
 }
 
 /// Installs `bundle` on this machine.
 pub fn run(bundle: &Bundle, options: &Options) -> anyhow::Result<()> {
-    let (account, files, data) = prepare(bundle, options).context("nothing was changed")?;
-    apply(bundle, options, &account, &files, data.as_ref())
+    let plan = prepare(bundle, options).context("nothing was changed")?;
+    apply(bundle, options, &plan)
         .context("the installation is incomplete, so repeat it once this is corrected")?;
-    print(&format!("{} runs {}.\n", bundle.host, bundle.purpose()))
+    let verb = if options.is_offline { "has the files for" } else { "runs" };
+    print(&format!("{} {verb} {}.\n", bundle.host, bundle.purpose()))
 }
 
-fn prepare<'a>(
-    bundle: &'a Bundle,
-    options: &Options,
-) -> anyhow::Result<(Account, Files, Option<Data<'a>>)> {
+fn prepare<'a>(bundle: &'a Bundle, options: &Options) -> anyhow::Result<Plan<'a>> {
     let host = bundle.host.as_str();
     ensure!(
         options.is_behind_nat || TcpListener::bind((host, 0)).is_ok(),
@@ -61,33 +78,94 @@ fn prepare<'a>(
     ensure!(geteuid().is_root(), "only root can install a bundle");
     let account = Account::find()?;
     systemctl(&["cat", NODE_UNIT]).context("a bundle needs systemd and the package")?;
-    let files = Files::stage(bundle, &account)?;
-    let mut data = None;
-    if let Some(name) = &bundle.node {
-        let config = Config::load(&files.staged().join(CONFIG))?;
-        let node = config.node(name).context("the bundle's config lacks its node")?;
-        let is_installed = files.has(&node.tls.for_peers.key);
-        let has_grown = || Members::new(bundle, &files).is_ok_and(|members| members.are_several());
-        data = Some(Data::examine(bundle, node.clone(), is_installed, &account, has_grown)?);
-    }
+    ensure!(
+        !options.is_offline || bundle.single.is_none(),
+        "this bundle grows a single node, which needs the other nodes; leave out --offline. For a cluster that \
+         has grown, write the bundles again with `arakoon init --bundles --offline`"
+    );
+    let present = Present::read(bundle, options.is_behind_nat)?;
+    let services = services::of(bundle, &present);
+    let files = Files::stage(bundle, &present, &services, &account, options.replaces)?;
+    let asks_nodes = !options.is_offline && (bundle.node.is_some() || bundle.has_backup);
+    let members = asks_nodes.then(|| Members::new(bundle, &files)).transpose()?;
+    // The nodes of a first bundle may be waiting for this one.
+    let survey =
+        if bundle.updated_ms.is_some() { Members::survey_after_election } else { Members::survey };
+    let found = members.as_ref().map_or(Found::Nothing, survey);
+    let examine = |name: &String| examine_data(bundle, name, &present, &files, &account, &found);
+    let data = bundle.node.as_ref().map(examine).transpose()?;
     if !options.replaces {
-        files.refuse_conflicts(bundle)?;
+        files.refuse_conflicts(bundle, &present)?;
     }
     if data.is_some() {
         check_machine(bundle, &files.staged())?;
     }
-    check_services(bundle, options, data.as_ref().is_some_and(Data::has_running_predecessor))?;
-    if bundle.has_backup || data.as_ref().is_some_and(Data::must_join) {
-        let members = Members::new(bundle, &files)?;
-        members.contact().context("install the bundles in the order that `init` has printed")?;
+    check_services(
+        bundle,
+        options,
+        &present,
+        data.as_ref().is_some_and(Data::has_running_predecessor),
+    )?;
+    let decide = |members| entry::decide(bundle, options, members, &found, data.as_ref());
+    let entry = members.as_ref().map(decide).transpose()?.unwrap_or(Entry::Start);
+
+    let is_outdated = |it: &&Service| {
+        files.differ()
+            && (!present.is_updated
+                || it.needs_restart
+                || (it.unit == NODE_UNIT && files.changes_settings))
+    };
+    let stopped: Vec<&str> = services.iter().filter(is_outdated).map(|it| it.unit).collect();
+    for unit in stopped.iter().filter(|unit| is_active(unit)) {
+        ensure!(
+            !options.is_offline,
+            "{unit} would keep its old settings; stop it first, or leave out --offline"
+        );
+        if let Some((members, name)) = members
+            .as_ref()
+            .zip(bundle.node.as_ref())
+            .filter(|_| *unit == NODE_UNIT && present.is_updated)
+        {
+            members.check_restart(name)?;
+        }
     }
-    Ok((account, files, data))
+    Ok(Plan { account, files, services, stopped, data, entry })
+}
+
+fn examine_data<'a>(
+    bundle: &'a Bundle,
+    name: &str,
+    present: &Present,
+    files: &Files,
+    account: &Account,
+    found: &Found,
+) -> anyhow::Result<Data<'a>> {
+    let config = Config::load(&files.staged().join(CONFIG))?;
+    let node = config.node(name).context("the bundle's config lacks its node")?;
+    if let Some(dir) =
+        present.option(NODE_ARGS, "--dir").filter(|_| present.kept("ARAKOON_NODE") == Some(name))
+    {
+        ensure!(
+            Path::new(dir).canonicalize().ok() == node.dir.canonicalize().ok(),
+            "{name} has its data in {dir}, but the bundle names {}; correct its `dir` in the config of `init`, \
+             and {}",
+            node.dir.display(),
+            members::WRITE_AGAIN
+        );
+    }
+    let is_installed = present.is_updated || files.has(&node.tls.for_peers.key);
+    let has_grown = match found {
+        Found::Nodes(status) => status.members.len() > 1,
+        other => matches!(other, Found::OtherPassword),
+    };
+    Data::examine(bundle, node.clone(), is_installed, account, has_grown)
 }
 
 /// Fails if a program that runs now is in the way of the bundle's services.
 fn check_services(
     bundle: &Bundle,
     options: &Options,
+    present: &Present,
     is_single_running: bool,
 ) -> anyhow::Result<()> {
     if is_active(PROXY_UNIT) {
@@ -97,7 +175,7 @@ fn check_services(
              directory with --proxy {}, or pass --replace",
             bundle.host
         );
-    } else {
+    } else if present.kept(PROXY_ARGS).is_none() {
         services::check_proxy_addresses(bundle, is_single_running)?;
     }
     if is_single_running {
@@ -144,37 +222,33 @@ fn avoid_ports(options: &mut ServerOptions, held: &Ports) {
     }
 }
 
-fn apply(
-    bundle: &Bundle,
-    options: &Options,
-    account: &Account,
-    files: &Files,
-    data: Option<&Data>,
-) -> anyhow::Result<()> {
+fn apply(bundle: &Bundle, options: &Options, plan: &Plan) -> anyhow::Result<()> {
+    let Plan { account, files, services, stopped, data, entry } = plan;
     if let Some(data) = data {
         data.create_parents()?;
         data.take_over(options.stop)?;
     }
-    let services = services::of(bundle);
-    if files.differ() {
-        // A service that ran on would keep its old arguments.
-        services.iter().try_for_each(|service| systemctl(&["stop", service.unit]))?;
-        files.install()?;
-    }
+    stopped.iter().try_for_each(|unit| systemctl(&["stop", unit]))?;
+    files.install(bundle)?;
     files.protect_secrets(account)?;
-    if data.is_none() && !bundle.has_backup {
-        return services::start(&services);
-    }
-    let members = Members::new(bundle, files)?;
+    let (members, starts) = (|| Members::new(bundle, files), !options.is_offline);
     let Some(data) = data else {
-        members.await_master()?;
-        return services::start(&services);
+        if starts && bundle.has_backup {
+            members()?.await_master()?;
+        }
+        return services::enable(services, starts);
     };
-    if data.must_join() {
-        members.join(&data.node)?;
+    let grows = bundle.single.is_some();
+    if *entry == Entry::Join {
+        members()?.join(&data.node, grows)?;
     }
     data.give_to(account)?;
     services::allow_writes(&data.node.dir)?;
-    services::start(&services)?;
-    if bundle.single.is_some() { members.await_vote(&data.node) } else { members.await_bootstrap() }
+    services::enable(services, starts)?;
+    match entry {
+        _ if !starts => Ok(()),
+        Entry::Bootstrap => members()?.await_bootstrap(),
+        Entry::Start | Entry::Join => members()?.await_role(&data.node, grows),
+        Entry::ByCertificate => members::await_admission(&data.node),
+    }
 }

@@ -7,12 +7,16 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 
-use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PASSWORD, PROXY_SOCKET};
+use super::present::Present;
+use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PROXY_SOCKET};
 use crate::status::description::Ports;
 use crate::terminal::progress::print_line;
 
 pub const NODE_UNIT: &str = "arakoon";
 pub const PROXY_UNIT: &str = "arakoon-proxy";
+pub const NODE_ARGS: &str = "ARAKOON_ARGS";
+pub const PROXY_ARGS: &str = "ARAKOON_PROXY_ARGS";
+pub const BACKUP_ARGS: &str = "ARAKOON_BACKUP_ARGS";
 pub const CONFIG_DIR: &str = "/etc/arakoon";
 /// The only directory to which the node's unit may write by default.
 pub const STATE_DIR: &str = "/var/lib/arakoon";
@@ -42,35 +46,97 @@ impl Account {
 pub struct Service {
     pub unit: &'static str,
     pub variables: Vec<(&'static str, String)>,
+    /// Whether the bundle asks for it. Otherwise only its variables are brought up to date.
+    pub is_wanted: bool,
+    /// Whether an update must restart it. A running service follows the members and rereads its secrets.
+    pub needs_restart: bool,
 }
 
-/// Returns the services of a bundle, in the order of their start.
-pub fn of(bundle: &Bundle) -> Vec<Service> {
-    let (mut services, config) = (Vec::new(), format!("--config {CONFIG_DIR}/{CONFIG}"));
-    if let Some(name) = &bundle.node {
+/// Returns the services of a bundle on this machine, in the order of their start.
+pub fn of(bundle: &Bundle, present: &Present) -> Vec<Service> {
+    let node = bundle.node.as_ref().map(|name| node(bundle, present, name));
+    let backup = bundle.has_backup.then(|| backup(bundle, present));
+    [node, proxy(bundle, present), backup].into_iter().flatten().collect()
+}
+
+fn node(bundle: &Bundle, present: &Present, name: &str) -> Service {
+    let config = format!("--config {CONFIG_DIR}/{CONFIG}");
+    let old = present.variable(NODE_ARGS).unwrap_or(&config);
+    let is_kept = present.is_updated
+        && old.contains(&config)
+        && present.option(NODE_ARGS, "--join").is_none();
+    let arguments = match bundle.predecessor() {
+        _ if is_kept => old.replace(" --rejoin", ""),
         // The former single node runs before the config's other nodes are members.
-        let rejoin = if bundle.predecessor().is_some() { " --rejoin" } else { "" };
-        let variables =
-            vec![("ARAKOON_NODE", name.clone()), ("ARAKOON_ARGS", format!("{config}{rejoin}"))];
-        services.push(Service { unit: NODE_UNIT, variables });
+        Some(_) => format!("{config} --rejoin"),
+        None => config.clone(),
+    };
+    Service {
+        unit: NODE_UNIT,
+        variables: vec![("ARAKOON_NODE", name.to_owned()), (NODE_ARGS, arguments)],
+        is_wanted: true,
+        needs_restart: !is_kept || present.variable("ARAKOON_NODE") != Some(name),
     }
-    if bundle.has_proxy || bundle.predecessor().is_some() {
-        let mut ports = former_ports(bundle);
-        ports.clients.extend(added_address(bundle));
-        let (listen, servers) = (listen_as(&ports), bundle.servers.join(","));
-        let arguments = format!("{listen} --connect {servers} --cacert {CONFIG_DIR}/{AUTHORITY}");
-        services
-            .push(Service { unit: PROXY_UNIT, variables: vec![("ARAKOON_PROXY_ARGS", arguments)] });
+}
+
+fn proxy(bundle: &Bundle, present: &Present) -> Option<Service> {
+    let (servers, authority) = (bundle.servers.join(","), format!("{CONFIG_DIR}/{AUTHORITY}"));
+    let is_wanted = bundle.has_proxy || bundle.predecessor().is_some();
+    let kept = present.kept(PROXY_ARGS).filter(|it| it.contains(&authority));
+    let arguments = match kept {
+        Some(old) if present.option(PROXY_ARGS, "--connect").is_none() => old.to_owned(),
+        Some(old) => with_option(old, "--connect", &servers),
+        None if is_wanted => {
+            let mut ports = former_ports(bundle);
+            ports.clients.extend(added_address(bundle));
+            format!("{} --connect {servers} --cacert {authority}", listen_as(&ports))
+        }
+        None => return None,
+    };
+    let variables = vec![(PROXY_ARGS, arguments)];
+    Some(Service { unit: PROXY_UNIT, variables, is_wanted, needs_restart: kept.is_none() })
+}
+
+fn backup(bundle: &Bundle, present: &Present) -> Service {
+    let default = format!("--config {CONFIG_DIR}/{CONFIG} --to {STATE_DIR}-backup --keep 7d");
+    let old = present.kept(BACKUP_ARGS).unwrap_or(&default);
+    // For `default`, the unit's own arguments fit, and so do those that the operator has set.
+    let user = bundle.user.as_ref().filter(|_| !has_own_login(bundle, present));
+    let arguments = user.map(|user| {
+        with_option(
+            &with_option(old, "--user", user),
+            "--pass-file",
+            &format!("{CONFIG_DIR}/{}", bundle.login_file()),
+        )
+    });
+    let needs_restart = arguments.as_ref().is_some_and(|it| it != old);
+    let variables = Vec::from_iter(arguments.map(|it| (BACKUP_ARGS, it)));
+    Service { unit: "arakoon-backup", variables, is_wanted: true, needs_restart }
+}
+
+/// Returns whether the machine's backup logs in as another user than the bundle does.
+pub fn has_own_login(bundle: &Bundle, present: &Present) -> bool {
+    let own = present.option(BACKUP_ARGS, "--user").filter(|_| present.is_updated);
+    own.is_some_and(|user| user != bundle.user.as_deref().unwrap_or("default"))
+}
+
+/// Returns `arguments` with `value` in place of all values of `option`.
+fn with_option(arguments: &str, option: &str, value: &str) -> String {
+    let (mut words, mut kept) = (arguments.split_whitespace(), Vec::new());
+    let mut position = None;
+    while let Some(word) = words.next() {
+        if word.split('=').next() != Some(option) {
+            kept.push(word);
+            continue;
+        }
+        position.get_or_insert(kept.len());
+        if word == option {
+            words.next();
+        }
     }
-    if bundle.has_backup {
-        // For `default`, the unit's own arguments fit, and so do those that the operator has set.
-        let variables = bundle.user.iter().map(|user| {
-            let login = format!("--user {user} --pass-file {CONFIG_DIR}/{PASSWORD}");
-            ("ARAKOON_BACKUP_ARGS", format!("{config} --to {STATE_DIR}-backup --keep 7d {login}"))
-        });
-        services.push(Service { unit: "arakoon-backup", variables: variables.collect() });
-    }
-    services
+    let at = position.unwrap_or(kept.len());
+    kept.splice(at..at, [option, value]);
+    kept.join(" ")
 }
 
 fn former_ports(bundle: &Bundle) -> Ports {
@@ -131,12 +197,14 @@ fn is_dual_stack() -> bool {
         .is_ok_and(|bound| TcpListener::bind((Ipv4Addr::LOCALHOST, bound.port())).is_err())
 }
 
-/// Enables the services, and waits until each is ready.
-pub fn start(services: &[Service]) -> anyhow::Result<()> {
-    for Service { unit, .. } in services {
-        print_line(&format!("Starting the service {unit}."));
+/// Enables the services that the bundle asks for. With `starts`, it also waits until each is ready.
+pub fn enable(services: &[Service], starts: bool) -> anyhow::Result<()> {
+    for Service { unit, .. } in services.iter().filter(|it| it.is_wanted) {
         systemctl(&["enable", unit])?;
-        systemctl(&["start", unit]).with_context(|| format!("see `journalctl -u {unit}`"))?;
+        if starts && !is_active(unit) {
+            print_line(&format!("Starting the service {unit}."));
+            systemctl(&["start", unit]).with_context(|| format!("see `journalctl -u {unit}`"))?;
+        }
     }
     Ok(())
 }

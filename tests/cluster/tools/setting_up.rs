@@ -91,6 +91,63 @@ fn the_files_of_init_pass_the_check_and_start_a_secure_cluster() {
 }
 
 #[test]
+fn later_bundles_follow_the_config_and_outlast_lost_files() {
+    let space = Workspace::new();
+    space.arakoon("init --bundles").fails_with(&["cluster.toml does not exist"]);
+    let first =
+        "init --bundles --zones x,y,y --listen-all --port 6379 --backup b --proxy p,h2 h1 h2 h3";
+    space.arakoon(first).succeeds_with(&["keep a copy"]);
+    space.arakoon(first).fails_with(&["exists", "--add"]);
+    space.edit_config("n2\"\n#memory = \"4GiB\"", "n2\"\nmemory = \"1GiB\" # mine");
+    let (before, offline) = (space.read("cluster.toml"), "init --bundles --offline");
+    for (arguments, reason) in [
+        ("--add h4 --replace n9", "the members are n1, n2, n3"),
+        ("--add h4", "pass --zones"),
+        ("--add h1 --replace n2", "the machine of the member n1"),
+        ("--add n3=h4 --replace n2", "already a member"),
+        ("--add b --replace n2", "a machine of its own"),
+        ("--add h4,h5 --replace n2", "one item for each host"),
+        ("--port 1", "cannot be used with"),
+    ] {
+        space.arakoon(&format!("{offline} {arguments}")).fails_with(&[reason]);
+        assert_eq!(space.read("cluster.toml"), before);
+    }
+
+    for _ in 0..2 {
+        let outcome = space.arakoon(&format!("{offline} --add fd00::4 --replace h2"));
+        outcome.succeeds_with(&[
+            "install --offline <bundles/fd00::4",
+            "bundles/b\n",
+            "bundles/p\n",
+        ]);
+        let moved = before.replace("n2", "n4").replace("h2", "[fd00::4]");
+        let (head, rest) = moved.split_once("name = \"n4\"").expect("the table");
+        let (table, tail) = rest.split_once("\n\n").expect("a further table");
+        let (head, table) =
+            (head.trim_end_matches("\n[[node]]\n"), table.replace("0.0.0.0", "[::]"));
+        let expected = format!("{head}\n{tail}\n[[node]]\nname = \"n4\"{table}\n");
+        assert_eq!(
+            (space.read("cluster.toml"), space.path("bundles/h2").exists()),
+            (expected, false)
+        );
+    }
+
+    fs::remove_dir_all(space.path("bundles")).expect("remove the bundles");
+    for lost in ["tls/ca.key", "tls/node-n3.key"] {
+        fs::remove_file(space.path(lost)).expect("remove the key");
+    }
+    let next_step = "certificates.md#replace-the-authorities";
+    space.arakoon(&format!("{offline} --add h5 --zones x")).fails_with(&["ca.key", next_step]);
+    space.arakoon("tls init --config cluster.toml --renew").fails_with(&[next_step]);
+    space.arakoon(offline).succeeds_with(&[
+        "bundles/h1",
+        "n3 gets no bundle",
+        next_step,
+        "--backup",
+    ]);
+}
+
+#[test]
 fn init_writes_names_zones_and_addresses_and_its_optional_lines_are_valid() {
     let space = Workspace::new();
     let line =

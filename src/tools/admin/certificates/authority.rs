@@ -5,7 +5,7 @@
 
 use std::net::IpAddr;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose,
@@ -128,7 +128,12 @@ impl Authority {
         let (cert_path, key_path) = (files.cert.display(), files.key.display());
         let advice = "cannot issue certificates without the authority's certificate and key";
         let bundle = PemFile::read(&files.cert).and_then(|it| it.certificates()).context(advice)?;
-        let key = PemFile::read(&files.key).and_then(|it| it.private_key()).context(advice)?;
+        let key = PemFile::read(&files.key).and_then(|it| it.private_key()).map_err(|error| {
+            anyhow!(
+                "{advice}: {error}. If that key is lost, follow \
+                 docs/operate/certificates.md#replace-the-authorities, which does not need it"
+            )
+        })?;
         let key = KeyPair::try_from(&key).with_context(|| {
             format!("{key_path}: convert the key to PKCS#8 with `openssl pkey -in OLD -out NEW`")
         })?;
@@ -140,8 +145,8 @@ impl Authority {
         match own {
             None => bail!("{key_path}: the key belongs to no certificate in {cert_path}"),
             Some((_, false)) => bail!(
-                "{cert_path}: the certificate has expired or is not an authority; create new \
-                 authorities with --dir"
+                "{cert_path}: the certificate has expired or is not an authority; follow \
+                 docs/operate/certificates.md#replace-the-authorities"
             ),
             Some((der, true)) => Ok(Authority(Issuer::from_ca_cert_der(der, key)?)),
         }

@@ -5,12 +5,12 @@
 //! files are kept, so a second run adds only what is missing.
 
 mod authority;
-mod output;
+pub(super) mod output;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls_pki_types::ServerName;
 
@@ -106,6 +106,25 @@ pub fn create_first_certificates(config: &Config) -> anyhow::Result<Vec<Vec<Stri
         );
     }
     issue_for_all_nodes(config)
+}
+
+/// Makes sure that a node of an existing cluster has valid certificates in `dir`, or with `renews` new ones.
+/// Returns one table row for each file.
+pub(super) fn provide(
+    node: &NodeConfig,
+    dir: &TlsDirectory,
+    renews: bool,
+) -> anyhow::Result<Vec<Vec<String>>> {
+    // The cluster would not trust a new authority.
+    for cert in [dir.authority().cert, dir.peer_authority().cert] {
+        ensure!(
+            cert.exists(),
+            "{} does not exist; copy it from /etc/arakoon/tls on a node",
+            cert.display()
+        );
+    }
+    let is_unfit = |request: &Request| !request.files.key.exists() || problem(request).is_some();
+    issue(dir, node_requests(node, dir, &[])?.into(), DAYS_DEFAULT, |it| renews || is_unfit(it))
 }
 
 fn issue_for_all_nodes(config: &Config) -> anyhow::Result<Vec<Vec<String>>> {

@@ -20,7 +20,7 @@ pub(super) fn write(issued: &Issued) -> anyhow::Result<()> {
 
 /// Durably replaces the file at `path`. An existing file passes on its owner and permissions,
 /// because the node that reads it may run as another user.
-fn replace(path: &Path, text: &str, mode: u32) -> io::Result<()> {
+pub(in crate::admin) fn replace(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     let directory = std::path::absolute(path)?.with_file_name("");
     fs::create_dir_all(&directory)?;
     let temporary = directory.join(format!(".new-{:016x}", fastrand::u64(..)));

@@ -11,11 +11,20 @@ use super::hosts::{PlannedNode, parse_host};
 use super::single::SingleNode;
 use super::{Deployment, Plan};
 use crate::config::Config;
+use crate::paxos::MemberRole;
 
 /// The name of the config in a bundle.
 pub const CONFIG: &str = "cluster.toml";
 /// The name of the password's file in a bundle.
 pub const PASSWORD: &str = "password.txt";
+/// The name of the file with the password of [`Bundle::user`], if [`PASSWORD`] has that of `default`.
+pub const LOGIN: &str = "login.txt";
+/// The name of the client certificate with which the installation connects, if it needs one.
+pub const LOGIN_CERT: &str = "tls/login.crt";
+/// The name of that certificate's key.
+pub const LOGIN_KEY: &str = "tls/login.key";
+/// The name of the `users_file` in a bundle.
+pub const USERS: &str = "users.acl";
 /// The name in a bundle of the authority that clients trust.
 pub const AUTHORITY: &str = "tls/ca.crt";
 /// The Unix socket of a proxy that replaces a node with one. The service can write nowhere else.
@@ -43,6 +52,10 @@ pub struct Bundle {
     pub user: Option<String>,
     /// The node that the cluster grows from. Only the bundle of a node names it.
     pub single: Option<SingleNode>,
+    /// When the bundle was written for a cluster that already existed, in ms since the epoch. A first bundle
+    /// lacks the field, so that 0.7.0 reads it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub updated_ms: Option<u64>,
     /// The text of each file, by its path below the config's directory.
     pub files: BTreeMap<String, String>,
 }
@@ -65,6 +78,11 @@ impl Bundle {
         self.single.as_ref().filter(|single| self.node.as_ref() == Some(&single.name))
     }
 
+    /// Returns the name of the file with the password for the bundle's login.
+    pub fn login_file(&self) -> &'static str {
+        if self.files.contains_key(LOGIN) { LOGIN } else { PASSWORD }
+    }
+
     /// Returns where `init` writes the bundle, for the config in `config`.
     pub fn path(&self, config: &Path) -> PathBuf {
         directory(config).join(&self.host)
@@ -83,12 +101,13 @@ impl Bundle {
         &mut self,
         config: &Config,
         text: &str,
-        password: &str,
+        secrets: &BTreeMap<String, String>,
     ) -> anyhow::Result<()> {
-        self.servers = config.nodes.iter().map(|node| node.advertised().to_owned()).collect();
+        let with_data = config.nodes.iter().filter(|node| node.role != MemberRole::Witness);
+        self.servers = with_data.map(|node| node.advertised().to_owned()).collect();
         if self.node.is_some() || self.has_backup {
             self.files.insert(CONFIG.into(), text.into());
-            self.files.insert(PASSWORD.into(), format!("{password}\n"));
+            self.files.extend(secrets.clone());
         }
         let tls = &config.tls.dir;
         let mut paths = vec![tls.authority().cert];
@@ -110,6 +129,17 @@ pub(super) fn directory(config: &Path) -> PathBuf {
     config.with_file_name("bundles")
 }
 
+/// Returns the bundles beside the config in `config`. Other files are left out.
+pub(super) fn read_all(config: &Path) -> Vec<Bundle> {
+    let read = |path: PathBuf| {
+        Bundle::decode(&std::fs::read(&path).ok()?).ok().filter(|it| it.path(config) == path)
+    };
+    let entries = std::fs::read_dir(directory(config)).into_iter().flatten().flatten();
+    let mut bundles: Vec<Bundle> = entries.filter_map(|entry| read(entry.path())).collect();
+    bundles.sort_by(|one, other| one.host.cmp(&other.host));
+    bundles
+}
+
 /// Returns one bundle without files for each machine, in the order in which they are installed.
 pub(super) fn assign(
     plan: &Plan,
@@ -119,22 +149,39 @@ pub(super) fn assign(
     check_sandbox(plan)?;
     let mut bundles = Vec::new();
     for node in nodes {
-        let bundle = of_host(&mut bundles, &node.host);
-        if bundle.node.replace(node.name.clone()).is_some() {
-            bail!("{} is listed twice, but the package runs one node on a machine", node.host);
-        }
+        let bundle = assign_node(&mut bundles, &node.host, &node.name)?;
         (bundle.single, bundle.user) = (deployment.single.clone(), deployment.user.clone());
     }
     if let Some(host) = &deployment.backup {
-        let bundle = of_host(&mut bundles, &parse_host(host)?);
-        // A backup starts only once the cluster serves, which a node's installation cannot wait for.
-        ensure!(bundle.node.is_none(), "{host} has a node; give the backup a machine of its own");
-        (bundle.has_backup, bundle.user) = (true, deployment.user.clone());
+        assign_backup(&mut bundles, host)?.user.clone_from(&deployment.user);
     }
     for host in &deployment.proxies {
         of_host(&mut bundles, &parse_host(host)?).has_proxy = true;
     }
     Ok(bundles)
+}
+
+pub(super) fn assign_node<'a>(
+    bundles: &'a mut Vec<Bundle>,
+    host: &str,
+    name: &str,
+) -> anyhow::Result<&'a mut Bundle> {
+    let bundle = of_host(bundles, host);
+    if bundle.node.replace(name.to_owned()).is_some() {
+        bail!("{host} is listed twice, but the package runs one node on a machine");
+    }
+    Ok(bundle)
+}
+
+pub(super) fn assign_backup<'a>(
+    bundles: &'a mut Vec<Bundle>,
+    host: &str,
+) -> anyhow::Result<&'a mut Bundle> {
+    let bundle = of_host(bundles, &parse_host(host)?);
+    // A backup starts only once the cluster serves, which a node's installation cannot wait for.
+    ensure!(bundle.node.is_none(), "{host} has a node; give the backup a machine of its own");
+    bundle.has_backup = true;
+    Ok(bundle)
 }
 
 /// Fails if the sandbox of the package's service would keep a node from starting.
@@ -154,7 +201,7 @@ fn check_sandbox(plan: &Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn of_host<'a>(bundles: &'a mut Vec<Bundle>, host: &str) -> &'a mut Bundle {
+pub(super) fn of_host<'a>(bundles: &'a mut Vec<Bundle>, host: &str) -> &'a mut Bundle {
     let host = host.trim_matches(['[', ']']);
     let index = bundles.iter().position(|bundle| bundle.host == host).unwrap_or_else(|| {
         bundles.push(Bundle { host: host.to_owned(), ..Bundle::default() });

@@ -1,10 +1,14 @@
 //! `arakoon init`: writes the config file of a cluster, and optionally its certificates, its password
-//! and a bundle for each machine. It never replaces a file.
+//! and a bundle for each machine. For a new cluster it never replaces a file. [`update`] serves a
+//! cluster that already exists.
 
 pub mod bundle;
 mod hosts;
+mod roster;
 pub mod single;
+pub mod tables;
 mod template;
+pub mod update;
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -17,6 +21,7 @@ use self::bundle::Bundle;
 use self::single::SingleNode;
 use super::certificates;
 use crate::config::{AuthConfig, Config, PasswordSource};
+use crate::terminal::one_line;
 
 /// The length of a generated password in random bytes.
 const PASSWORD_BYTES: usize = 32;
@@ -91,7 +96,11 @@ pub fn run(plan: &Plan) -> anyhow::Result<(Config, Vec<Vec<String>>)> {
 pub fn write(plan: &Plan, deployment: &Deployment) -> anyhow::Result<Written> {
     let (file, single) = (&plan.config, deployment.single.as_ref());
     if exists(file) {
-        bail!("{} exists; edit it, delete it, or pass another --config", file.display());
+        bail!(
+            "{} exists; edit it, delete it, or pass another --config. To write its bundles again, pass --bundles \
+             without hosts, and name a further machine with --add",
+            file.display()
+        );
     }
     let password_file =
         plan.password_file.as_deref().map(|it| as_seen_from(file, it)).transpose()?;
@@ -131,13 +140,21 @@ pub fn write(plan: &Plan, deployment: &Deployment) -> anyhow::Result<Written> {
     for bundle in &mut bundles {
         let password = auth.read_password().map_err(anyhow::Error::msg)?;
         let text = template::render(plan, deployment, &nodes, Some(Path::new(bundle::PASSWORD)))?;
-        bundle.fill(&config, &text, password.context("a bundle needs a password")?.expose())?;
+        let password = format!("{}\n", password.context("a bundle needs a password")?.expose());
+        bundle.fill(&config, &text, &[(bundle::PASSWORD.to_owned(), password)].into())?;
         let purpose = format!("the bundle for {}", bundle.purpose());
         create(&bundle.path(file), &serde_json::to_string_pretty(bundle)?, 0o600, &purpose)?;
     }
     create(file, &text, 0o644, "the config of all nodes")?;
 
     Ok(Written { config, rows, bundles })
+}
+
+/// Drops the advice from the error of a client, because it names options that `init` and `install` lack.
+pub fn without_options(error: &anyhow::Error) -> anyhow::Error {
+    let text = one_line(error);
+    let parts = text.split("; ").enumerate().filter(|(at, part)| *at == 0 || !part.contains(" --"));
+    anyhow!(Vec::from_iter(parts.map(|(_, part)| part)).join("; "))
 }
 
 /// Returns whether anything has this path, even a broken symbolic link.

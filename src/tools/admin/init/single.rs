@@ -34,7 +34,8 @@ impl SingleNode {
         let Contact { address, status } = cluster.contact(TIMEOUT)?;
         ensure!(
             status.members.len() <= 1,
-            "{address} already has further members; add another with `arakoon member add`"
+            "{address} already has further members; add another with `arakoon init --bundles --add` or \
+             `arakoon member add`"
         );
         let mut client = cluster.connector.open(&address, TIMEOUT)?;
         cluster.connector.log_in(&mut client)?;

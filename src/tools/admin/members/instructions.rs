@@ -118,7 +118,8 @@ impl Newcomer<'_> {
         if !dir.peer_authority().key.exists() {
             step += &format!(
                 "   {} is missing here, so run steps 1 and 2 where the keys of the authorities are. For\n   \
-                 certificates from another authority, see docs/operate/members.md.\n",
+                 certificates from another authority, see docs/operate/members.md. If the keys are lost, see\n   \
+                 docs/operate/certificates.md#replace-the-authorities.\n",
                 dir.peer_authority().key.display()
             );
         }
@@ -214,26 +215,12 @@ impl Newcomer<'_> {
         )
     }
 
-    /// Returns the member's `[[node]]` table. A config lists a learner without a role.
+    /// Returns the member's `[[node]]` table.
     fn table(&self) -> String {
-        let (member, setup) = (self.member, &self.setup);
-        let keys = [
-            ("name", Some(&member.name)),
-            ("client", setup.client_listen.as_ref().or(Some(&member.client))),
-            ("advertise", setup.client_listen.as_ref().map(|_| &member.client)),
-            ("peer", Some(&member.peer)),
-            ("peer_listen", setup.peer_listen.as_ref()),
-            ("http", setup.http.as_ref()),
-            ("proxy", setup.proxy.as_ref()),
-            ("sentinel", setup.sentinel.as_ref()),
-            ("zone", member.zone.as_ref()),
-            ("role", Some(&member.role).filter(|role| *role == "witness")),
-            ("dir", setup.dir.as_ref()),
-            ("engine", setup.engine.as_ref()),
-        ];
-        let lines = keys.into_iter().filter_map(|(key, value)| {
-            Some(format!("{key} = {}\n", toml::Value::from(value?.as_str())))
-        });
+        let lines =
+            self.setup.keys(self.member).into_iter().filter_map(|(key, value)| {
+                Some(format!("{key} = {}\n", toml::Value::from(value?)))
+            });
         format!("[[node]]\n{}", lines.collect::<String>())
     }
 }

@@ -80,7 +80,9 @@ impl Listed {
         listed
     }
 
-    fn is_silent(&self) -> bool {
+    /// Returns whether the master has not heard from the member for a while.
+    #[doc(hidden)]
+    pub fn is_silent(&self) -> bool {
         self.silent_ms.is_some_and(|silent_ms| silent_ms > SILENT_MS_MAX)
     }
 
@@ -174,15 +176,20 @@ pub fn fetch_from_master(master: &mut Master) -> anyhow::Result<Vec<Listed>> {
 /// between them.
 pub fn add_problems_of_replicas(master: &Master, members: &mut [Listed]) {
     let answers = |it: &&Listed| !it.is_master && it.role != "witness" && it.counts();
-    let ask = |it: &Listed| match master.ask(&it.client, &["AK.MEMBER", "LIST"])? {
-        Reply::Array(listed) => Some(listed),
-        _ => None,
-    };
-    let found: Vec<Reply> = members.iter().filter(answers).filter_map(ask).flatten().collect();
-    for listed in found.iter().map(Listed::parse) {
+    let found =
+        Vec::from_iter(members.iter().filter(answers).flat_map(|it| ask(master, &it.client)));
+    for listed in found {
         if let Some(member) = members.iter_mut().find(|it| it.name == listed.name) {
             member.problem = member.problem.take().or(listed.problem);
         }
+    }
+}
+
+/// Returns the members as the node at `address` lists them, or none if it does not reply.
+pub(crate) fn ask(master: &Master, address: &str) -> Vec<Listed> {
+    match master.ask(address, &["AK.MEMBER", "LIST"]) {
+        Some(Reply::Array(members)) => members.iter().map(Listed::parse).collect(),
+        _ => Vec::new(),
     }
 }
 

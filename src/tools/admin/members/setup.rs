@@ -78,6 +78,36 @@ impl Setup {
         }
     }
 
+    /// Returns the setup of `new` that is like that of the node `model` in `config`.
+    pub(crate) fn like(config: &Config, model: &Listed, new: &Listed) -> Setup {
+        let old = Setup::of_config(config, &model.name).unwrap_or_default();
+        // A directory without the node's name suits another machine as it is.
+        let (dir, moved) = (old.dir.clone(), old.moved(model, new, false));
+        // A witness serves no clients.
+        let for_clients = |address: Option<String>| address.filter(|_| new.role != "witness");
+        let (proxy, sentinel) = (for_clients(moved.proxy), for_clients(moved.sentinel));
+        Setup { dir: moved.dir.or(dir), proxy, sentinel, ..moved }
+    }
+
+    /// Returns the keys of the `[[node]]` table of `member`. A config lists a learner without a role.
+    pub(crate) fn keys<'a>(&'a self, member: &'a Listed) -> [(&'static str, Option<&'a str>); 12] {
+        let keys = [
+            ("name", Some(&member.name)),
+            ("client", self.client_listen.as_ref().or(Some(&member.client))),
+            ("advertise", self.client_listen.as_ref().map(|_| &member.client)),
+            ("peer", Some(&member.peer)),
+            ("peer_listen", self.peer_listen.as_ref()),
+            ("http", self.http.as_ref()),
+            ("proxy", self.proxy.as_ref()),
+            ("sentinel", self.sentinel.as_ref()),
+            ("zone", member.zone.as_ref()),
+            ("role", Some(&member.role).filter(|role| *role == "witness")),
+            ("dir", self.dir.as_ref()),
+            ("engine", self.engine.as_ref()),
+        ];
+        keys.map(|(key, value)| (key, value.map(String::as_str)))
+    }
+
     /// Returns the equivalent for `new` of this setup of `model`. On a host with other members, each port
     /// keeps its distance from the client port. A port that is then invalid or taken is left out.
     fn moved(self, model: &Listed, new: &Listed, shares_host: bool) -> Setup {

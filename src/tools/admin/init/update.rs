@@ -1,0 +1,321 @@
+//! `arakoon init --bundles` for a cluster that already exists: adds machines, brings the config up to date
+//! with the members, and writes all bundles again.
+//!
+//! The cluster gets a new member here and not when its bundle is installed, so an old bundle never brings a
+//! removed member back. Each step can be repeated.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, anyhow, ensure};
+
+use super::bundle::{self, Bundle};
+use super::hosts::parse_host;
+use super::roster::Roster;
+use super::tables::ConfigText;
+use super::without_options;
+use crate::admin::certificates::{self, output};
+use crate::admin::members;
+use crate::client::{ClientOptions, Cluster, Master, Origin, Password};
+use crate::config::{
+    AuthConfig, ClientTlsMode, Config, NodeTlsConfig, PasswordSource, TLS_DIR_DEFAULT,
+};
+use crate::net::host_of;
+use crate::node::clock::wall_ms;
+use crate::terminal::one_line;
+
+/// What the operator asks for.
+pub struct Request<'a> {
+    /// The cluster's config, beside which the certificates and the bundles are.
+    pub config: &'a Path,
+    /// The machines to add, each as `[NAME=]HOST`.
+    pub added: &'a [String],
+    /// The name or host of the member that each of them replaces, or nothing.
+    pub replaced: &'a [String],
+    /// The zone of each of them, or nothing.
+    pub zones: &'a [String],
+    /// The host of the backup, in place of that of the earlier bundles.
+    pub backup: Option<&'a str>,
+    /// The hosts with a proxy, besides those of the earlier bundles.
+    pub proxies: &'a [String],
+    /// Whether the nodes get new certificates.
+    pub renews: bool,
+    /// Whether the config defines the members, because the cluster is down.
+    pub is_offline: bool,
+    /// A node to ask in place of those in the config.
+    pub server: Option<&'a str>,
+    /// The login, as far as it is not the config's.
+    pub client: ClientOptions,
+}
+
+/// The result of [`run`].
+#[derive(Default)]
+pub struct Updated {
+    /// One table row for each file that has changed.
+    pub rows: Vec<Vec<String>>,
+    /// The bundles, with those of joining members first.
+    pub bundles: Vec<Bundle>,
+    /// What the operator should act on.
+    pub warnings: Vec<String>,
+}
+
+/// Changes the members, and writes the files.
+pub fn run(request: &Request) -> anyhow::Result<Updated> {
+    let file = request.config;
+    ensure!(
+        file.exists(),
+        "{} does not exist. For a new cluster, name its hosts. For one that exists, go to the directory from which \
+         you have deployed it, or see docs/operate/certificates.md#if-the-directory-is-lost",
+        file.display()
+    );
+    let old = Config::load(file)?;
+    check_layout(&old, file)?;
+    let old_text =
+        fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let tables = ConfigText::new(&old_text, &old)?;
+    let secrets = secrets(request, &old)?;
+    let mut master = (!request.is_offline).then(|| connect(request, &old)).transpose()?;
+    let roster = plan_members(request, &old, master.as_mut())?;
+    let text = roster.config_text(&tables, None)?.to_string();
+    let config = parse(file, &text)?;
+    let earlier = bundle::read_all(file);
+    let bundles = assign(request, &roster, &earlier)?;
+
+    let mut updated = Updated { warnings: config.warnings(), ..Updated::default() };
+    for mut bundle in bundles {
+        let mut own = roster.config_text(&tables, bundle.node.as_deref())?;
+        let own_config = parse(file, &own.to_string())?;
+        if let Some(node) = bundle.node.as_ref().and_then(|name| own_config.node(name)) {
+            ensure!(node.dir.is_absolute(), "a service needs an absolute `dir` for {}", node.name);
+            match certificates::provide(node, &config.tls.dir, request.renews) {
+                Ok(rows) => updated.rows.extend(rows.into_iter().filter(|row| row[1] != "kept")),
+                Err(error) if request.renews || roster.added.contains(&node.name) => {
+                    return Err(error);
+                }
+                // The other machines still need their bundles, in particular to get new authorities.
+                Err(error) => {
+                    updated.warnings.push(format!(
+                        "{} gets no bundle: {}",
+                        node.name,
+                        one_line(&error)
+                    ));
+                    continue;
+                }
+            }
+        }
+        own.replace("password_file", bundle::PASSWORD);
+        own.replace("users_file", bundle::USERS);
+        bundle.fill(&config, &own.to_string(), &secrets)?;
+        updated.bundles.push(bundle);
+    }
+    if let Some(master) = &mut master {
+        roster.announce(master).map_err(|error| without_options(&error))?;
+    }
+
+    if text != old_text {
+        write(file, &text, 0o644)?;
+        let names = Vec::from_iter(config.nodes.iter().map(|it| it.name.as_str())).join(", ");
+        updated.add_row(file, "updated", &format!("the config of {names}"));
+    }
+    updated.write_bundles(file, &earlier)?;
+    match (updated.bundles.iter().any(|it| it.has_backup), config.cluster.expected_backups) {
+        (false, 1..) => updated
+            .warnings
+            .push("the backup gets no bundle; name its machine with --backup".into()),
+        (true, 0) => updated.warnings.push(
+            "set expected_backups = 1 in [cluster], so that the nodes miss the backup".into(),
+        ),
+        _ => {}
+    }
+    Ok(updated)
+}
+
+impl Updated {
+    fn add_row(&mut self, path: &Path, state: &str, purpose: &str) {
+        self.rows.push([&path.display().to_string(), state, purpose].map(String::from).into());
+    }
+
+    /// Writes the bundles beside `config`, and removes the `earlier` ones of other machines.
+    fn write_bundles(&mut self, config: &Path, earlier: &[Bundle]) -> anyhow::Result<()> {
+        // `install` orders bundles by this time, so it must rise even if the clock goes back.
+        let after_earlier =
+            earlier.iter().filter_map(|it| it.updated_ms).max().unwrap_or(0).saturating_add(1);
+        let updated_ms = Some(wall_ms().max(after_earlier));
+        for mut bundle in std::mem::take(&mut self.bundles) {
+            bundle.updated_ms = updated_ms;
+            write(&bundle.path(config), &serde_json::to_string_pretty(&bundle)?, 0o600)?;
+            self.add_row(
+                &bundle.path(config),
+                "written",
+                &format!("the bundle for {}", bundle.purpose()),
+            );
+            self.bundles.push(bundle);
+        }
+        for old in earlier {
+            if self.bundles.iter().all(|it| it.host != old.host) {
+                let path = old.path(config);
+                fs::remove_file(&path)
+                    .with_context(|| format!("cannot remove {}", path.display()))?;
+                self.add_row(&path, "removed", &format!("the former bundle for {}", old.purpose()));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
+    output::replace(path, text, mode).with_context(|| format!("cannot write {}", path.display()))
+}
+
+fn parse(file: &Path, text: &str) -> anyhow::Result<Config> {
+    Config::parse(file, text)
+        .map_err(|error| anyhow!("the members give no valid config: {}", error.message))
+}
+
+/// Fails unless the nodes use TLS with the files that a bundle carries.
+fn check_layout(config: &Config, file: &Path) -> anyhow::Result<()> {
+    let (tls, dir) = (&config.tls, &config.tls.dir);
+    ensure!(
+        tls.clients != ClientTlsMode::Off,
+        "bundles need a cluster with TLS; see docs/operate/security.md#secure-a-running-cluster, or use \
+         `arakoon member add`"
+    );
+    let has_default_files = config.nodes.iter().all(|node| {
+        let default = NodeTlsConfig::in_directory(dir, &node.name);
+        (&node.tls.for_clients, &node.tls.for_peers) == (&default.for_clients, &default.for_peers)
+    });
+    let authorities = [dir.authority().cert, dir.peer_authority().cert];
+    ensure!(
+        has_default_files
+            && dir.0 == file.with_file_name(TLS_DIR_DEFAULT)
+            && [&tls.client_ca, &tls.peer_ca] == authorities.each_ref(),
+        "bundles carry only the files in `tls` beside the config, but [tls] names others; remove those keys, or \
+         use `arakoon member add`"
+    );
+    Ok(())
+}
+
+/// Returns where the password of the login is.
+fn login_source(request: &Request, config: &Config) -> AuthConfig {
+    let given = request.client.password_file.clone().map(PasswordSource::File);
+    // The config can hold only the password of `default`.
+    let configured = config.auth.password.clone().filter(|_| request.client.user.is_none());
+    let beside_config = PasswordSource::File(request.config.with_file_name(bundle::PASSWORD));
+    AuthConfig { password: given.or(configured).or(Some(beside_config)), users_file: None }
+}
+
+/// Returns the files for the login and for `[auth]`, by their names in a bundle.
+fn secrets(request: &Request, config: &Config) -> anyhow::Result<BTreeMap<String, String>> {
+    let password = |auth: &AuthConfig| -> anyhow::Result<String> {
+        let secret = auth
+            .read_password()
+            .map_err(anyhow::Error::msg)?
+            .context("a bundle needs a password")?;
+        Ok(format!("{}\n", secret.expose()))
+    };
+    let login = password(&login_source(request, config))
+        .context("name the present password with --password-file")?;
+    let mut files = BTreeMap::from([(bundle::PASSWORD.to_owned(), login.clone())]);
+    if request.client.user.is_some()
+        && matches!(config.auth.password, Some(PasswordSource::File(_)))
+    {
+        files.extend([
+            (bundle::PASSWORD.into(), password(&config.auth)?),
+            (bundle::LOGIN.into(), login),
+        ]);
+    }
+    let tls = &request.client.tls;
+    let key = tls.key.as_ref().or(tls.cert.as_ref());
+    let others = [
+        (bundle::USERS, config.auth.users_file.as_ref()),
+        (bundle::LOGIN_CERT, tls.cert.as_ref()),
+        (bundle::LOGIN_KEY, key),
+    ];
+    for (name, path) in others.into_iter().filter_map(|(name, path)| Some((name, path?))) {
+        let text =
+            fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))?;
+        files.insert(name.to_owned(), text);
+    }
+    Ok(files)
+}
+
+/// Connects with the login that the bundles get, which proves that it works.
+fn connect(request: &Request, config: &Config) -> anyhow::Result<Master> {
+    let (source, mut client) = (login_source(request, config), request.client.clone());
+    if let Some(PasswordSource::File(path)) = source.password {
+        client.password_file = Some(path);
+    } else {
+        let secret = source.read_password().map_err(anyhow::Error::msg)?;
+        client.password = secret.map(|it| Password::new(it.expose()));
+    }
+    client.tls.ca.get_or_insert(config.tls.dir.authority().cert);
+    let configured = || config.nodes.iter().map(|node| node.advertised()).collect();
+    let servers: Vec<&str> = request.server.map_or_else(configured, |server| vec![server]);
+    let cluster = Cluster::of_servers(&servers, &client, Origin::Option("--from"))?;
+    let cluster = Cluster { config: Some(config.clone()), ..cluster };
+    members::connect(&cluster, false).map_err(|error| explain(&error))
+}
+
+/// Gives an error of the cluster the remedy that suits `init`.
+fn explain(error: &anyhow::Error) -> anyhow::Error {
+    let cause = without_options(error).to_string();
+    let remedy = match ["WRONGPASS", "NOPERM"].iter().any(|code| cause.contains(code)) {
+        true => {
+            "Put the present password into that file, or name an administrator with --user and --password-file"
+        }
+        false if cause.contains("client certificate") => "Pass one with --cert and --key",
+        false => {
+            "If the cluster is down, pass --offline. If it has moved, name one of its nodes with --from"
+        }
+    };
+    anyhow!("nothing was changed: {cause}. {remedy}")
+}
+
+fn plan_members<'a>(
+    request: &Request,
+    config: &'a Config,
+    master: Option<&mut Master>,
+) -> anyhow::Result<Roster<'a>> {
+    for (option, given) in [("--replace", request.replaced), ("--zones", request.zones)] {
+        ensure!(
+            given.is_empty() || given.len() == request.added.len(),
+            "{option} needs one item for each host of --add"
+        );
+    }
+    let mut roster = match master {
+        Some(master) => Roster::fetch(config, master).map_err(|error| explain(&error))?,
+        None => Roster::of_config(config),
+    };
+    for (at, machine) in request.added.iter().enumerate() {
+        let [old, zone] =
+            [request.replaced, request.zones].map(|items| items.get(at).map(String::as_str));
+        roster.add(machine, old, zone)?;
+    }
+    Ok(roster)
+}
+
+/// Returns one bundle without files for each machine. Only the `earlier` bundles name the backup and the proxies.
+fn assign(request: &Request, roster: &Roster, earlier: &[Bundle]) -> anyhow::Result<Vec<Bundle>> {
+    let (mut members, mut bundles) = (Vec::from_iter(roster.staying()), Vec::new());
+    members.sort_by_key(|member| member.state != "joining");
+    for member in members {
+        bundle::assign_node(&mut bundles, host_of(&member.client), &member.name)?;
+    }
+    let backups = earlier.iter().filter(|it| it.has_backup && request.backup.is_none());
+    for host in request.backup.into_iter().chain(backups.map(|it| it.host.as_str())) {
+        bundle::assign_backup(&mut bundles, host)?;
+    }
+    // The proxy on the machine of a former member has gone with it.
+    let is_left =
+        |old: &&Bundle| old.node.is_none() || bundles.iter().any(|it| it.host == old.host);
+    let proxies =
+        earlier.iter().filter(|it| it.has_proxy || it.predecessor().is_some()).filter(is_left);
+    for host in Vec::from_iter(proxies.map(|it| &it.host).chain(request.proxies)) {
+        bundle::of_host(&mut bundles, &parse_host(host)?).has_proxy = true;
+    }
+    for bundle in bundles.iter_mut().filter(|it| it.node.is_some() || it.has_backup) {
+        bundle.user.clone_from(&request.client.user);
+    }
+    Ok(bundles)
+}
