@@ -1,9 +1,7 @@
 """Grows single nodes to clusters with the commands of the manual, for `compat/packages`."""
 
-import re
 from collections.abc import Callable
 
-from containers import PROJECT
 from guests.shell import from_manual
 from machines import STEP_SECONDS_MAX, Machine, eventually, expect
 from stand_ins import Manager, allow_ssh
@@ -43,8 +41,9 @@ class Site:
         self.first, self.desk = self.managers[0], boot(f"{subnet}.100").machine
         self.machine = self.first.machine
         allow_ssh(self.desk, [manager.machine for manager in self.managers])
-        page = (PROJECT / "docs/operate/members.md").read_text().replace("10.0.0", subnet)
-        self.init, self.install = re.findall(r"^```sh\n(.*?)^```", page, re.MULTILINE | re.DOTALL)
+        self.init, self.install = (
+            from_manual("members.md", words).replace("10.0.0", subnet) for words in ["init --from", "install --stop"]
+        )
         for machine in [self.desk, self.machine]:
             machine.write("/run/password.txt", "secret\n", "600")
 
@@ -110,7 +109,19 @@ def from_redis(site: Site) -> None:
     first.execute("stop", "arakoon")
     machine.shell("rm -r /var/lib/arakoon/n1")
     at(desk, site.install.splitlines()[0])
-    site.fail_over(REDIS_CLI)
+
+    # The second loses its disk after a change of the password, which its bundle lacks.
+    replies(machine, f"{REDIS_CLI} config set requirepass changed", "OK")
+    second.execute("stop", "arakoon")
+    second.machine.shell("rm -r /var/lib/arakoon/n2")
+    expect("old password" in at(desk, site.install.splitlines()[1]), "the old password is not reported")
+    # Later bundles leave the former single node like the others, with its proxy at the old addresses.
+    proxy_arguments = machine.shell("grep ^ARAKOON_PROXY_ARGS /etc/default/arakoon")
+    at(desk, f"echo changed >password.txt; arakoon init --bundles; {from_manual('members.md', 'for bundle')}")
+    expect(
+        proxy_arguments in machine.shell("! grep rejoin /etc/default/arakoon && cat /etc/default/arakoon"), "no proxy"
+    )
+    site.fail_over(REDIS_CLI.replace("secret", "changed"))
 
 
 def after_return_to_redis(site: Site) -> None:
@@ -174,6 +185,8 @@ def from_hardened_redis(site: Site) -> None:
     replies(site.desk, f"{cli} -h {machine.address} get greeting", "hello")
     replies(machine, f"{cli} -s /run/arakoon-proxy/redis.sock get greeting", "hello")
     expect("WRONGPASS" in machine.shell("redis-cli auth default secret"), "the user default is enabled")
+    at(site.desk, f"arakoon init --bundles --user admin; {from_manual('members.md', 'for bundle')}")
+    machine.shell("! grep -rx secret /etc/arakoon")
     site.fail_over(f"{cli} -p 6380 --tls --cacert /etc/redis/tls/ca.crt")
 
 

@@ -66,7 +66,11 @@ class Manager:
         machine.write("/usr/bin/systemctl", SYSTEMCTL.format(python=python, path=path), "755")
 
     def execute(self, *words: str) -> None:
+        self.running = {name: unit for name, unit in self.running.items() if unit.process.poll() is None}
         match words:
+            case ["restart", name]:
+                self.execute("stop", name)
+                self.execute("start", name)
             case ["enable" | "disable" as verb, "--now", name]:
                 self.execute(verb, name)
                 self.execute("start" if verb == "enable" else "stop", name)

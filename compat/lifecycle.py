@@ -1,0 +1,387 @@
+"""Takes one cluster through the manual's later tasks in a seeded order, for `compat/packages`.
+
+By default it runs the short tasks once. ARAKOON_ROUNDS asks for rounds of all tasks, ARAKOON_SEED for another order,
+and ARAKOON_TASKS, a list with commas, for exactly those tasks.
+
+After each task, all acknowledged writes must be there, and `status` must find no risk. Most tasks leave the other
+machines without an update, so later tasks meet outdated configs.
+"""
+
+import json
+import os
+import random
+import re
+import time
+from collections.abc import Callable
+from typing import Any
+
+from growth import at, refuses
+from guests.shell import from_manual
+from machines import STEP_SECONDS_MAX, Failure, Machine, eventually, expect
+from stand_ins import Manager, allow_ssh
+
+SUBNET = "10.0.9"
+BACKUP, APPLICATION, DESK = f"{SUBNET}.10", f"{SUBNET}.20", f"{SUBNET}.100"
+# Machines that have left the cluster are used again, with all that they had.
+NODE_HOSTS = [f"{SUBNET}.{number}" for number in range(1, 6)]
+SEED_DEFAULT = 1
+
+
+class Site:
+    """A deployed cluster, and what its operator knows of it."""
+
+    def __init__(self, boot: Callable[[str], Manager], install: Callable[[Machine], str], seed: int) -> None:
+        self.random, self.install = random.Random(seed), install
+        self.managers = {host: boot(host) for host in [*NODE_HOSTS, BACKUP, APPLICATION]}
+        self.desk = boot(DESK).machine
+        allow_ssh(self.desk, [manager.machine for manager in self.managers.values()])
+        # The name of the node on each host.
+        self.nodes = {host: f"n{number}" for number, host in enumerate(NODE_HOSTS[:3], start=1)}
+        self.writes = 0
+        for words in ["arakoon init", "<bundles/10.0.0.20", "<bundles/10.0.0.10"]:
+            self.follow("install.md", words)
+        self.run("cp -r bundles first-bundles")
+        # The hosts whose first bundle still has a member and trusted certificates.
+        self.first = set(self.nodes)
+
+    def run(self, script: str) -> str:
+        return at(self.desk, script)
+
+    def follow(self, page: str, words: str, hosts: list[str] | None = None, **edits: str) -> str:
+        """Runs a block of the manual, in which 10.0.0.K and nK stand for the Kth of `hosts` and its node."""
+        return self.run(self.adapt(from_manual(page, words), hosts, **edits))
+
+    def adapt(self, script: str, hosts: list[str] | None = None, **edits: str) -> str:
+        chosen = dict(enumerate(hosts or list(self.nodes), start=1))
+        script = re.sub(r"\bn(\d)\b", lambda found: self.nodes[chosen[int(found[1])]], script)
+        script = re.sub(r"10\.0\.0\.(\d+)", lambda found: chosen.get(int(found[1]), f"{SUBNET}.{found[1]}"), script)
+        for old, new in edits.items():
+            script = script.replace(old, new)
+        return script
+
+    def shuffled(self) -> list[str]:
+        """Returns the hosts of the three nodes, and then the two spare ones."""
+        spare = [host for host in NODE_HOSTS if host not in self.nodes]
+        return self.random.sample(sorted(self.nodes), 3) + self.random.sample(spare, 2)
+
+    def status(self) -> dict[str, Any]:
+        servers = ",".join(f"{host}:4000" for host in self.nodes)
+        options = f"--connect {servers} --cacert tls/ca.crt --pass-file password.txt"
+        return dict(json.loads(self.desk.shell(f"cd /run; arakoon status --json {options} || true") or "{}"))
+
+    def note_new_nodes(self, *hosts: str) -> None:
+        for host in hosts:
+            self.nodes[host] = self.managers[host].machine.shell(". /etc/default/arakoon; echo $ARAKOON_NODE").strip()
+        self.first &= set(self.nodes) - set(hosts)
+
+    def kill(self, host: str) -> None:
+        process = self.managers[host].running.pop("arakoon").process
+        process.kill()
+        process.wait()
+
+    def call(self, command: str) -> str:
+        """Sends a command through the application's proxy."""
+        password = self.run("cat password.txt").strip()
+        return self.managers[APPLICATION].machine.shell(f"REDISCLI_AUTH={password} redis-cli -e {command}").strip()
+
+    def check(self) -> None:
+        self.writes += 1
+        eventually("a write succeeds", lambda: self.call(f"sadd writes {self.writes}"))
+        eventually("all writes are read", lambda: self.call("scard writes") == str(self.writes))
+
+        def is_safe() -> bool:
+            status = self.status()
+            names = {node["name"] for node in status.get("nodes", [])}
+            expect(names == set(self.nodes.values()), f"the members are {names}")
+            expect(status["quorum"] and not status.get("risks"), f"the risks are {status.get('risks')}")
+            return True
+
+        eventually("the cluster has no risk", is_safe, 0.5)
+
+    def update(self) -> None:
+        """Updates all machines, which must then be alike. A second update must restart nothing."""
+        if self.random.random() < 0.5:
+            self.run(f"rm -r bundles; arakoon init --bundles --backup {BACKUP} --proxy {APPLICATION}")
+        self.run("arakoon init --bundles")
+        joined = [host for host in self.nodes if "--join" in self.arguments(host)]
+        starts = {host: len(manager.starts) + (host in joined) for host, manager in self.managers.items()}
+        self.follow("members.md", "for bundle")
+        expect(starts == {host: len(it.starts) for host, it in self.managers.items()}, "an update restarts a service")
+        config = self.run("cat cluster.toml")
+        for host in [*self.nodes, BACKUP]:
+            expect(self.managers[host].machine.shell("cat /etc/arakoon/cluster.toml") == config, f"{host} differs")
+        expect(
+            {self.arguments(host) for host in self.nodes} == {"--config /etc/arakoon/cluster.toml"}, "other arguments"
+        )
+        proxy = self.managers[APPLICATION].machine.shell("grep ^ARAKOON_PROXY_ARGS /etc/default/arakoon")
+        expect(set(re.findall(r"([\d.]+):4000", proxy)) == set(self.nodes), f"the proxy has {proxy}")
+
+    def arguments(self, host: str) -> str:
+        return self.managers[host].machine.shell(". /etc/default/arakoon; echo ${ARAKOON_ARGS:-}").strip()
+
+
+def replace(site: Site) -> None:
+    """Replaces a running or a lost machine, with an operator's mistakes. Then the old machine comes back."""
+    hosts = site.shuffled()
+    old, new = hosts[1], hosts[3]
+    site.run(f"arakoon init --bundles; cp bundles/{old} old-bundle")
+    if site.random.random() < 0.5:
+        site.kill(old)
+    init, install = site.adapt(from_manual("members.md", "--add 10.0.0.4"), hosts).splitlines()
+    site.run(f"{init}; {init}")
+    expect("is already replacing" in site.run(f"! {init.replace(new, hosts[4])}"), "a member is replaced twice")
+    refuses(site.desk, site.managers[hosts[0]], f"<bundles/{new}", "no address of this machine")
+    # The first installation ends after it has written the files.
+    machine = site.managers[new].machine
+    machine.write("/usr/local/bin/chown", "#!/bin/sh\nexit 1\n", "755")
+    # A spare machine may trust only an authority that has been replaced since.
+    output = site.run(f"! {install}")
+    if "already set up" in output:
+        output = site.run(f"! {install.replace(' <', ' --replace <')}")
+    expect("incomplete" in output, f"the installation has not begun: {output}")
+    machine.shell("rm /usr/local/bin/chown")
+    starts = len(site.managers[new].starts)
+    site.run(f"{install}; {install}")
+    expect(len(site.managers[new].starts) == starts + 1, "a repeated installation restarts the node")
+    del site.nodes[old]
+    site.note_new_nodes(new)
+
+    manager = site.managers[old]
+    try:
+        manager.execute("start", "arakoon")
+    except Failure as failure:
+        expect("exits with 4" in str(failure), str(failure))
+    eventually("the old node exits", lambda: all(it.process.poll() == 4 for it in manager.running.values()))
+    manager.execute("disable", "arakoon")
+    refuses(site.desk, manager, "<old-bundle", "is no member")
+
+
+def join_by_hand(site: Site) -> None:
+    """Replaces a machine with the steps that `member replace` prints, as the manual of 0.7.0 had it."""
+    hosts = site.shuffled()
+    old, new, name = hosts[0], hosts[3], f"n{100 * site.writes}"
+    servers = ",".join(f"{host}:4000" for host in site.nodes)
+    addresses = (
+        f"--client {new}:4000 --peer {new}:4500 --connect {servers} --cacert tls/ca.crt --pass-file password.txt"
+    )
+    steps = site.run(f"arakoon member replace {site.nodes[old]} {name} {addresses}")
+    *commands, serve = re.findall(r"^    (\S.*)", steps, re.MULTILINE)
+    site.run("\n".join(commands) + f"\ntar -c {name}-files | ssh root@{new} tar -C /etc/arakoon -x")
+    arguments = serve.removeprefix("arakoon serve ").replace(f"{name}-files", f"/etc/arakoon/{name}-files")
+    manager = site.managers[new]
+    manager.machine.shell(f"chown -R arakoon: /etc/arakoon/{name}-files; sed -i /^ARAKOON_/d /etc/default/arakoon")
+    manager.machine.run("tee", "-a", "/etc/default/arakoon", stdin=f'ARAKOON_NODE={name}\nARAKOON_ARGS="{arguments}"\n')
+    manager.execute("enable", "--now", "arakoon")
+    eventually("the old node exits", lambda: site.managers[old].running["arakoon"].process.poll() == 4)
+    site.managers[old].execute("disable", "arakoon")
+    del site.nodes[old]
+    site.note_new_nodes(new)
+
+
+def wipe(site: Site, host: str) -> None:
+    """Sets a machine back to the package's own files."""
+    site.managers[host].machine.shell("rm -rf /etc/arakoon /var/lib/arakoon/*; dpkg --no-triggers --purge arakoon")
+    site.install(site.managers[host].machine)
+
+
+def add_and_remove(site: Site) -> None:
+    hosts = site.shuffled()
+    wipe(site, hosts[4])
+    site.follow("members.md", "--add 10.0.0.5", hosts)
+    site.note_new_nodes(hosts[4])
+    site.check()
+    site.run(f"arakoon member remove {site.nodes.pop(hosts[0])} --yes --config cluster.toml")
+    site.first.discard(hosts[0])
+    eventually("the old node exits", lambda: site.managers[hosts[0]].running["arakoon"].process.poll() == 4)
+    site.update()
+
+
+def add_learner(site: Site) -> None:
+    host, name = site.shuffled()[3], f"learner{site.writes}"
+    wipe(site, host)
+    site.run("arakoon init --bundles")
+    site.run(f"arakoon member add {name} --role learner --client {host}:4000 --peer {host}:4500 --config cluster.toml")
+    site.run(f"arakoon init --bundles; ssh root@{host} arakoon install <bundles/{host}")
+    expect(name not in site.run("cat cluster.toml"), "a restore would make the learner a voter")
+    listed = site.run("arakoon member list --config cluster.toml")
+    expect(re.search(rf"{name} +learner +active", listed), f"the learner has not joined: {listed}")
+    site.run(f"arakoon member remove {name} --yes --config cluster.toml")
+    eventually("the learner exits", lambda: site.managers[host].running["arakoon"].process.poll() == 4)
+
+
+def replace_witness(site: Site) -> None:
+    old, new = site.shuffled()[3:]
+    name = f"witness{site.writes}"
+    for host in [old, new]:
+        wipe(site, host)
+    site.run("arakoon init --bundles")
+    site.run(f"arakoon member add {name} --role witness --client {old}:4000 --peer {old}:4500 --config cluster.toml")
+    site.run(f"arakoon init --bundles; ssh root@{old} arakoon install <bundles/{old}")
+    site.run(f"arakoon init --bundles --add {name}b={new} --replace {old}")
+    site.run(f"ssh root@{new} arakoon install <bundles/{new}")
+    listed = site.run("arakoon member list --config cluster.toml")
+    expect(re.search(rf"{name}b +witness +active", listed), f"the witness has not joined: {listed}")
+    site.run(f"arakoon member remove {name}b --yes --config cluster.toml; arakoon init --bundles")
+    for host in [old, new]:
+        site.managers[host].running["arakoon"].process.wait(STEP_SECONDS_MAX)
+
+
+def edit_settings(site: Site) -> None:
+    """An update keeps a machine's own setting. With `--replace`, it restarts the node if the cluster can spare it."""
+    site.update()
+    host, other = site.shuffled()[:2]
+    manager, install = site.managers[host], f"ssh root@{host} arakoon install"
+    manager.machine.shell("sed -i 's/^#lease.*/lease = \"1s\"/' /etc/arakoon/cluster.toml")
+    starts = len(manager.starts)
+    site.run(f"arakoon init --bundles --renew; {install} <bundles/{host}")
+    manager.machine.shell("grep ^lease /etc/arakoon/cluster.toml")
+    site.managers[other].execute("stop", "arakoon")
+    eventually(
+        "the stop is known", lambda: "stops if one more" in site.run("arakoon member list --config cluster.toml")
+    )
+    refuses(site.desk, manager, f"--replace <bundles/{host}", "would stop the cluster")
+    site.run(f"ssh root@{other} arakoon install <bundles/{other}; {install} --replace <bundles/{host}")
+    expect(len(manager.starts) == starts + 1, "the node has not restarted exactly once")
+    site.update()
+
+
+def rebuild(site: Site) -> None:
+    hosts = site.shuffled()
+    site.kill(hosts[1])
+    eventually("the lost node is a risk", lambda: "leave no majority" in str(site.status()["risks"]))
+    wipe(site, hosts[1])
+    if hosts[1] in site.first:
+        site.run(f"ssh root@{hosts[1]} arakoon install <first-bundles/{hosts[1]}")
+    else:
+        site.follow("members.md", "--bundles && ssh", hosts)
+
+
+def change_password(site: Site) -> None:
+    """Changes it as the manual says, and then without telling the backup."""
+    site.follow("security.md", "NEW_PASSWORD", NEW_PASSWORD=f"changed-{site.writes}")
+    expect(site.call(f"config set requirepass sudden-{site.writes}") == "OK", "the password has not changed")
+    expect("Put the present password" in site.run("! arakoon init --bundles"), "an old password is not explained")
+    site.run(f"echo sudden-{site.writes} >password.txt")
+    refuses(site.desk, site.managers[BACKUP], f"<bundles/{BACKUP}", "arakoon init --bundles")
+    strict = "! arakoon status --strict --config cluster.toml"
+    eventually("the backup is named", lambda: f"backup on {BACKUP} is locked out" in site.run(strict), 1)
+    site.update()
+
+
+def renew(site: Site) -> None:
+    def presented() -> set[str]:
+        return {
+            site.managers[host].machine.shell(f"cat /etc/arakoon/tls/peer-{name}.crt")
+            for host, name in site.nodes.items()
+        }
+
+    site.update()
+    host, before = site.shuffled()[0], presented()
+    site.run(f"cp bundles/{host} old-bundle")
+    site.follow("certificates.md", "--bundles --renew")
+    expect(not before & presented(), "a node keeps its certificate")
+    refuses(site.desk, site.managers[host], "<old-bundle", "from a newer bundle")
+
+
+def lose_directory(site: Site) -> None:
+    site.update()
+    site.run("rm -r bundles tls cluster.toml password.txt")
+    site.follow("certificates.md", "tar -C")
+    output = site.run(f"! arakoon init --bundles --add {site.shuffled()[3]}")
+    expect("certificates.md#replace-the-authorities" in output, f"a lost key leads nowhere: {output}")
+    output = site.follow("certificates.md", "--dir new")
+    expect("FAILED" not in output, output)
+    site.first.clear()
+    # Only new connections use the new certificates.
+    for host, unit in [(site.shuffled()[0], "arakoon"), (BACKUP, "arakoon-backup"), (APPLICATION, "arakoon-proxy")]:
+        site.managers[host].execute("restart", unit)
+
+
+def restore(site: Site) -> None:
+    site.follow("backup.md", "arakoon restore --from /var/lib", site.shuffled())
+    site.follow("backup.md", "until arakoon status")
+
+
+def recover(site: Site) -> None:
+    """Loses two machines for good. Only the survivor's log has to hold the last write."""
+    hosts = site.shuffled()
+    # A survivor that joined by hand is the harder case.
+    hosts[:3] = sorted(hosts[:3], key=lambda host: "--join" in site.arguments(host))
+    site.run("arakoon init --bundles")
+    eventually("no node lags", lambda: all(node.get("lag") == 0 for node in site.status()["nodes"]))
+    for host in hosts[:2]:
+        site.kill(host)
+    for number, host in enumerate(hosts[3:], start=100 * site.writes):
+        wipe(site, host)
+        site.nodes[host] = f"n{number}"
+    expect("--offline" in site.run(f"! arakoon init --bundles --from {BACKUP}:4000"), "no way without a cluster")
+    site.follow("diagnose.md", "--offline --add", hosts)
+    for host in hosts[:2]:
+        del site.nodes[host]
+    site.note_new_nodes(*hosts[3:])
+    site.follow("backup.md", "until arakoon status")
+
+
+def upgrade(site: Site) -> None:
+    _, wait, restart = site.adapt(from_manual("upgrade.md", "systemctl restart arakoon\n")).splitlines()
+    master = site.status()["master"]
+    for host in sorted(site.nodes, key=lambda host: site.nodes[host] == master):
+        site.install(site.managers[host].machine)
+        at(site.managers[host].machine, f"{wait}\n{restart}")
+    site.install(site.managers[BACKUP].machine)
+    site.managers[BACKUP].execute("restart", "arakoon-backup")
+    eventually("the version is raised", lambda: site.call("ak.upgrade"))
+
+
+def cut_link(site: Site) -> None:
+    status = site.status()
+    one, other = (host for host, name in site.nodes.items() if name != status["master"])
+    route = f"ip route {{}} blackhole {other}"
+    site.managers[one].machine.shell(route.format("add"))
+    strict = "! arakoon status --strict --config cluster.toml"
+    eventually("the cut link is named", lambda: "the link between" in site.run(strict), 1)
+    site.managers[one].machine.shell(route.format("delete"))
+
+
+def leave_release(site: Site) -> None:
+    """Upgrades the nodes and the backup, and then the machines that the manual's upgrade leaves for later."""
+    upgrade(site)
+    for machine in [
+        site.desk,
+        *(it.machine for host, it in site.managers.items() if host not in [*site.nodes, BACKUP]),
+    ]:
+        site.install(machine)
+
+
+SHORT_TASKS = [replace, join_by_hand, renew, restore, recover, upgrade, cut_link]
+LONG_TASKS = [add_and_remove, add_learner, replace_witness, edit_settings, rebuild, change_password, lose_directory]
+ALL_TASKS = SHORT_TASKS + LONG_TASKS
+
+
+def choose_tasks(order: random.Random) -> list[Callable[[Site], None]]:
+    if names := os.environ.get("ARAKOON_TASKS"):
+        return [{task.__name__: task for task in ALL_TASKS}[name] for name in names.split(",")]
+    rounds = [ALL_TASKS] * int(os.environ.get("ARAKOON_ROUNDS", "0")) or [SHORT_TASKS]
+    return [task for tasks in rounds for task in order.sample(tasks, len(tasks))]
+
+
+def test(boot: Callable[[str], Manager], install: Callable[[Machine], str], is_released: bool) -> None:
+    """`boot` gives machines with the first package, which `is_released` or else the one that `install` installs."""
+    seed = int(os.environ.get("ARAKOON_SEED", SEED_DEFAULT))
+    site, tasks = Site(boot, install, seed), choose_tasks(random.Random(seed))
+    if is_released:
+        tasks = [join_by_hand, leave_release, *tasks]
+    else:
+        eventually("`--strict` passes", lambda: site.run("arakoon status --strict --config cluster.toml"), 1)
+    site.check()
+    for number, task in enumerate(tasks):
+        began = time.monotonic()
+        try:
+            task(site)
+            site.check()
+        except Failure as failure:
+            raise Failure(f"seed {seed}, {', '.join(it.__name__ for it in tasks[: number + 1])}: {failure}") from None
+        print(f"lifecycle: {task.__name__} took {time.monotonic() - began:.0f} s", flush=True)
+    for manager in reversed(site.managers.values()):
+        for unit in list(manager.running):
+            manager.execute("stop", unit)
