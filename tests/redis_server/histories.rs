@@ -180,6 +180,21 @@ fn a_job_is_no_restore_although_the_node_could_not_record_it() {
 }
 
 #[test]
+fn an_export_on_a_full_disk_is_no_restore() {
+    if !has_redis() {
+        return;
+    }
+    let (site, node) = with_backup();
+    site.sh(&format!("mkdir {RECORD}.new"));
+    site.job("EXPORT data/dump.rdb");
+    site.sh(&format!("rmdir {RECORD}.new"));
+    site.expect("SET k last", "+OK");
+    site.shut_down(node, "NOSAVE");
+    let _node = site.start(DIR);
+    site.expect("GET k", "last");
+}
+
+#[test]
 fn an_export_that_a_kill_has_interrupted_is_no_restore() {
     let (site, node) = with_backup();
     // The file must not fit into the buffers between the node and a client that does not read.

@@ -9,6 +9,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use parking_lot::Mutex;
+
 use super::files::{CHANGING, RedisFiles};
 use super::record::{Fingerprint, LOCK, RECORD, Record, Sent, Stamp, Time, preallocate};
 use crate::node::clock;
@@ -20,6 +22,9 @@ const HEAD_BYTES: usize = 4096;
 const JUST_SENT_MS: u64 = 60_000;
 /// How long after its end an export may have arrived unnoticed, although the node shows no later sign of life.
 const UNNOTICED_MS: u64 = 1000;
+
+/// The ended exports that a full disk has kept out of the record. It is locked after [`CHANGING`].
+static UNRECORDED: Mutex<Vec<Sent>> = Mutex::new(Vec::new());
 
 impl Sent {
     fn is_head_of(&self, path: &Path) -> bool {
@@ -75,6 +80,15 @@ impl Record {
         self.sent.iter().filter(move |sent| sent.is_head_of(path))
     }
 
+    /// Adds an export that has ended, in the place of its beginning.
+    fn add_ended(&mut self, ended: Sent) {
+        let is_begun = |it: &Sent| it.blake3 == ended.blake3 && it.ended_ms.is_none();
+        if let Some(at) = self.sent.iter().position(is_begun) {
+            self.sent.remove(at);
+        }
+        self.sent.push(ended);
+    }
+
     /// Records the present file as one that the node has written.
     fn adopt(&mut self, dir: &Path, name: PathBuf) -> anyhow::Result<()> {
         // The stamp comes first, so that it differs if the client is still writing.
@@ -115,6 +129,8 @@ impl RedisFiles {
         let (_changing, dir, node_dir) = (CHANGING.lock(), &self.dir, self.node_dir());
         let old = Record::read(&node_dir)?;
         let (mut record, mut is_outdated) = (old.clone(), false);
+        let mut unrecorded = UNRECORDED.lock();
+        unrecorded.iter().for_each(|ended| record.add_ended(ended.clone()));
         record.take_back(dir, |_| true);
         if let Some(name) = record.arrived_export(dir) {
             let path = dir.join(&name);
@@ -144,6 +160,7 @@ impl RedisFiles {
         if record != old {
             record.write(&node_dir)?;
         }
+        unrecorded.clear();
         Ok(is_outdated)
     }
 }
@@ -179,26 +196,23 @@ impl Sending {
         self.sent = Some(sent);
     }
 
-    /// A failure is only logged, because a backup must work on a full disk.
-    fn update(&self, change: impl FnOnce(&mut Record)) {
+    /// A failure is only logged, because a backup must work on a full disk. Returns whether it has worked.
+    fn update(&self, change: impl FnOnce(&mut Record)) -> bool {
         let (_changing, node_dir) = (CHANGING.lock(), self.files.node_dir());
         let updated = Record::read(&node_dir).and_then(|mut record| {
             change(&mut record);
             record.write(&node_dir)
         });
-        if let Err(error) = updated {
-            tracing::warn!("cannot record the export: {error:#}");
-        }
+        updated.inspect_err(|error| tracing::warn!("cannot record the export: {error:#}")).is_ok()
     }
 }
 
 impl Drop for Sending {
     fn drop(&mut self) {
-        let Some(sent) = &self.sent else { return };
-        self.update(|record| {
-            if let Some(own) = record.sent.iter_mut().find(|it| *it == sent) {
-                own.ended_ms = Some(clock::wall_ms());
-            }
-        });
+        let Some(sent) = self.sent.take() else { return };
+        let ended = Sent { ended_ms: Some(clock::wall_ms()), ..sent };
+        if !self.update(|record| record.add_ended(ended.clone())) {
+            UNRECORDED.lock().push(ended);
+        }
     }
 }
