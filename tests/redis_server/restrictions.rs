@@ -111,6 +111,28 @@ fn neither_the_proxy_nor_a_setting_enables_a_counterpart() {
 }
 
 #[test]
+fn a_rule_of_the_config_that_names_a_command_needs_no_counterpart() {
+    let site = Site::new();
+    disable(&site, "SYNC FLUSHALL");
+    let node = site.start("");
+    assert!(site.read("output").contains("`arakoon backup` is refused"));
+    site.expect("ACL SETUSER default +ak.delprefix; AK.DELPREFIX k", "rename-command has disabled");
+    drop(node);
+
+    let _node = site.start("--user copier on >secret ~* +@all +ak.backup");
+    assert!(!site.read("output").contains("`arakoon backup` is refused"));
+    site.expect("AUTH copier secret; AK.DELPREFIX k", "rename-command has disabled");
+    let back_up = |login: &str| {
+        let line = format!("backup --connect 127.0.0.1:{} --to backup {login}", site.port);
+        site.spawn(isolated_command(program()).args(line.split_whitespace())).succeeds()
+    };
+    assert!(!back_up("") && site.read("output").contains("the rule +ak.backup"));
+    // The tool does not repeat the refused request until its patience ends.
+    site.expect("INFO errorstats", "errorstat_ERR:count=2\\r");
+    assert!(back_up("--user copier -a secret"), "{}", site.read("output"));
+}
+
+#[test]
 fn fewer_than_16_databases_are_enforced_and_hide_no_key() {
     let site = Site::new();
     let node = site.start("--databases 4");

@@ -1,6 +1,8 @@
 //! What Redis' directives take away from all clients: the commands of `rename-command`, those of our own
 //! commands that have them as counterparts, and the databases from `databases` on.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use resp::Reply;
 
@@ -22,17 +24,23 @@ pub(super) struct Restrictions {
     disabled: Vec<String>,
     /// A user whose rules deny the disabled commands, so that both have the same counterparts.
     user: User,
+    /// The users of the directives. A rule that ACL SETUSER adds later must not undo `rename-command`.
+    configured: Vec<Arc<User>>,
     /// The directive `databases`, if it is below the number that every keyspace has.
     databases: Option<usize>,
 }
 
 impl Restrictions {
     /// `disabled` has the names of commands in lower case.
-    pub fn new(disabled: Vec<String>, databases: Option<usize>) -> anyhow::Result<Restrictions> {
+    pub fn new(
+        disabled: Vec<String>,
+        configured: Vec<Arc<User>>,
+        databases: Option<usize>,
+    ) -> anyhow::Result<Restrictions> {
         let rules: Vec<Bytes> = disabled.iter().map(|name| format!("-{name}").into()).collect();
         let user = User::open_default().with_rules(&rules);
         let user = user.map_err(|error| anyhow::anyhow!("rename-command: {error:?}"))?;
-        Ok(Restrictions { disabled, user, databases })
+        Ok(Restrictions { disabled, user, configured, databases })
     }
 
     /// Returns the commands that `rename-command` names.
@@ -42,6 +50,12 @@ impl Restrictions {
 
     pub fn is_disabled(&self, name: &[u8]) -> bool {
         self.disabled.iter().any(|disabled| is(name, disabled))
+    }
+
+    /// Returns whether no user can run `arakoon backup`.
+    pub fn prevents_backups(&self) -> bool {
+        self.user.dry_run(&["ak.backup", "status"].map(Bytes::from)) != Reply::OK
+            && !self.configured.iter().any(|user| names(user, "ak.backup"))
     }
 
     /// Returns the commands that scripts cannot call. Scripts are checked by the name alone, so this includes a
@@ -67,14 +81,17 @@ impl Restrictions {
     pub fn check<'a>(
         &self,
         call: Admitted<'a>,
+        origin: Origin,
         stored: impl FnOnce() -> usize,
     ) -> Result<(), Rejection<'a>> {
-        let refusal = if self.lacks_counterpart(call) {
+        let name = call.spec().name;
+        let refusal = if self.lacks_counterpart(call) && !self.is_granted(name, origin) {
+            // After "unknown command", our tools would advise an upgrade.
             Some(Reply::error(format!(
-                "ERR unknown command '{}', because rename-command has disabled one of its counterparts in Redis",
-                shown(&call.args()[0])
+                "ERR rename-command has disabled a counterpart of '{name}'; to allow it, give a user the \
+                 rule +{name} in the config, and restart"
             )))
-        } else if call.spec().name == "config|set" {
+        } else if name == "config|set" {
             let pairs = call.args()[2..].as_chunks::<2>().0;
             pairs.iter().find_map(|[name, value]| self.refusal_of_setting(name, value))
         } else {
@@ -100,6 +117,12 @@ impl Restrictions {
             && self.user.dry_run(call.args()) != Reply::OK
     }
 
+    /// Returns whether the directives give the client's user a rule that names the command `name`.
+    fn is_granted(&self, name: &str, origin: Origin) -> bool {
+        let Origin::Client(_, _, Some(user)) = origin else { return false };
+        self.configured.iter().any(|it| it.name() == user.name() && names(it, name))
+    }
+
     /// Returns the error for a setting that would undo a restriction, or would be hidden by one.
     fn refusal_of_setting(&self, name: &[u8], value: &[u8]) -> Option<Reply> {
         let is_listed = |name: &&str| value.split(|byte| *byte == b' ').any(|it| is(it, name));
@@ -115,6 +138,15 @@ impl Restrictions {
             shown(name)
         )))
     }
+}
+
+/// Returns whether a rule allows the command `name` or its parent by name. Such a rule needs no counterpart.
+fn names(user: &User, name: &str) -> bool {
+    let (rules, parent) =
+        (user.describe(), name.split_once('|').map_or(name, |(parent, _)| parent));
+    let allowed = rules.split(|byte| *byte == b' ').filter_map(|rule| rule.strip_prefix(b"+"));
+    // The last rule of a selector ends with its parenthesis.
+    allowed.map(|it| it.strip_suffix(b")").unwrap_or(it)).any(|it| is(it, name) || is(it, parent))
 }
 
 /// Returns whether a call names a database whose number is at least `count`.

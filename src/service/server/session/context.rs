@@ -368,7 +368,7 @@ impl<'a> Lookahead<'a> {
     pub fn calls(self) -> impl Iterator<Item = Admitted<'a>> {
         let restrictions = self.shared.restrictions.get();
         let is_allowed = move |call: &Admitted| {
-            restrictions.is_none_or(|it| it.check(*call, || DATABASES_MIN).is_ok())
+            restrictions.is_none_or(|it| it.check(*call, self.origin, || DATABASES_MIN).is_ok())
         };
         self.requests.iter().map_while(move |request| match &request.arguments[..] {
             [] => None,

@@ -169,6 +169,12 @@ impl Log<'_> {
         }
         // Scripts run again from the log, so what they may call is stored with the data.
         let restrictions = self.restrictions(redis).await?;
+        if restrictions.prevents_backups() {
+            tracing::warn!(
+                "`arakoon backup` is refused, because rename-command has disabled SYNC or ACL; to allow it, give \
+                 a user the rule +ak.backup in the config, and restart"
+            );
+        }
         let (names, mut version) = (restrictions.disabled_in_scripts().join(" "), V3);
         self.shared.restrictions.get_or_init(|| restrictions);
         if self.read(|rows| Ok(ScriptLimits::read_with_disabled(rows)?.1)).await? != names {
@@ -215,6 +221,7 @@ impl Log<'_> {
         let databases = redis.few_databases.map(|count| count.max(needed));
         Restrictions::new(
             redis.disabled_commands.clone(),
+            redis.users.clone(),
             databases.filter(|it| *it < DATABASES_MIN),
         )
     }

@@ -28,6 +28,9 @@ pub fn call(nodes: &mut Nodes, command: &[String]) -> Result<Reply, ClientError>
                 "this server does not know AK.BACKUP; upgrade it, or connect to another node";
             Err(ClientError::Refused(advice.to_owned()))
         }
+        Reply::Error(text) if text.starts_with("ERR rename-command") => {
+            Err(ClientError::Refused(text.to_string()))
+        }
         Reply::Error(text) if !text.starts_with(NO_SNAPSHOT) => Err(nodes.explain(&text)),
         reply => {
             if let Some(status) = SourceStatus::decode(&reply).filter(|_| is_status) {

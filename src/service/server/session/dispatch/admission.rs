@@ -89,20 +89,24 @@ fn admit_from<'a>(
     args: &'a [Bytes],
 ) -> Result<AdmittedRequest<'a>, Rejection<'a>> {
     let call = admission::admit(args, origin).map_err(|it| without_secrets(it, args))?;
-    check_restrictions(cx, call)?;
+    check_restrictions(cx, call, origin)?;
     if mode.in_transaction || !call.spec().does(Behaviour::RunsOnce) {
         return Ok(AdmittedRequest { call, origin, once_id: None });
     }
     let call =
         admission::admit_wrapped(call, origin).map_err(|it| without_secrets(it, &args[2..]))?;
-    check_restrictions(cx, call)?;
+    check_restrictions(cx, call, origin)?;
     Ok(AdmittedRequest { call, origin, once_id: Some(&args[1]) })
 }
 
 #[inline(always)]
-fn check_restrictions<'a>(cx: &Context, call: Admitted<'a>) -> Result<(), Rejection<'a>> {
+fn check_restrictions<'a>(
+    cx: &Context,
+    call: Admitted<'a>,
+    origin: Origin,
+) -> Result<(), Rejection<'a>> {
     let Some(restrictions) = cx.shared.restrictions.get() else { return Ok(()) };
-    restrictions.check(call, || stored_databases(*cx).unwrap_or(DATABASES_MIN))
+    restrictions.check(call, origin, || stored_databases(*cx).unwrap_or(DATABASES_MIN))
 }
 
 /// Returns whether `call` is queued although it needs the cluster version `version`. If so, EXEC will
