@@ -14,9 +14,9 @@ use crate::disk::Disk;
 use crate::node::startup::{CLUSTER_FILE, KEPT, STAGING};
 
 /// The entries of a data directory that can hold keys or password hashes, each up to its first dot.
-const DATA: [&str; 6] = ["log", "heads", "store", "spill", STAGING, KEPT];
+const DATA: [&str; 7] = ["log", "heads", "store", "spill", "has-users", STAGING, KEPT];
 /// The other entries that a node opens.
-const SMALL_FILES: [&str; 3] = ["lock", CLUSTER_FILE, "has-users"];
+const SMALL_FILES: [&str; 2] = ["lock", CLUSTER_FILE];
 /// The permissions of the group and of all other users.
 const OTHERS: u32 = 0o077;
 
