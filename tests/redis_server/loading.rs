@@ -41,6 +41,17 @@ fn the_users_of_the_directives_log_in_during_a_load() {
         ("AUTH secret; INFO persistence", "loading:1"),
         ("AUTH secret; DEL a b c d e f g h i j k; PING", "-LOADING"),
         ("AUTH app a; INFO", "-NOPERM"),
+        // Client libraries send these before INFO, and give up at LOADING.
+        ("HELLO 3 AUTH default secret SETNAME name", "proto"),
+        ("HELLO 3 AUTH default secret; INFO persistence", "loading:1"),
+        ("HELLO 3 AUTH default wrong", "-WRONGPASS"),
+        ("HELLO 3", "-LOADING"),
+        ("HELLO 3; INFO", "-NOAUTH"),
+        ("AUTH secret; CLIENT SETINFO LIB-NAME name", "+OK"),
+        ("AUTH secret; CLIENT SETNAME name", "+OK"),
+        ("AUTH app a; CLIENT SETNAME name", "-NOPERM"),
+        ("AUTH secret; CLIENT MAINT_NOTIFICATIONS ON", "-ERR"),
+        ("AUTH secret; SELECT 1", "+OK"),
     ]);
     site.assert_status_shows_the_load();
     drop(node);
@@ -66,6 +77,7 @@ fn stored_users_log_in_during_a_load() {
     site.expect("ACL SETUSER app on >a +get; ACL SETUSER gone off >g +@all", "+OK");
     site.expect("CONFIG SET requirepass old; CONFIG SET requirepass secret", "+OK");
     drop(node);
+    site.sh("test $(stat -c %a a/has-users.logins) = 600");
     site.sh("rm a/log/store.trust; mkfifo a/log/store.trust");
     let node = serve();
     site.expect_all(&[
@@ -74,11 +86,39 @@ fn stored_users_log_in_during_a_load() {
         ("AUTH gone g; INFO", "-LOADING"),
         ("AUTH app a; INFO", "-NOPERM"),
         ("AUTH secret; INFO persistence", "loading:1"),
+        ("HELLO 3 AUTH default old", "-LOADING"),
+        ("HELLO 3 AUTH default secret; SELECT 1", "+OK"),
+        ("HELLO 3 AUTH default secret; CLIENT SETINFO LIB-NAME name", "+OK"),
     ]);
     site.assert_status_shows_the_load();
     drop(node);
     // An earlier release records a change of users only in this file.
+    let marker = site.read("a/has-users");
     site.write("a/has-users", "1000\n");
-    let _node = serve();
+    let node = serve();
     site.expect_all(&[("AUTH secret", "-LOADING"), ("INFO", "-LOADING")]);
+    drop(node);
+
+    // On a full disk, neither file can be replaced.
+    site.write("a/has-users", marker);
+    site.sh("rm a/log/store.trust");
+    let node = site.await_line(serve(), "ready for clients");
+    site.expect("AUTH secret; CONFIG SET requirepass old", "+OK");
+    site.sh("mkdir a/has-users.new a/has-users.logins.new");
+    site.expect("AUTH old; CONFIG SET requirepass secret", "+OK");
+    drop(node);
+    site.sh("rm -f a/log/store.trust; mkfifo a/log/store.trust");
+    let _node = serve();
+    site.expect_all(&[("AUTH old", "-LOADING")]);
+}
+
+#[test]
+fn the_password_hashes_are_closed_and_deleted_with_the_data() {
+    use arakoon::directory::data_directory::{delete_data, make_private};
+    let site = Site::new();
+    site.sh("mkdir a; touch a/has-users.logins; chmod 644 a/has-users.logins");
+    make_private(&site.path("a"));
+    site.sh("test $(stat -c %a a/has-users.logins) = 600");
+    delete_data(&arakoon::disk::RealDisk, &site.path("a")).unwrap();
+    assert!(!site.path("a/has-users.logins").exists());
 }

@@ -284,7 +284,8 @@ fn reply_loading(
 ) -> anyhow::Result<ClientListener> {
     let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
     let loading = Arc::new(loading.with_logins(logins));
-    let handler = move |client: Arc<Client>, _| loading.clone().handler(client.address().ip());
+    let handler =
+        move |client: Arc<Client>, _| loading.clone().handler(client.id(), client.address().ip());
     let tls = tls.clients.clone();
     let mut listener =
         ClientListener::start_on(Vec::new(), host.limits, tls, threads.clone(), handler.clone())?;

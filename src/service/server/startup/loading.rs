@@ -1,20 +1,22 @@
 //! Serves clients while the node opens its log and rebuilds its store. Commands fail immediately
-//! with LOADING instead of hanging. `AUTH` and `INFO` work, so that `arakoon status` can show the node.
+//! with LOADING instead of hanging. `INFO` works, so that `arakoon status` can show the node, and so do the
+//! commands that client libraries send before it: AUTH, HELLO, SELECT, CLIENT SETNAME and CLIENT SETINFO.
 //!
-//! A connection is closed when loading ends, so that the client reconnects and resends any refused setup
-//! commands, such as SELECT.
+//! A connection is closed when loading ends, so that the client reconnects and resends its setup commands.
+//! Therefore a login does not outlast the load, and the database and the names need not be stored.
 
+use std::collections::VecDeque;
+use std::future::Ready;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use bytes::Bytes;
-use parking_lot::Mutex;
-use resp::{DecodeError, Reply};
+use bytes::{Bytes, BytesMut};
+use resp::{DecodeError, Protocol, Reply, Request};
 
 use crate::command::acl::{DEFAULT_USER, User};
 use crate::command::admission::{Action, ClientMode, NodePolicy, Origin, Reason, admit};
 use crate::command::connection::Connection;
-use crate::command::parse::{SYNTAX, is};
+use crate::command::parse::{SYNTAX, integer, is, parse_db};
 use crate::command::users::{Seed, UserTable};
 use crate::config::ClusterConfig;
 use crate::node::clock;
@@ -22,12 +24,12 @@ use crate::paxos::Membership;
 use crate::server::Shared;
 use crate::server::backend::refusal::ClientRefusal;
 use crate::server::clients::login::{WRONG_PASSWORD, authenticate};
-use crate::server::connection::{ImmediateHandler, ImmediateReplies};
+use crate::server::connection::{ConnectionHandler, Step};
 use crate::server::info;
 use crate::server::session::handler::LOCAL;
 use crate::server::tls::NodeTls;
-use crate::status::NodeInfo;
 use crate::status::process::with_process;
+use crate::status::{NodeInfo, hello};
 
 /// Who can log in to a loading node.
 pub struct Logins {
@@ -89,16 +91,16 @@ impl Loading {
         Loading { logins, ..self }
     }
 
-    /// Returns the handler for a client at `address`.
-    pub fn handler(self: Arc<Self>, address: IpAddr) -> ImmediateHandler {
+    /// Returns the handler for the client `id` at `address`.
+    pub fn handler(self: Arc<Self>, id: u64, address: IpAddr) -> Visit {
         let Logins { users, is_complete, is_protected, .. } = &self.logins;
         let is_barred =
             *is_protected && users.is_open() && !LOCAL.contains(&address.to_canonical());
         // A certificate may name another user than `default`.
         let is_certified = self.shared.tls.has_certificate_logins && users.has_certificate_users();
         let is_open = *is_complete && users.is_open() && !is_barred && !is_certified;
-        let user = Mutex::new(is_open.then(|| users.default_user().clone()));
-        ImmediateHandler(Arc::new(Visit { loading: self, user, is_barred }))
+        let user = is_open.then(|| users.default_user().clone());
+        Visit { loading: self, id, protocol: Protocol::Resp2, user, is_barred }
     }
 
     fn info(&self, asked: &[Bytes]) -> String {
@@ -123,17 +125,19 @@ impl NodePolicy for Loading {
 }
 
 /// One connection to a loading node.
-struct Visit {
+pub struct Visit {
     loading: Arc<Loading>,
+    id: u64,
+    protocol: Protocol,
     /// It is `None` until the client has logged in.
-    user: Mutex<Option<Arc<User>>>,
+    user: Option<Arc<User>>,
     /// Whether the protected mode keeps this client out.
     is_barred: bool,
 }
 
 impl Visit {
     /// Implements AUTH. Returns `None` if the node cannot judge the login yet.
-    fn log_in(&self, args: &[Bytes]) -> Option<Reply> {
+    fn log_in(&mut self, args: &[Bytes]) -> Option<Reply> {
         let Logins { users, is_complete, .. } = &self.loading.logins;
         let (name, password) = match args {
             // The running node replies an error that depends on the users.
@@ -145,19 +149,58 @@ impl Visit {
         let Some((user, _)) = authenticate(users, name, password) else {
             return is_complete.then_some(WRONG_PASSWORD);
         };
-        *self.user.lock() = Some(user.clone());
+        self.user = Some(user.clone());
         Some(Reply::OK)
     }
 
-    /// Returns the reply to AUTH or INFO, or `None` for LOADING.
-    fn answer(&self, args: &[Bytes]) -> Option<Reply> {
-        let (loading, user) = (&*self.loading, self.user.lock().clone());
-        match admit(args, Origin::Client(ClientMode::default(), loading, user.as_deref())) {
+    /// Implements HELLO. Returns `None` without a login, and leaves malformed calls to the running node.
+    fn hello(&mut self, args: &[Bytes]) -> Option<Reply> {
+        let protocol = match args.first().map(|version| integer(version)) {
+            None => self.protocol,
+            Some(Some(2)) => Protocol::Resp2,
+            Some(Some(3)) => Protocol::Resp3,
+            Some(_) => return None,
+        };
+        let mut options = args.get(1..).unwrap_or_default();
+        while !options.is_empty() {
+            options = match options {
+                [option, _, _, rest @ ..] if is(option, "AUTH") => {
+                    match self.log_in(&options[1..3])? {
+                        error @ Reply::Error(_) => return Some(error),
+                        _ => rest,
+                    }
+                }
+                [option, _, rest @ ..] if is(option, "SETNAME") => rest,
+                _ => return None,
+            };
+        }
+        self.user.as_ref()?;
+        self.protocol = protocol;
+        Some(hello::hello(&self.loading.node, self.id, protocol))
+    }
+
+    /// Returns the reply to a request, or `None` for LOADING.
+    fn answer(&mut self, args: &[Bytes]) -> Option<Reply> {
+        let (loading, user) = (self.loading.clone(), self.user.clone());
+        match admit(args, Origin::Client(ClientMode::default(), &*loading, user.as_deref())) {
             Ok(call) => match call.action() {
                 Action::Connection(Connection::Auth) => self.log_in(&args[1..]),
+                Action::Connection(Connection::Hello) => self.hello(&args[1..]),
                 Action::Connection(Connection::Info) => Some(Reply::bulk(loading.info(&args[1..]))),
-                _ => None,
+                Action::Connection(Connection::Select) => {
+                    parse_db(&args[1]).ok().map(|_| Reply::OK)
+                }
+                _ => matches!(call.spec().name, "client|setname" | "client|setinfo")
+                    .then_some(Reply::OK),
             },
+            // Client libraries try subcommands of CLIENT, and accept only Redis' usual errors.
+            Err(rejection) if is(&args[0], "CLIENT") => {
+                // The rights to other subcommands may be unknown yet.
+                let is_known = loading.logins.is_complete
+                    || rejection.reason != Reason::Denied
+                    || args.get(1).is_some_and(|it| is(it, "SETINFO"));
+                (user.is_some() && is_known).then_some(rejection.reply)
+            }
             Err(rejection) => {
                 // A client with a certificate needs no AUTH once the node runs.
                 let needs_login =
@@ -170,45 +213,47 @@ impl Visit {
     }
 }
 
-impl ImmediateReplies for Visit {
-    fn reply(&self, args: &[Bytes]) -> Reply {
-        let reply = if self.is_barred { None } else { self.answer(args) };
-        reply.unwrap_or_else(|| ClientRefusal::Loading.reply(None))
+impl ConnectionHandler for Visit {
+    type Ticket = Ready<()>;
+
+    fn handle(&mut self, requests: &mut VecDeque<Request>, out: &mut BytesMut) -> Step<Ready<()>> {
+        for request in requests.drain(..).filter(|it| !it.arguments.is_empty()) {
+            let reply = if self.is_barred { None } else { self.answer(&request.arguments) };
+            reply.unwrap_or_else(|| ClientRefusal::Loading.reply(None)).encode(self.protocol, out);
+        }
+        Step::Idle
     }
 
-    fn admits_all(&self) -> bool {
-        self.user.lock().is_some()
+    fn resume(&mut self, (): (), _out: &mut BytesMut) {}
+
+    fn is_authenticated(&self) -> bool {
+        self.user.is_some()
     }
 
-    fn reply_to_error(&self, error: DecodeError) -> Reply {
-        match error {
+    fn on_decode_error(&mut self, error: DecodeError, out: &mut BytesMut) {
+        let reply = match error {
             // The client may have sent a valid AUTH, which this node cannot check yet. It must
             // retry, as after any other request.
             DecodeError::UnauthenticatedCount | DecodeError::UnauthenticatedLength => {
                 ClientRefusal::Loading.reply(None)
             }
             error => error.reply(),
-        }
+        };
+        reply.encode(self.protocol, out);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::VecDeque;
-
-    use bytes::BytesMut;
-    use resp::Request;
-
     use super::*;
     use crate::config::Config;
-    use crate::server::connection::{ConnectionHandler, Step};
 
     #[test]
-    fn all_commands_except_info_fail_with_loading() {
+    fn info_works_and_a_read_fails_with_loading() {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, "d".as_ref());
         let membership = config.membership("n1").expect("n1 is listed");
         let loading = Loading::new(&config.cluster, &membership, NodeTls::default());
-        let mut handler = Arc::new(loading).handler(LOCAL[0]);
+        let mut handler = Arc::new(loading).handler(1, LOCAL[0]);
         let request = |name: &'static str| Request { arguments: vec![Bytes::from(name)] };
         let mut requests = VecDeque::from([request("GET"), request("info")]);
         let mut out = BytesMut::new();

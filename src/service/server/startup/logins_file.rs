@@ -1,8 +1,8 @@
 //! The file `has-users.logins`, with which a node checks passwords while it loads the store that holds its users.
 //!
 //! The first line has the log index of the users marker. Each further line has a user with its password hashes
-//! and its right to INFO, as in an ACL file. The file counts only while both indexes are equal, so it is ignored
-//! after a failed write, a restore, or a change of users under a release that does not know it.
+//! and its rights during a load, as in an ACL file. The file counts only while both indexes are equal, so it is
+//! ignored after a restore, or a change of users under a release that does not know it.
 
 use std::path::Path;
 
@@ -18,6 +18,14 @@ const NAME: &str = "has-users.logins";
 /// The most users besides `default`, because each change of users writes the whole file.
 const USERS_MAX: usize = 1000;
 
+/// The commands that a loading node serves, and that need a right.
+const SERVED: [(&str, &[&str]); 4] = [
+    ("+info", &["info"]),
+    ("+select", &["select", "0"]),
+    ("+client|setname", &["client", "setname", ""]),
+    ("+client|setinfo", &["client", "setinfo", "lib-name", ""]),
+];
+
 /// Writes or removes the file, if the applied users are complete.
 pub(super) fn update(directory: &Path, applied: &AppliedUsers) {
     let (file, table) = (RealFile::new(directory.join(NAME)), &applied.table);
@@ -26,7 +34,7 @@ pub(super) fn update(directory: &Path, applied: &AppliedUsers) {
     }
     if !table.has_users() {
         // Without the users marker, the file does not count anyway.
-        let _ = std::fs::remove_file(directory.join(NAME));
+        let _ = file.remove();
         return;
     }
     let others = table.iter().filter(|user| user.name() != DEFAULT_USER).take(USERS_MAX);
@@ -36,14 +44,17 @@ pub(super) fn update(directory: &Path, applied: &AppliedUsers) {
         let hashes = rules.split(|byte| *byte == b' ').filter(|word| word.starts_with(b"#"));
         let mut words: Vec<&[u8]> = vec![b"user", user.name(), b"on"];
         words.extend(hashes);
-        if user.dry_run(&[Bytes::from_static(b"info")]) == Reply::OK {
-            words.push(b"+info");
+        for (rule, call) in SERVED {
+            let call: Vec<Bytes> = call.iter().copied().map(Bytes::from).collect();
+            words.extend((user.dry_run(&call) == Reply::OK).then_some(rule.as_bytes()));
         }
         text.extend(words.join(&b' '));
         text.push(b'\n');
     }
     if let Err(error) = file.replace(&text) {
         tracing::warn!(%error, "cannot record the logins for the next load; check the disk");
+        // The marker may have kept its old index too, and an old password must not count.
+        let _ = file.remove();
     }
 }
 
