@@ -119,6 +119,7 @@ pub struct Machine {
     pub last_pause_end_us: u64,
     /// The chosen and applied log indexes, and when the node last made progress, by its own clock.
     /// Progress means that either index advanced, or that all entries in the log were chosen.
+    /// The only voter also gets time while it waits for its own disk.
     pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
     /// The entries that were proposed ahead of writes that stayed queued, in order.
     pub queue_advances: Vec<QueueAdvance>,

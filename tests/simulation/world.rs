@@ -617,7 +617,9 @@ impl World {
             let queued = status.queued;
             machine.queue_advances.push(QueueAdvance { at_us: now_us, clock_us, queued });
         }
-        if indexes != machine.progress.0 || status.chosen == status.last {
+        let awaits_lone_disk =
+            process.driver.replica().leads_alone() && status.durable < status.last;
+        if indexes != machine.progress.0 || status.chosen == status.last || awaits_lone_disk {
             machine.progress = (indexes, clock_us);
         }
         let leads = process.driver.replica().is_leader();

@@ -119,6 +119,19 @@ mod hung_disk {
     }
 
     #[test]
+    fn a_single_node_waits_for_a_disk_that_is_only_slow() {
+        let (cluster, files) = start("", &[""]);
+        let mut client = cluster.connect(0).expect("connect");
+        client.set_timeout(test_support::WAIT_TIMEOUT);
+        std::fs::write(&files[0], "").expect("create the file");
+        client.send(&["SET", "key", "new"]).expect("send");
+        // That takes twice the timeout of a write.
+        status_with(&cluster, "STALLED");
+        std::fs::remove_file(&files[0]).expect("remove the file");
+        assert_eq!(client.receive().expect("receive"), Reply::OK);
+    }
+
+    #[test]
     fn a_zone_is_suspended_and_returns() {
         let each = ["zone = \"a\"", "zone = \"b\"", "zone = \"c\"\nrole = \"witness\""];
         let (cluster, files) = start("on_zone_loss = \"continue\"", &each);

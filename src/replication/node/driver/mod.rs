@@ -368,6 +368,10 @@ impl Driver {
         if waits_for_store && environment.store_makes_progress() {
             self.proposals.restart_timeouts(self.now_us, self.replica.chosen());
         }
+        if self.replica.leads_alone() {
+            let (durable, last) = (self.replica.durable(), self.replica.last().index);
+            self.proposals.await_lone_disk(self.now_us, durable, last);
+        }
         self.proposals.expire(self.now_us);
         self.note_contact();
         self.install_snapshot_in_log();

@@ -26,6 +26,8 @@ const PROPOSED_BYTES_MAX: usize = 16 << 20;
 pub(super) const LARGE_BATCH_BYTES: usize = 256 << 10;
 /// The most bytes in one entry, unless a single submission is larger.
 const BATCH_BYTES_MAX: usize = 1 << 20;
+/// The only voter's writes begin to time out once its log has synced nothing for this long.
+const LONE_DISK_WAIT_US: u64 = 10_000_000;
 
 /// An entry that this node has proposed and not yet handed to the applier.
 struct Proposed {
@@ -50,6 +52,8 @@ pub(super) struct Proposals {
     /// progress, or when the store did while the queue waited for it. It lies in the future while
     /// large entries may still be syncing.
     progress_us: u64,
+    /// The only voter's durable index, and when that last advanced or was the end of the log.
+    synced: (Index, u64),
     /// The size of the commands in the entry that was built last, in bytes.
     sealed_bytes: usize,
     /// It is `None` unless this node leads a cluster of version 4 or higher.
@@ -72,6 +76,7 @@ impl Proposals {
             write_timeout_us: write_timeout_us(lease_us),
             now_us: 0,
             progress_us: 0,
+            synced: (Index(0), 0),
             sealed_bytes: 0,
             script_slots: None,
         }
@@ -176,6 +181,17 @@ impl Proposals {
         self.progress_us = self.progress_us.max(now_us);
         for proposed in self.proposed.iter_mut().take_while(|it| it.position.index <= last) {
             proposed.deadline_us = proposed.deadline_us.max(now_us + self.write_timeout_us);
+        }
+    }
+
+    /// Lets the only voter's writes wait for its slow disk. No other node can take over, so an
+    /// early error would only make their outcome uncertain.
+    pub fn await_lone_disk(&mut self, now_us: u64, durable: Index, last: Index) {
+        if durable >= last || durable != self.synced.0 {
+            self.synced = (durable, now_us);
+        }
+        if durable < last && now_us < self.synced.1 + LONE_DISK_WAIT_US {
+            self.restart_timeouts(now_us, last);
         }
     }
 
@@ -298,6 +314,19 @@ mod tests {
             refused.lock()[..],
             [Some(Refusal::TryAgain(_)), Some(Refusal::Uncertain)]
         ));
+    }
+
+    #[test]
+    fn the_only_voter_waits_for_a_slow_disk_but_not_for_a_hung_one() {
+        let mut proposals = Proposals::new(500_000);
+        proposals.proposed(Position { index: Index(3), ..Position::default() }, Vec::new(), 0);
+        let timed_out = (0..60).find(|second| {
+            let durable = Index(1 + u64::from(*second >= 9));
+            proposals.await_lone_disk(second * 1_000_000, durable, Index(3));
+            proposals.expire(second * 1_000_000);
+            proposals.proposed[0].deadline_us == u64::MAX
+        });
+        assert_eq!(timed_out, Some(19));
     }
 
     #[test]
