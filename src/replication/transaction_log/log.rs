@@ -10,7 +10,7 @@ use super::encoding::{
     seal_record,
 };
 use super::index::{Change, LogIndex, Segment, runs_of};
-use super::prepare::{Preparing, SegmentPreparer};
+use super::prepare::{Preparing, SPARES_MAX, SegmentPreparer};
 use super::recovery::{self, Active, Found};
 use super::segment::{
     SEGMENT_HEADER_BYTES, SegmentHeader, check_length, remove_unfinished, segment_ids, segment_path,
@@ -303,26 +303,31 @@ impl TransactionLog {
     /// # Errors
     /// See [`TransactionLog::sync`].
     pub fn compact(&mut self, below: Index) -> Result<(), LogError> {
+        while self.drop_oldest_segment(below)? {
+            self.guarded(|log| log.preparer.limit_spares(SPARES_MAX))?;
+        }
+        Ok(())
+    }
+
+    /// Does one step of [`TransactionLog::compact`], and returns whether a segment was dropped. Its
+    /// file remains until [`SegmentPreparer::remove_spare_beyond`] deletes it.
+    pub(crate) fn drop_oldest_segment(&mut self, below: Index) -> Result<bool, LogError> {
+        let oldest = self.reader.index.read().droppable(below).first().copied();
         self.guarded(|log| {
-            let ids = log.reader.index.read().droppable(below);
-            if ids.is_empty() {
+            let Some(id) = oldest else { return Ok(()) };
+            log.sync_active()?;
+            let segment = log.reader.index.write().drop_oldest(id);
+            // Only a file that is whole may become a segment again.
+            if log.reader.findings.lock().segments.contains_key(&id)
+                || check_length(&*segment.file, &segment.path, segment.length_bytes).is_err()
+            {
+                remove_durably(&*log.disk, &log.directory, id)?;
+                tracing::warn!(file = %segment.path.display(), "removed a damaged log segment, which a snapshot has replaced");
                 return Ok(());
             }
-            log.sync_active()?;
-            for id in ids {
-                let segment = log.reader.index.write().drop_oldest(id);
-                // Only a file that is whole may become a segment again.
-                if log.reader.findings.lock().segments.contains_key(&id)
-                    || check_length(&*segment.file, &segment.path, segment.length_bytes).is_err()
-                {
-                    remove_durably(&*log.disk, &log.directory, id)?;
-                    tracing::warn!(file = %segment.path.display(), "removed a damaged log segment, which a snapshot has replaced");
-                } else {
-                    log.preparer.retire(&segment)?;
-                }
-            }
-            Ok(())
-        })
+            log.preparer.retire(&segment)
+        })?;
+        Ok(oldest.is_some())
     }
 
     /// Starts a new segment whose header requires cluster version `version`, unless the active

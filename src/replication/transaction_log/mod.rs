@@ -54,6 +54,7 @@ pub(crate) use damage::CheckPosition;
 pub use error::LogError;
 pub use log::TransactionLog;
 pub use partial::PartialLog;
+pub(crate) use prepare::SPARES_MAX;
 pub use prepare::SegmentPreparer;
 pub use reader::Reader;
 pub use segment::CLUSTER_VERSION_MAX;

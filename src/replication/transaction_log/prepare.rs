@@ -34,7 +34,7 @@ const IDLE_FILES: usize = 2;
 const START_DIVISOR: u64 = 8;
 /// The maximum number of segment files kept for reuse. It is about the number that log compaction
 /// frees after two snapshots.
-const SPARES_MAX: usize = 8;
+pub(crate) const SPARES_MAX: usize = 8;
 
 /// Preallocates segments concurrently with the log writer. Clones share the same state.
 #[derive(Clone)]
@@ -75,6 +75,8 @@ pub(super) struct Preparing {
 #[derive(Default)]
 struct Spares {
     all: Vec<Spare>,
+    /// Old segments of another size, which only wait to be deleted, and their sizes.
+    unusable: Vec<(PathBuf, u64)>,
     /// The number of spare files created so far, which is used to name them.
     made: u64,
 }
@@ -207,36 +209,47 @@ impl SegmentPreparer {
     /// Returns the total size of the preallocated and spare files.
     pub(crate) fn bytes_on_disk(&self) -> u64 {
         let next_bytes = self.shared.next.lock().as_ref().map_or(0, |next| next.filled_bytes);
-        next_bytes + self.shared.spares.lock().all.len() as u64 * self.shared.segment_bytes
+        next_bytes + self.spare_bytes_beyond(0)
     }
 
-    /// Recycles or deletes the oldest segment's file. The directory is synced each time, so that a
-    /// power failure cannot leave a gap between segments.
+    /// Returns the space that [`SegmentPreparer::limit_spares`] would free.
+    pub(crate) fn spare_bytes_beyond(&self, count: usize) -> u64 {
+        let spares = self.shared.spares.lock();
+        spares.all.len().saturating_sub(count) as u64 * self.shared.segment_bytes
+            + spares.unusable.iter().map(|(_, bytes)| bytes).sum::<u64>()
+    }
+
+    /// Makes the oldest segment's file a spare. It is not deleted here, because that can take long.
+    /// The directory is synced each time, so that a power failure cannot leave a gap between segments.
     pub(super) fn retire(&self, segment: &Segment) -> Result<(), LogError> {
         let Shared { disk, directory, segment_bytes, spares, .. } = &*self.shared;
-        let (path, mut spares) = (&segment.path, spares.lock());
-        if segment.length_bytes != *segment_bytes || spares.all.len() >= SPARES_MAX {
-            disk.remove(path).map_err(|e| LogError::io("remove", path, e))?;
+        let path = self.rename_to_spare(&segment.path)?;
+        disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))?;
+        if segment.length_bytes == *segment_bytes {
+            spares.lock().all.push(Spare { path, is_zeroed: false });
         } else {
-            self.add_spare(&mut spares, path, false)?;
+            spares.lock().unusable.push((path, segment.length_bytes));
         }
-        disk.sync_directory(directory).map_err(|e| LogError::io("sync", directory, e))
+        Ok(())
     }
 
-    /// Renames a file and adds it to the pool of files that are ready to become segments.
-    fn add_spare(&self, spares: &mut Spares, path: &Path, is_zeroed: bool) -> Result<(), LogError> {
-        let spare = spare_path(&self.shared.directory, spares.made);
+    /// Gives a file the name of a spare, and returns its new path.
+    fn rename_to_spare(&self, path: &Path) -> Result<PathBuf, LogError> {
+        let Shared { disk, directory, spares, .. } = &*self.shared;
+        let mut spares = spares.lock();
+        let spare = spare_path(directory, spares.made);
         spares.made += 1;
-        self.shared.disk.rename(path, &spare).map_err(|e| LogError::io("rename", path, e))?;
-        spares.all.push(Spare { path: spare, is_zeroed });
-        Ok(())
+        disk.rename(path, &spare).map_err(|e| LogError::io("rename", path, e))?;
+        Ok(spare)
     }
 
     /// Moves the preallocated file to the pool of spare files, so that another file can be
     /// preallocated.
     fn move_to_spares(&self, next: &mut Option<Preparing>) -> Result<(), LogError> {
         let Some(prepared) = next.take() else { return Ok(()) };
-        self.add_spare(&mut self.shared.spares.lock(), &self.shared.path, prepared.is_zeroed)
+        let path = self.rename_to_spare(&self.shared.path)?;
+        self.shared.spares.lock().all.push(Spare { path, is_zeroed: prepared.is_zeroed });
+        Ok(())
     }
 
     /// Frees disk space by deleting the files kept for reuse as segments, except one, which the log
@@ -250,13 +263,23 @@ impl SegmentPreparer {
 
     /// Deletes all but `count` of the files kept for reuse.
     pub(crate) fn limit_spares(&self, count: usize) -> Result<(), LogError> {
-        let mut spares = self.shared.spares.lock();
-        while spares.all.len() > count
-            && let Some(Spare { path, .. }) = spares.all.pop()
-        {
-            self.shared.disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;
-        }
+        while self.remove_spare_beyond(count)? {}
         Ok(())
+    }
+
+    /// Deletes one file that cannot be reused, or else one of more than `count` spares. Returns
+    /// whether there was one. The log's writer does not wait for the deletion.
+    pub(crate) fn remove_spare_beyond(&self, count: usize) -> Result<bool, LogError> {
+        let mut spares = self.shared.spares.lock();
+        let path = match spares.unusable.pop() {
+            Some((path, _)) => Some(path),
+            None if spares.all.len() > count => spares.all.pop().map(|spare| spare.path),
+            None => None,
+        };
+        drop(spares);
+        let Some(path) = path else { return Ok(false) };
+        self.shared.disk.remove(&path).map_err(|e| LogError::io("remove", &path, e))?;
+        Ok(true)
     }
 
     /// Records the end offset and the size of the active segment.
@@ -318,11 +341,11 @@ impl SegmentPreparer {
         let preparing = match next {
             Some(preparing) => preparing,
             None => {
-                let free = disk
-                    .bytes_free(directory)
-                    .map_err(|e| LogError::io("read the free space of", directory, e))?;
-                if free < bytes.max(self.next_bytes()) {
-                    return Err(LogError::Full { action: "create", path: path.clone() });
+                let unknown = |e| LogError::io("read the free space of", directory, e);
+                while disk.bytes_free(directory).map_err(unknown)? < bytes.max(self.next_bytes()) {
+                    if !self.remove_spare_beyond(SPARES_MAX)? {
+                        return Err(LogError::Full { action: "create", path: path.clone() });
+                    }
                 }
                 let file = disk
                     .open(path, Open::CreateNew)

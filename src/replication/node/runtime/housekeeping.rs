@@ -14,7 +14,7 @@ use crate::node::environment::Input;
 use crate::node::snapshot::{DataSize, LARGE_DATA_BYTES};
 use crate::paxos::Index;
 use crate::store::{DiskBudget, StoreSpace};
-use crate::transaction_log::{LogError, Reader, SegmentPreparer};
+use crate::transaction_log::{LogError, Reader, SPARES_MAX, SegmentPreparer};
 
 /// Spare log segments are preallocated once nothing has been appended for this long.
 const IDLE_AFTER: Duration = Duration::from_millis(300);
@@ -104,18 +104,22 @@ impl Housekeeper {
     }
 
     /// Spare files save the log from writing zeros. They go where they would add to the directory's
-    /// peak size, or to its size at rest.
+    /// peak size, or to its size at rest. Unless space is scarce, each step deletes only one, so that
+    /// the log's syncs do not queue behind many deletions.
     fn prepare_segments(&self) -> Result<bool, LogError> {
         let account = self.context.space.latest();
         let is_small = account.data.rows_bytes < LARGE_DATA_BYTES / 2;
+        let adds_to_peak = account.writing_bytes.is_some()
+            && self.preparer.bytes_on_disk() > account.bytes_below_peak();
         if account.is_scarce() {
             self.preparer.remove_spares()?;
-        } else if account.writing_bytes.is_some()
-            && self.preparer.bytes_on_disk() > account.bytes_below_peak()
-        {
-            self.preparer.limit_spares(0)?;
-        } else if account.is_at_rest {
-            self.preparer.limit_spares(if is_small { SPARES_AT_REST } else { 0 })?;
+        } else {
+            self.preparer.remove_spare_beyond(match account.is_at_rest {
+                _ if adds_to_peak => 0,
+                true if is_small => SPARES_AT_REST,
+                true => 0,
+                false => SPARES_MAX,
+            })?;
         }
         let is_idle = self.appended.1.elapsed() >= IDLE_AFTER;
         self.preparer.prepare_step(is_idle && is_small && !account.is_scarce())
@@ -148,7 +152,8 @@ impl Housekeeper {
             snapshot,
             writing_bytes,
             log_bytes: self.log.bytes_since(index.next()),
-            covered_log_bytes: self.log.removable_bytes(index.next()),
+            covered_log_bytes: self.log.removable_bytes(index.next())
+                + self.preparer.spare_bytes_beyond(SPARES_MAX),
             free_bytes: self.directory.free_bytes()?,
             lacks_segment,
             is_at_rest: self.loaded.1.elapsed() >= REST_AFTER,
@@ -182,6 +187,7 @@ impl Housekeeper {
 
     fn limit_log(&mut self, account: &Account) {
         let ThreadContext { snapshots, log_writer, inbox, .. } = &self.context;
+        log_writer.resume_compaction();
         let snapshot = snapshots.newest().map_or(Index(0), |newest| newest.name.index);
         let held = self.backup_hold.update(snapshots.take_backup_read(), snapshot, Instant::now());
         log_writer.limit_tail(&self.log, account.kept_log_bytes_max(), held);

@@ -39,6 +39,11 @@ impl<T> JobQueue<T> {
         self.push(job);
     }
 
+    /// Returns whether no job waits to be taken.
+    pub fn is_empty(&self) -> bool {
+        self.state.lock().queue.is_empty()
+    }
+
     /// Waits for a job, then moves all queued jobs to `into`, which must be empty. Returns false
     /// once the queue is closed and empty.
     pub fn take(&self, into: &mut Vec<T>) -> bool {

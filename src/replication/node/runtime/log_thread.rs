@@ -4,7 +4,7 @@
 //! All writes that arrive during one sync are written and synced together (group commit).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -18,7 +18,11 @@ use crate::node::timings::Timings;
 use crate::paxos::{Index, Save};
 use crate::planted;
 use crate::store::{DiskBudget, Store};
-use crate::transaction_log::{LogError, Reader, TransactionLog};
+use crate::transaction_log::{LogError, Reader, SPARES_MAX, TransactionLog};
+
+/// A compaction pauses while this much of its files awaits deletion, because a start would have to
+/// delete them first.
+const UNDELETED_BYTES_MAX: u64 = 256 << 20;
 
 /// Called on the log thread with the duration of each sync.
 pub type SyncListener = Arc<dyn Fn(Duration) + Send + Sync>;
@@ -47,6 +51,9 @@ pub(super) struct LogWriter {
     below: AtomicU64,
     /// See [`LogWriter::release_unflushed`].
     released: AtomicU64,
+    /// See [`UNDELETED_BYTES_MAX`].
+    undeleted_bytes_max: u64,
+    awaits_deletions: AtomicBool,
     /// See [`LogWriter::behind`].
     snapshots: Option<SnapshotDirectory>,
 }
@@ -74,6 +81,8 @@ impl LogWriter {
             held: AtomicU64::new(u64::MAX),
             below,
             released: AtomicU64::new(0),
+            undeleted_bytes_max: UNDELETED_BYTES_MAX,
+            awaits_deletions: AtomicBool::new(false),
             snapshots: None,
         }
     }
@@ -159,6 +168,13 @@ impl LogWriter {
         }
     }
 
+    /// Continues a compaction that has paused until some of its files are deleted.
+    pub fn resume_compaction(&self) {
+        if self.awaits_deletions.swap(false, Ordering::SeqCst) {
+            self.retry_compaction();
+        }
+    }
+
     /// Closes the queue. [`LogWriter::run`] returns after the queued jobs are done.
     pub fn close(&self) {
         self.jobs.close();
@@ -240,11 +256,22 @@ impl LogWriter {
             below.min(snapshots.newest().map_or(Index(0), |newest| newest.name.index.next()))
         });
         let first = self.first_kept(&log.reader(), below);
-        if first > before {
-            log.compact(first)?;
-            if log.base().index > before {
-                self.inbox.enqueue(Input::Compacted(log.base().index));
+        while first > before {
+            if log.preparer().spare_bytes_beyond(SPARES_MAX) >= self.undeleted_bytes_max {
+                self.awaits_deletions.store(true, Ordering::SeqCst);
+                break;
             }
+            if !log.drop_oldest_segment(first)? {
+                break;
+            }
+            // Each segment takes a sync, and a write must not wait for all of them.
+            if !self.jobs.is_empty() {
+                self.jobs.push(Job::Compact(below));
+                break;
+            }
+        }
+        if log.base().index > before {
+            self.inbox.enqueue(Input::Compacted(log.base().index));
         }
         Ok(())
     }
@@ -283,13 +310,17 @@ mod tests {
 
     /// Returns a log with entries of 1 KiB each.
     fn log() -> TransactionLog {
+        log_of(ENTRIES)
+    }
+
+    fn log_of(entries: u64) -> TransactionLog {
         let disk = Arc::new(SimulatedDisk::new(1));
         let incarnation = Incarnation(1);
         let (cluster_id, node_name) = ("demo".to_owned(), "n1".to_owned());
         let identity = Identity { cluster_id, node_name, incarnation };
         let options = Options::with_segment_bytes(16 << 10);
         let mut log = TransactionLog::create(disk, Path::new("log"), &options, identity).unwrap();
-        for index in 1..=ENTRIES {
+        for index in 1..=entries {
             let value = Value::Batch(Bytes::from(vec![1; 1 << 10]));
             let entries = vec![Entry { index: Index(index), ballot: Ballot::ZERO, value }];
             log.append_all(&[Save { id: SaveId(index), entries, ..Save::default() }]).unwrap();
@@ -324,6 +355,40 @@ mod tests {
             assert!(is_close, "{keep_kib} KiB, below {below}: {predicted} for {freed} bytes");
             assert_eq!(predicted > 0, frees, "{keep_kib} KiB, below {below}");
         }
+    }
+
+    #[test]
+    fn a_compaction_yields_to_waiting_jobs_and_deletes_no_file() {
+        let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
+        let writer = LogWriter::new(log(), Arc::default(), fatal, Arc::new(drop), 0);
+        let (bytes, mut jobs) = (writer.log.lock().bytes_on_disk(), vec![Job::Compact(Index(90))]);
+        let mut bases = Vec::new();
+        while jobs.iter().any(|job| matches!(job, Job::Compact(_))) {
+            writer.save(Vec::new());
+            writer.work(jobs.drain(..), None).unwrap();
+            bases.push(writer.log.lock().base().index.0);
+            writer.jobs.take(&mut jobs);
+        }
+        assert!(bases[0] <= 16 && bases[bases.len() - 1] > 70, "{bases:?}");
+        assert_eq!(writer.log.lock().bytes_on_disk(), bytes);
+    }
+
+    #[test]
+    fn a_compaction_pauses_until_its_files_are_deleted() {
+        let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
+        let writer = LogWriter::new(log_of(300), Arc::default(), fatal, Arc::new(drop), 0);
+        let writer = LogWriter { undeleted_bytes_max: 1, ..writer };
+        let (preparer, mut jobs, mut rounds) = (writer.log.lock().preparer(), Vec::new(), 0);
+        writer.compact(Index(290));
+        while !writer.jobs.is_empty() {
+            writer.jobs.take(&mut jobs);
+            writer.work(jobs.drain(..), None).unwrap();
+            assert!(preparer.spare_bytes_beyond(SPARES_MAX) <= 16 << 10);
+            preparer.remove_spare_beyond(SPARES_MAX).unwrap();
+            writer.resume_compaction();
+            rounds += 1;
+        }
+        assert!(rounds > 2 && writer.log.lock().base().index.0 > 270, "{rounds}");
     }
 
     #[test]
