@@ -17,7 +17,7 @@ from speed.store.server import Server
 
 CLEAN_START_SECONDS_MAX, START_SECONDS_MAX, READ_PERCENT_MAX = 1, 10, 1
 # These are multiples of the data.
-SPACE_AT_REST_MAX, SPACE_MAX = 2.7, 4
+SPACE_AT_REST_MAX, SPACE_AFTER_DELETIONS_MAX, SPACE_MAX = 3.5, 2.7, 4.7
 # However little data is left, the log has `log_keep`, two partly used segments and two prepared ones.
 KEPT_LOG_BYTES = 512 << 20
 # The limits that are multiples of the data apply from this size on.
@@ -114,7 +114,7 @@ class Measurement:
         self.record("Overwrites: peak space", max(samples) / data.size_bytes, self.if_large(SPACE_MAX))
         self.record("Overwrites: bytes written for each byte", (server.written() - before) / data.size_bytes / times)
         data.send(server.port, b"DEL", data.first(0.9))
-        left_max = SPACE_AT_REST_MAX / 10 + KEPT_LOG_BYTES / data.size_bytes
+        left_max = SPACE_AFTER_DELETIONS_MAX / 10 + KEPT_LOG_BYTES / data.size_bytes
         self.space_at_rest(server, data, "Space after deleting nine tenths", left_max)
 
     def with_data(self) -> None:

@@ -317,6 +317,8 @@ pub trait Environment {
     fn data_size(&self) -> Option<DataSize> {
         None
     }
+    /// Reports that something waits for this node's snapshots up to `index`.
+    fn hurry_snapshots(&mut self, _index: Index) {}
     /// Returns whether this node should write a snapshot before its disk becomes nearly full.
     fn wants_snapshot(&self) -> bool {
         false

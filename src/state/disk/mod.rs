@@ -10,7 +10,7 @@ use std::sync::Arc;
 mod real;
 mod simulated;
 
-pub use real::RealDisk;
+pub use real::{RealDisk, without_caching};
 pub use simulated::SimulatedDisk;
 
 /// The mode in which a file is opened.
@@ -80,6 +80,14 @@ pub trait DiskFile: Send + Sync {
     fn length(&self) -> io::Result<u64>;
     /// Makes data and length durable (fdatasync).
     fn sync(&self) -> io::Result<()>;
+    /// Advises the system to drop the synced bytes before `end` from its page cache.
+    #[doc(hidden)]
+    fn uncache(&self, _end: u64) {}
+    /// Cuts up to `bytes` off the end of a file that has no name left, and returns whether it has.
+    #[doc(hidden)]
+    fn shrink_if_removed(&self, _bytes: u64) -> io::Result<bool> {
+        Ok(false)
+    }
 }
 
 /// Writes `bytes` zeros at `offset` by calling `write` with block-aligned buffers.

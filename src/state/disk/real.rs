@@ -1,18 +1,34 @@
 //! The [`Disk`] implementation for the operating system's file system.
 
+use std::cell::Cell;
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io;
+use std::io::{self, IoSliceMut};
+use std::num::NonZeroU64;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use rustix::fs::OFlags;
+use rustix::fs::{Advice, OFlags};
+use rustix::io::ReadWriteFlags;
 
 use super::{BLOCK_BYTES, Disk, DiskFile, Open, write_zeros};
 
 /// The `statfs` magic numbers of btrfs, ZFS and bcachefs.
 const COPY_ON_WRITE: [u32; 3] = [0x9123_683e, 0x2fc1_2fc1, 0xca45_1a4e];
+/// `RWF_DONTCACHE`, which needs Linux 6.14 and a file system that supports it.
+const DONT_CACHE: ReadWriteFlags = ReadWriteFlags::from_bits_retain(0x80);
+
+thread_local!(static AVOIDS_CACHE: Cell<bool> = const { Cell::new(false) });
+
+/// Runs `work`, whose reads on this thread use the page cache but add nothing to it. Where the
+/// system cannot do that, they are ordinary reads.
+pub fn without_caching<T>(work: impl FnOnce() -> T) -> T {
+    let before = AVOIDS_CACHE.replace(true);
+    let result = work();
+    AVOIDS_CACHE.set(before);
+    result
+}
 
 /// The machine's real file system. Only their owner may use the files and directories that it creates.
 #[derive(Clone, Copy, Debug, Default)]
@@ -132,6 +148,11 @@ impl RealFile {
 impl DiskFile for RealFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut done = 0;
+        if AVOIDS_CACHE.get() {
+            // The ordinary read below reports any error that is not due to the flag.
+            let buffers = &mut [IoSliceMut::new(buffer)];
+            done = rustix::io::preadv2(&self.file, buffers, offset, DONT_CACHE).unwrap_or(0);
+        }
         while done < buffer.len() {
             match FileExt::read_at(&self.file, &mut buffer[done..], offset + done as u64) {
                 Ok(0) => break,
@@ -169,6 +190,21 @@ impl DiskFile for RealFile {
 
     fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
+    }
+
+    fn uncache(&self, end: u64) {
+        if let Some(end) = NonZeroU64::new(end) {
+            // The advice changes no data, so its failure does not matter.
+            let _ = rustix::fs::fadvise(&self.file, 0, Some(end), Advice::DontNeed);
+        }
+    }
+
+    fn shrink_if_removed(&self, bytes: u64) -> io::Result<bool> {
+        let metadata = self.file.metadata()?;
+        if metadata.nlink() > 0 || metadata.len() == 0 {
+            return Ok(false);
+        }
+        self.file.set_len(metadata.len().saturating_sub(bytes)).map(|()| true)
     }
 }
 

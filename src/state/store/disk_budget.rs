@@ -140,29 +140,6 @@ impl DiskBudget {
     }
 }
 
-/// Paces a job that works through a stream of bytes and does nothing else meanwhile.
-pub struct Pacer {
-    budget: DiskBudget,
-    began: Instant,
-    bytes: u64,
-}
-
-impl Pacer {
-    /// Begins the job.
-    pub fn new(budget: &DiskBudget) -> Pacer {
-        Pacer { budget: budget.clone(), began: Instant::now(), bytes: 0 }
-    }
-
-    /// Counts `bytes` as done, and pauses if they complete a slice.
-    pub fn advance(&mut self, bytes: u64, urgency: impl FnOnce() -> f64) {
-        self.bytes += bytes;
-        if self.bytes >= DiskBudget::SLICE_BYTES_MIN {
-            self.budget.pause(self.began.elapsed(), urgency());
-            (self.began, self.bytes) = (Instant::now(), 0);
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

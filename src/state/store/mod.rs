@@ -62,7 +62,7 @@ pub use cache_watch::CacheShortage;
 pub use capacity::{Outgrown, SLED_KEYS_PER_GIB};
 pub use change::Change;
 pub use control_file::{RebuildReason, boot_clock_ms, boot_id, stored_index};
-pub use disk_budget::{DiskBudget, Pacer};
+pub use disk_budget::DiskBudget;
 pub use engine::choice::EngineChoice;
 pub use engine::choice::holds_sled_rows;
 pub use engine::guard::engine_panic_is_caught;

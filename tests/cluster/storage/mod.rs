@@ -8,3 +8,4 @@ mod full_nodes;
 mod panics;
 mod repair;
 mod small_volumes;
+mod snapshots;

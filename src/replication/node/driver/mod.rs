@@ -540,7 +540,7 @@ impl Driver {
             Input::LogFull(full) => self.log_full = full,
             Input::SkipFailedCommands => self.skips.confirms_any = true,
             Input::Stop => self.succession.request_stop(now_us),
-            Input::WriteSnapshot => self.snapshots.want(self.replica.is_leader()),
+            Input::WriteSnapshot => self.want_snapshot(environment),
             Input::WriteOwnSnapshot(oldest) => self.on_own_snapshot_request(oldest, environment),
             Input::RaiseVersion(version) => self.versions.gate.request(version),
             Input::ChangeMembers(request) => self.on_member_request(*request),
@@ -732,6 +732,7 @@ impl Driver {
                 // The clients of the previous master are about to arrive.
                 self.replica.want_read_lease(self.now_us);
                 self.catch_up.cancel();
+                self.snapshots.leadership_began(environment.data_size());
                 self.eviction.set_leading(true);
                 self.wall_clocks = WallClockReports::default();
             }

@@ -79,6 +79,12 @@ impl Driver {
         while !self.stopping() && self.propose_own(admits_writes, environment) {}
     }
 
+    /// Requests a snapshot of all nodes, for which something on this node waits.
+    pub(super) fn want_snapshot(&mut self, environment: &mut dyn Environment) {
+        self.snapshots.want(self.replica.is_leader());
+        environment.hurry_snapshots(self.replica.last().index);
+    }
+
     /// Returns whether this node leads, and is neither stopping nor handing over.
     pub(in crate::node) fn takes_writes(&self) -> bool {
         self.lead.is_some() && !self.stopping() && !self.pauses_writes()
@@ -142,6 +148,9 @@ impl Driver {
         let position =
             self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         if asks_for_snapshot {
+            if self.snapshots.is_wanted() {
+                environment.hurry_snapshots(position.index);
+            }
             self.snapshots.proposed(position.index);
         }
         self.flush(environment);

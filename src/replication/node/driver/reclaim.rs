@@ -78,7 +78,7 @@ impl Driver {
             if !is_short && self.serves() {
                 // A snapshot of all nodes also takes the place of the next scheduled one.
                 self.reclaim.unhurried_due_us = self.now_us + LONG_PAUSE_US;
-                return self.snapshots.want(true);
+                return self.want_snapshot(environment);
             }
             self.reclaim.began_us = Some(self.now_us);
             self.snapshots.writes_alone(index);

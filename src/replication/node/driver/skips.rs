@@ -162,7 +162,7 @@ impl Driver {
         if self.established() && self.skips.confirmation <= index && index <= self.applied.index {
             let snapshot = self.snapshots.newest().filter(|name| name.index > index);
             if snapshot.is_none() {
-                self.snapshots.want(true);
+                self.want_snapshot(environment);
             }
             environment.send(from, PeerMessage::SkipsRejected { snapshot });
         }

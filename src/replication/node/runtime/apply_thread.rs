@@ -81,6 +81,7 @@ fn apply(
             applier.note_expiry(took_us);
         }
         for frozen in applied.map_err(|error| error.to_string())? {
+            context.requested_snapshot.store(frozen.position.index.0, Ordering::Relaxed);
             // Replace any older view of the data that is still queued for the snapshot thread. The
             // older view would keep its memtables in memory, but would never be written as a
             // snapshot.

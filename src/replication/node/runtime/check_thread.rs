@@ -5,6 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::shared::ThreadContext;
+use crate::disk::without_caching;
 use crate::node::check::{Check, CheckStatus, Repair};
 use crate::node::handle::Handle;
 use crate::store::{DiskBudget, StoreError};
@@ -38,7 +39,7 @@ pub(super) fn run(mut check: Check, node: &Handle, context: &ThreadContext) {
             thread::park_timeout(REPAIR_INTERVAL.min(due - began));
             continue;
         }
-        let bytes = match check.step(STEP_BYTES) {
+        let bytes = match without_caching(|| check.step(STEP_BYTES)) {
             Ok(bytes) => bytes,
             Err(error @ StoreError::Damaged(_)) => {
                 let advice = "check the disk and start the node again, which rebuilds the store";

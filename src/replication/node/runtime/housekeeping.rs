@@ -143,6 +143,8 @@ impl Housekeeper {
             && (space.is_purging || data.clear_shrinkage_bytes(snapshot) > 0);
         data.holds_snapshot = self.undo_hold.update(has_flushed_rows, Instant::now());
         data.unflushed_bytes = unflushed_bytes;
+        let requested = Index(self.context.requested_snapshot.load(Ordering::Relaxed));
+        data.logged_bytes = (requested > Index(0)).then(|| self.log.bytes_since(requested.next()));
         Ok(Account {
             reserve_bytes: self.directory.reserve_bytes,
             data,

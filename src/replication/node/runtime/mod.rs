@@ -10,7 +10,7 @@
 //! | load-ahead | 16 threads that execute cold writes speculatively | their own queue | `Submission` |
 //! | snapshot | writes snapshots | `FrozenState` | `SnapshotWritten`, `SnapshotFailed` |
 //! | flush | flushes memtables to the engine, and merges sled's runs | a timer | |
-//! | housekeeping | prepares log segments and keeps the account of disk space | a timer | `DiskSpace`, `LogFull` |
+//! | housekeeping | prepares and deletes log segments, and keeps the account of disk space | a timer | `DiskSpace`, `LogFull` |
 //! | check | searches the files for damage | a timer | `SnapshotDamaged`, `WriteOwnSnapshot`, `Compacted` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
@@ -34,6 +34,7 @@ mod read_thread;
 mod report;
 mod shared;
 mod snapshot_thread;
+mod snapshot_turn;
 mod space_account;
 mod thread_environment;
 mod undo_hold;
@@ -190,6 +191,8 @@ impl Node {
             applying_us,
             load_ahead: Arc::new(loader),
             snapshot_delay_us: Arc::default(),
+            requested_snapshot: Arc::default(),
+            awaited_snapshot: Arc::default(),
             log_durable,
             large_entry: Arc::default(),
             store: store.clone(),
@@ -230,10 +233,10 @@ impl Node {
             let store = context.store.clone();
             spawn("load", Box::new(move || store.serve_loads()))?;
         }
-        let shared = context.clone();
+        let (shared, node) = (context.clone(), handle.clone());
         let snapshot_every_bytes = start.snapshot_every_bytes;
         let snapshot =
-            move || snapshot_thread::run(&snapshot_reader, snapshot_every_bytes, &shared);
+            move || snapshot_thread::run(&snapshot_reader, snapshot_every_bytes, &node, &shared);
         spawn("snapshot", Box::new(snapshot))?;
         let shared = context.clone();
         let flush =

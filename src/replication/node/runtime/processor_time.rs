@@ -1,6 +1,7 @@
-//! Lets one thread see whether another one computes or is blocked.
+//! Tells whether a thread computes, is blocked, or waits for a processor.
 
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
+use std::time::Duration;
 
 /// Watches the processor time of one thread.
 #[derive(Debug, Default)]
@@ -28,4 +29,10 @@ impl ProcessorTime {
         let fields = text.rsplit_once(')')?.1.split_whitespace();
         fields.skip(11).take(2).map(|field| field.parse::<u64>().ok()).sum()
     }
+}
+
+/// Returns how long the calling thread has waited for a processor since it began, if that is known.
+pub(super) fn waited_for_processor() -> Option<Duration> {
+    let text = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
+    text.split_whitespace().nth(1)?.parse().ok().map(Duration::from_nanos)
 }

@@ -66,6 +66,10 @@ pub(super) struct ThreadContext {
     pub(super) applying_us: Arc<AtomicU64>,
     /// The delay between entries with which the snapshot in progress keeps up with the log.
     pub(super) snapshot_delay_us: Arc<AtomicU64>,
+    /// The index of the latest applied request for a snapshot of all nodes, or 0.
+    pub(super) requested_snapshot: Arc<AtomicU64>,
+    /// Something waits for the snapshots up to this index, so they are not spread over time.
+    pub(super) awaited_snapshot: Arc<AtomicU64>,
     /// The index up to which the log on disk is durable and matches the Paxos replica's log. The
     /// store may flush up to this index. The consensus loop updates it before passing entries to
     /// the apply thread. So when the end of the log is overwritten, the index drops before the new

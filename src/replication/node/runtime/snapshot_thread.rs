@@ -1,22 +1,34 @@
 //! The snapshot thread: writes snapshots within the [`DiskBudget`].
 //!
+//! A snapshot for which nothing waits is spread over this node's [`Turn`].
+//!
 //! The directory is largest at the end of a snapshot, so the account of space limits the log that
 //! grows meanwhile. The snapshot pauses less as the log gets ahead of it, and at last writes stall.
 
+use std::cell::Cell;
 use std::sync::atomic::Ordering;
+use std::thread;
 use std::time::{Duration, Instant};
 
 use super::flush::stall_delay;
+use super::processor_time::waited_for_processor;
 use super::shared::{ReadJob, SnapshotWork, ThreadContext};
+use super::snapshot_turn::{Place, Step, Turn};
 use crate::node::environment::Input;
-use crate::node::snapshot::{FrozenState, SnapshotFileError, SnapshotInfo};
-use crate::store::{DiskBudget, Pacer, StoreError};
+use crate::node::handle::Handle;
+use crate::node::snapshot::{FrozenState, SnapshotFileError, SnapshotInfo, interval_bytes_min};
+use crate::store::{DiskBudget, StoreError};
 use crate::transaction_log::Reader;
 
-/// A snapshot that has taken this long counts as awaited, by a client, a backup or a new member.
+/// A snapshot that has taken this long counts as awaited, unless it is spread over its turn.
 const LONG: Duration = Duration::from_secs(30);
+/// A snapshot that is ahead of its turn looks again after this time.
+const AHEAD_SLEEP: Duration = Duration::from_millis(10);
+/// A wait for a processor shows that the clients' threads wait too, so the budget counts it this
+/// many times more.
+const PROCESSOR_WAIT_SURCHARGE: u32 = 2;
 
-pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
+pub(super) fn run(log: &Reader, every_bytes: u64, node: &Handle, context: &ThreadContext) {
     let mut waiting = Vec::new();
     while context.snapshot_work.take(&mut waiting) {
         let (mut frozen, mut keeps_newest) = (None, false);
@@ -30,7 +42,9 @@ pub(super) fn run(log: &Reader, every_bytes: u64, context: &ThreadContext) {
             return (context.fatal)(&format!("cannot remove a snapshot: {error}"));
         }
         let Some(frozen) = frozen else { continue };
-        let (index, written) = (frozen.position.index, write(&frozen, log, every_bytes, context));
+        let place = node.status().map_or(Place::ALONE, |it| Place::of(&it.membership, it.master));
+        let index = frozen.position.index;
+        let written = write(&frozen, log, every_bytes, place, context);
         drop(frozen);
         context.snapshot_delay_us.store(0, Ordering::Relaxed);
         match written {
@@ -60,25 +74,57 @@ fn write(
     frozen: &FrozenState,
     log: &Reader,
     every_bytes: u64,
+    place: Place,
     context: &ThreadContext,
 ) -> Result<SnapshotInfo, SnapshotFileError> {
-    let (account, began) = (context.space.latest(), Instant::now());
-    let log_bytes_max = account.log_bytes_during_snapshot(every_bytes) as f64;
-    let all_bytes = (account.data.bytes_max() + account.next_snapshot_bytes()).max(1) as f64;
-    let urgency = |done_bytes| {
-        if context.space.latest().is_too_full_for_snapshot(account.free_bytes) {
+    let (account, began, index) = (context.space.latest(), Instant::now(), frozen.position.index);
+    let log_bytes_max = account.log_bytes_during_snapshot(every_bytes);
+    let interval_bytes = interval_bytes_min(every_bytes, account.snapshot);
+    let rows_bytes = account.data.bytes_max();
+    let turn = Turn::new(place, rows_bytes, log_bytes_max.min(interval_bytes));
+    // The rows are read, and the file is written and read back.
+    let all_bytes = (rows_bytes + 2 * account.next_snapshot_bytes()).max(1) as f64;
+    let (step, mut before_turn_bytes) = (Cell::new(Step::Hurry), 0);
+    let urgency = |read_bytes: u64| {
+        let latest = context.space.latest();
+        if latest.is_too_full_for_snapshot(account.free_bytes) {
             return Err(SnapshotFileError::DiskFull);
         }
-        let logged_bytes = log.bytes_since(frozen.position.index.next()) as f64;
-        let lead = lead(logged_bytes / log_bytes_max, done_bytes as f64 / all_bytes);
+        let logged_bytes = log.bytes_since(index.next());
+        let done = (read_bytes + context.snapshots.writing_bytes().unwrap_or(0)) as f64 / all_bytes;
+        let has_time = account.has_room_to_wait()
+            && !latest.is_scarce()
+            && !latest.is_at_rest
+            && index.0 > context.awaited_snapshot.load(Ordering::Relaxed)
+            && context.snapshot_work.is_empty();
+        step.set(if has_time {
+            turn.step(began.elapsed(), logged_bytes, done)
+        } else {
+            Step::Hurry
+        });
+        if step.get() == Step::Wait {
+            before_turn_bytes = logged_bytes.min(turn.log_bytes_before());
+        }
+        let part_of = |bytes: u64| {
+            logged_bytes.saturating_sub(before_turn_bytes) as f64
+                / (bytes - before_turn_bytes).max(1) as f64
+        };
+        let lead = lead(part_of(log_bytes_max), done);
         let delay_us = stall_delay(lead - 1.0).as_micros() as u64;
         context.snapshot_delay_us.store(delay_us, Ordering::Relaxed);
-        let of_interval =
-            logged_bytes / every_bytes.max(account.snapshot.file_bytes / 2).max(1) as f64;
         let awaited = began.elapsed().div_duration_f64(LONG).min(1.0) * DiskBudget::AWAITED;
-        Ok(lead.max(of_interval).max(awaited))
+        Ok(match step.get() {
+            Step::Wait => None,
+            Step::Work => Some(lead),
+            Step::Hurry => Some(lead.max(part_of(interval_bytes)).max(awaited)),
+        })
     };
-    let release = |row: &[u8]| frozen.view.release_below(row);
+    // A large merge waits while the view holds the tables that it would replace.
+    let release = |row: &[u8]| {
+        if step.get() == Step::Hurry {
+            frozen.view.release_below(row);
+        }
+    };
     context.snapshots.write_releasing(frozen, pace(context, urgency), &release)
 }
 
@@ -88,28 +134,50 @@ fn lead(logged: f64, done: f64) -> f64 {
     4.0 * logged - 2.0 * done.min(1.0)
 }
 
-/// Returns a callback for the bytes done so far, which pauses after each slice as `urgency` allows.
+/// Returns a callback for the bytes read so far, which pauses after each slice as `urgency` allows,
+/// and waits while that is `None`.
 fn pace(
     context: &ThreadContext,
-    urgency: impl Fn(u64) -> Result<f64, SnapshotFileError>,
+    mut urgency: impl FnMut(u64) -> Result<Option<f64>, SnapshotFileError>,
 ) -> impl FnMut(u64) -> Result<(), SnapshotFileError> {
-    let (mut pacer, mut paced_bytes) = (Pacer::new(DiskBudget::of(&context.store)), 0);
-    move |done_bytes| {
-        if context.stopping.load(Ordering::SeqCst) {
-            return Err(SnapshotFileError::Stopped);
+    let now = || (Instant::now(), waited_for_processor().unwrap_or_default());
+    let (mut began, mut paced_bytes) = (now(), 0);
+    let go_on = || match context.stopping.load(Ordering::SeqCst) {
+        true => Err(SnapshotFileError::Stopped),
+        false => Ok(()),
+    };
+    move |read_bytes| {
+        if read_bytes >= paced_bytes + DiskBudget::SLICE_BYTES_MIN {
+            let (ended, mut next) = (now(), urgency(read_bytes)?);
+            let (worked, waited) = (ended.0 - began.0, ended.1.saturating_sub(began.1));
+            let (charged, charged_urgency) = with_surcharge(worked, waited, next.unwrap_or(0.0));
+            DiskBudget::of(&context.store).pause(charged, charged_urgency);
+            while next.is_none() {
+                go_on()?;
+                thread::sleep(AHEAD_SLEEP);
+                next = urgency(read_bytes)?;
+            }
+            (began, paced_bytes) = (now(), read_bytes);
         }
-        if done_bytes >= paced_bytes + DiskBudget::SLICE_BYTES_MIN {
-            let urgency = urgency(done_bytes)?;
-            pacer.advance(done_bytes - std::mem::replace(&mut paced_bytes, done_bytes), || urgency);
-        }
-        Ok(())
+        go_on()
     }
+}
+
+/// Returns what the budget is charged for a slice that has `waited` for a processor, and the urgency
+/// with which the snapshot still works for the part `urgency` of the time.
+fn with_surcharge(worked: Duration, waited: Duration, urgency: f64) -> (Duration, f64) {
+    let charged = worked + PROCESSOR_WAIT_SURCHARGE * waited.min(worked);
+    let pause_max = worked.mul_f64(1.0 / urgency.clamp(0.001, 1.0) - 1.0);
+    (
+        charged,
+        if charged.is_zero() { urgency } else { charged.div_duration_f64(charged + pause_max) },
+    )
 }
 
 /// Lets the newest snapshot replace the older ones and the log, if it is intact.
 fn keep_newest(context: &ThreadContext) -> Result<(), SnapshotFileError> {
     let Some(newest) = context.snapshots.newest() else { return Ok(()) };
-    let pace = pace(context, |_| Ok(DiskBudget::AWAITED));
+    let pace = pace(context, |_| Ok(Some(DiskBudget::AWAITED)));
     if let Err(error) = context.snapshots.verify_paced(newest.name, pace) {
         context.snapshots.note_failure(newest.name, &error);
     } else {
@@ -132,5 +200,38 @@ fn writes_slow_down_smoothly_to_keep_the_log_within_its_limit() {
             }
         }
         assert!((0.49..1.0).contains(&logged), "{filled_ms}: {logged}");
+    }
+}
+
+#[test]
+fn a_busy_processor_lengthens_the_pauses_but_not_beyond_the_urgency() {
+    let ms = Duration::from_millis;
+    for (waited_ms, urgency, charged_ms, pause_ms_max) in
+        [(0, 0.25, 4, 12.0), (3, 0.25, 10, 12.0), (3, 0.0, 10, 3996.0), (3, 1.0, 10, 0.0)]
+    {
+        let (charged, urgency) = with_surcharge(ms(4), ms(waited_ms), urgency);
+        assert_eq!(charged, ms(charged_ms));
+        assert_eq!((charged_ms as f64 * (1.0 / urgency - 1.0)).round(), pause_ms_max);
+    }
+}
+
+#[test]
+fn no_write_stalls_for_a_snapshot_that_keeps_to_its_turn() {
+    const LOG_BYTES_MAX: u64 = 400_000_000;
+    for (position, nodes) in [(0, 1), (0, 3), (2, 3), (6, 7)] {
+        let turn = Turn::new(Place { position, nodes }, 1_000_000_000, LOG_BYTES_MAX);
+        let (mut done, before_bytes) = (0.0, turn.log_bytes_before());
+        for second in 0.. {
+            let logged_bytes = second * 1_000_000;
+            while turn.step(Duration::from_secs(second), logged_bytes, done) == Step::Work {
+                done += 0.001;
+            }
+            let logged = logged_bytes.saturating_sub(before_bytes) as f64;
+            let lead = lead(logged / (LOG_BYTES_MAX - before_bytes) as f64, done);
+            assert!(lead < 0.1, "{position} of {nodes}: {lead} after {second} s");
+            if done > 0.97 {
+                break;
+            }
+        }
     }
 }

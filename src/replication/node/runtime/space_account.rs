@@ -37,7 +37,9 @@ const GARBAGE_AT_REST: (u64, u64) = (12, 16 * MIB);
 /// The same for a disk without headroom.
 const GARBAGE_MIN: (u64, u64) = (50, MIB);
 /// While a snapshot is written, the directory should stay within this percentage of large data.
-const PEAK_PERCENT: u64 = 385;
+/// Two snapshots, the log between them and the store take 380 of it. The rest lets the nodes write
+/// their snapshots slowly and in turns.
+const PEAK_PERCENT: u64 = 450;
 /// However close that peak is, the memtables are flushed as if they could hold this much.
 const FLUSH_TARGET_BYTES_MIN: u64 = 128 * MIB;
 /// Three standard errors of the store's estimate of its rows, divided by the root of that estimate.
@@ -232,6 +234,11 @@ impl Account {
         let gain_bytes = freed_bytes.max(self.data.clear_growth_bytes(self.snapshot));
         let bytes_min = (self.next_snapshot_bytes() / LOG_DIVISOR_MAX).max(self.kept_free_bytes());
         self.writing_bytes.is_none() && gain_bytes > self.headroom_bytes().max(bytes_min)
+    }
+
+    /// Returns whether a snapshot that begins now may take its time, because no space depends on it.
+    pub fn has_room_to_wait(&self) -> bool {
+        !self.is_scarce() && self.log_bytes <= self.headroom_bytes()
     }
 
     /// Returns how much may be logged during a snapshot that begins now. Each of those bytes also
@@ -432,20 +439,34 @@ mod tests {
     }
 
     #[test]
-    fn the_writes_during_a_snapshot_leave_the_directory_below_four_times_the_data() {
+    fn the_writes_during_a_snapshot_leave_the_directory_within_its_bound() {
         for mib in [960, 10_000, 1_000_000] {
-            let (store_bytes, log_bytes) = (mib * MIB * 13 / 10, (mib / 4).max(256) * MIB);
+            let (store_bytes, log_bytes) = (mib * MIB * 13 / 10, mib * MIB / 2);
             let due = Account { store_bytes, log_bytes, ..account(mib, 10 * mib) };
             let grown_bytes = 2 * due.log_bytes_during_snapshot(256 * MIB) + LOG_OVERHEAD_BYTES;
-            assert!(store_bytes + log_bytes + grown_bytes < 2 * mib * MIB, "{mib}");
+            assert!(store_bytes + log_bytes + grown_bytes < mib * MIB * 26 / 10, "{mib}");
         }
         assert!(account(100, 9000).log_bytes_during_snapshot(256 * MIB) > 1500 * MIB);
+    }
+
+    #[test]
+    fn only_a_volume_with_room_keeps_a_long_log_and_waits_for_its_snapshot() {
+        let logged = |log_mib, volume_mib: u64| Account {
+            log_bytes: log_mib * MIB,
+            ..account(1000, volume_mib - 2200 - log_mib)
+        };
+        assert!(!logged(500, 5000).wants_snapshot() && logged(500, 5000).has_room_to_wait());
+        let wanted = (0..500).map(|mib| logged(mib, 3800)).find(Account::wants_snapshot).unwrap();
+        assert_eq!((wanted.space(Enough), wanted.has_room_to_wait()), (Enough, false));
+        assert!(wanted.headroom_bytes() > 250 * MIB);
     }
 
     #[test]
     fn flushes_and_merges_begin_early_only_near_the_peak() {
         let limits = |rows_mib| {
             let mut loaded = Account { log_bytes: 250 * MIB, ..account(rows_mib, 90_000) };
+            // The log has grown by as much as it may during a snapshot.
+            loaded.log_bytes += rows_mib.max(954) * MIB * 65 / 100;
             loaded.store_bytes += rows_mib * MIB / 5;
             loaded.data.unflushed_bytes = 100 * MIB;
             [loaded.flush_target_bytes() / MIB, loaded.garbage_bytes_max() / MIB]

@@ -110,10 +110,15 @@ impl Environment for ThreadEnvironment {
             }
             SnapshotJob::Release(node) => self.context.read_jobs.push(ReadJob::Release(node)),
             SnapshotJob::Write(position) => {
+                self.hurry_snapshots(position.index);
                 self.context.store_jobs.push(StoreJob::Freeze(position))
             }
             SnapshotJob::Keep(chunk) => self.context.read_jobs.push(ReadJob::Keep(chunk)),
-            SnapshotJob::Install(name) => self.context.store_jobs.push(StoreJob::Install(name)),
+            SnapshotJob::Install(name) => {
+                // The snapshot in progress must notice that its state is replaced.
+                self.hurry_snapshots(name.index);
+                self.context.store_jobs.push(StoreJob::Install(name));
+            }
             SnapshotJob::Reload(_) | SnapshotJob::MarkPeak(_) => {}
             // The same thread stores chunks, so the marker exists before any later installation.
             SnapshotJob::MarkDiverged { name, report } => {
@@ -203,6 +208,10 @@ impl Environment for ThreadEnvironment {
 
     fn data_size(&self) -> Option<DataSize> {
         Some(self.context.space.latest().data)
+    }
+
+    fn hurry_snapshots(&mut self, index: Index) {
+        self.context.awaited_snapshot.fetch_max(index.0, Ordering::Relaxed);
     }
 
     fn wants_snapshot(&self) -> bool {

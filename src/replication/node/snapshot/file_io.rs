@@ -2,12 +2,24 @@
 
 use std::cell::RefCell;
 use std::io::{self, Write};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::disk::DiskFile;
 use crate::snapshot::ReadAt;
 use crate::store::DiskBudget;
+
+/// A snapshot that is written or verified leaves the page cache in steps of this size, so that it
+/// does not displace the clients' data. It is a multiple of every slice, which ends with a sync.
+const UNCACHED_BYTES: u64 = 4 << 20;
+
+/// Drops what precedes `range` from the page cache, if a step ends in that range.
+fn uncache_before(file: &dyn DiskFile, range: Range<u64>) {
+    if range.end / UNCACHED_BYTES > range.start / UNCACHED_BYTES {
+        file.uncache(range.start);
+    }
+}
 
 /// Appends to a snapshot file whose first `offset` bytes were written in the same way, and syncs each slice.
 pub(super) fn append(
@@ -37,12 +49,13 @@ impl ReadAt for FileSource {
     }
 }
 
-/// Passes the size of each read to a callback, which may sleep or fail.
+/// Reads a file once, and passes the size of each read to a callback, which may sleep or fail.
 pub(super) struct PacedSource<F>(pub FileSource, pub RefCell<F>);
 
 impl<F: FnMut(u64) -> io::Result<()>> ReadAt for PacedSource<F> {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.1.borrow_mut()(buffer.len() as u64)?;
+        uncache_before(&*self.0.0, offset..offset + buffer.len() as u64);
         self.0.read_at(buffer, offset)
     }
 
@@ -76,7 +89,8 @@ impl Write for FileSink {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.offset = append(&*self.file, &self.buffer, self.offset, &self.budget)?;
+        let end = append(&*self.file, &self.buffer, self.offset, &self.budget)?;
+        uncache_before(&*self.file, std::mem::replace(&mut self.offset, end)..end);
         self.length.store(self.offset, Ordering::Relaxed);
         self.buffer.clear();
         Ok(())

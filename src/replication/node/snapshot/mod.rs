@@ -25,6 +25,6 @@ pub use error::SnapshotFileError;
 pub(super) use fetch::Fetch;
 pub use file_io::FileSource;
 pub use schedule::DataSize;
-pub(super) use schedule::{LARGE_DATA_BYTES, SnapshotSchedule};
+pub(super) use schedule::{LARGE_DATA_BYTES, SnapshotSchedule, interval_bytes_min};
 pub use serve::DamagedSnapshot;
 pub use state::SnapshotState;

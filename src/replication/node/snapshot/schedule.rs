@@ -1,7 +1,9 @@
 //! Decides when a snapshot is due.
 //!
 //! The snapshot and the log after it are a second copy of the data. A new snapshot is due when it
-//! would make that copy much smaller, or a rebuild from it much shorter.
+//! would make that copy much smaller, or a rebuild from it much shorter. Unless the data has clearly
+//! shrunk, the log must first reach half the size of a snapshot, so snapshots write at most twice the
+//! bytes of the log. A node without the room for that writes them earlier; see `driver/reclaim.rs`.
 
 use super::directory::SnapshotSize;
 use crate::node::message::SnapshotId;
@@ -27,6 +29,14 @@ const SURPLUS_DIVISOR: u64 = 4;
 const ERROR_BYTES: u64 = 16 << 20;
 /// A log that only adds rows may grow to this multiple of the rows in the snapshot.
 const GROWTH_FACTOR_MAX: u64 = 2;
+/// Snapshots write at most this many bytes for each byte of the log.
+const WRITTEN_PER_LOGGED_MAX: u64 = 2;
+
+/// Returns the least growth of the log after a snapshot that makes the next one due, unless the data
+/// shrinks.
+pub(in crate::node) fn interval_bytes_min(every_bytes: u64, snapshot: SnapshotSize) -> u64 {
+    every_bytes.max(snapshot.file_bytes / WRITTEN_PER_LOGGED_MAX)
+}
 
 /// The size of a node's live data.
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,6 +47,8 @@ pub struct DataSize {
     pub unflushed_bytes: u64,
     /// Whether the snapshot should stay although the data has shrunk, so that a flush can be undone.
     pub holds_snapshot: bool,
+    /// The log after the latest request for a snapshot of all nodes that this process has applied.
+    pub logged_bytes: Option<u64>,
 }
 
 impl DataSize {
@@ -130,7 +142,8 @@ impl SnapshotSchedule {
     fn interval_bytes(&self, data: DataSize) -> u64 {
         let SnapshotSize { file_bytes, state_bytes } = self.newest_size();
         let of_state = state_bytes.min(self.every_bytes.saturating_mul(INTERVAL_FACTOR_MAX));
-        let of_state = of_state.max(state_bytes / STATE_DIVISOR).max(file_bytes / 2);
+        let of_state =
+            of_state.max(state_bytes / STATE_DIVISOR).max(file_bytes / WRITTEN_PER_LOGGED_MAX);
         let is_large = data.rows_bytes >= LARGE_DATA_BYTES / 2;
         let grown_bytes = if is_large { data.rows_bytes.saturating_sub(state_bytes) } else { 0 };
         // A flush must not shorten the interval, which may have been the longest.
@@ -143,14 +156,21 @@ impl SnapshotSchedule {
         let SnapshotSize { file_bytes, state_bytes } = self.newest_size();
         let deleted_bytes = state_bytes.saturating_sub(data.bytes_max());
         let copy_bytes = file_bytes.min(state_bytes).saturating_add(self.since_bytes);
+        let next_bytes = file_bytes + data.bytes_max().saturating_sub(state_bytes);
         data.clear_shrinkage_bytes(self.newest_size()) > 0
             || self.since_bytes.saturating_add(deleted_bytes) >= self.every_bytes
+                && self.since_bytes >= next_bytes / WRITTEN_PER_LOGGED_MAX
                 && copy_bytes >= with_surplus(data.rows_bytes.max(LARGE_DATA_BYTES))
     }
 
     /// Returns whether this leader has requested a snapshot that it has not finished.
     pub fn is_outstanding(&self) -> bool {
         self.outstanding.is_some()
+    }
+
+    /// Returns whether a snapshot was explicitly requested, and is not proposed yet.
+    pub fn is_wanted(&self) -> bool {
+        self.wanted
     }
 
     /// Requests a snapshot now, if this node is the leader and has no request outstanding. Only one
@@ -180,6 +200,15 @@ impl SnapshotSchedule {
             let doubled = self.failures.min(RETRY_DOUBLINGS_MAX);
             self.retry_at_us = Some(now_us + (RETRY_AFTER_US << doubled));
             self.failures += 1;
+        }
+    }
+
+    /// Continues the previous leader's count, because this node may still be writing the snapshot
+    /// that it has requested.
+    pub fn leadership_began(&mut self, data: Option<DataSize>) {
+        let logged_bytes = data.and_then(|data| data.logged_bytes);
+        if let Some(bytes) = logged_bytes.filter(|_| self.since_bytes < u64::MAX) {
+            self.since_bytes = bytes;
         }
     }
 
@@ -284,17 +313,27 @@ mod tests {
     #[test]
     fn space_and_written_bytes_are_proportional_to_the_data() {
         for mib in [1000, 10_000, 100_000] {
-            for (load, (written, percent), factor) in [
-                ("filling", run(0, mib, 1, 1), 1.5),
-                ("overwriting", run(mib, mib, 1, 0), 4.0),
-                ("deleting", run(mib, mib, 0, -1), 4.0),
-                ("both", run(mib, mib / 2, 1, -1), 4.0),
+            for (load, (written, percent), factor, percent_max) in [
+                ("filling", run(0, mib, 1, 1), 1.5, 127),
+                ("overwriting", run(mib, mib, 1, 0), 2.0, 151),
+                ("growing", run(mib, mib, 4, 1), 2.0 * 4.0, 151),
+                ("deleting", run(mib, mib, 0, -1), 4.0, 127),
+                ("both", run(mib, mib / 2, 1, -1), 4.0, 155),
             ] {
                 assert!(written > 0 && written as f64 <= factor * mib as f64, "{load}: {written}");
-                assert!(percent <= 127, "{load} {mib} MiB: {percent}%");
+                assert!(percent <= percent_max, "{load} {mib} MiB: {percent}%");
             }
         }
         assert_eq!(run(500, 5000, 1, 0).0, 5000, "small data is written once for its size in log");
+    }
+
+    #[test]
+    fn a_new_leader_does_not_repeat_the_snapshot_that_it_is_writing() {
+        let mut schedule = SnapshotSchedule::new(Vec::new(), 100, 130);
+        schedule.leadership_began(Some(DataSize { logged_bytes: Some(30), ..DataSize::default() }));
+        assert!(!schedule.due(0, None));
+        schedule.logged(70);
+        assert!(schedule.due(0, None));
     }
 
     #[test]

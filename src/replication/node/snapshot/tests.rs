@@ -1,14 +1,16 @@
 //! Tests of snapshot files on a simulated disk that loses unsynced data.
 
+use std::io::IoSliceMut;
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use rustix::io::{Errno, ReadWriteFlags, preadv2};
 
 use super::directory::{FrozenState, SnapshotDirectory};
 use super::error::SnapshotFileError;
 use super::serve::DamagedSnapshot;
-use crate::disk::{Disk as _, SimulatedDisk};
+use crate::disk::{Disk as _, Open, RealDisk, SimulatedDisk, without_caching};
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::store::{RowsMut, Store, StoreLocation};
@@ -208,5 +210,83 @@ fn a_damaged_snapshot_stays_until_another_has_replaced_it() {
         snapshots.remove_unreadable();
         assert_eq!(disk.list(Path::new(DIRECTORY)).unwrap().len(), 1);
         snapshots.verify(second.name).unwrap();
+    }
+}
+
+/// Returns the state at `index` with rows of about `mib` that do not compress.
+fn large_frozen(index: u64, mib: u32) -> FrozenState {
+    let (store, _) = Store::open(Default::default(), StoreLocation::in_memory()).unwrap();
+    let (mut rows, mut value) = (store.entry(), vec![0; 1 << 20]);
+    fastrand::Rng::with_seed(1).fill(&mut value);
+    for row in 0..mib {
+        rows.put(&[1_u32.to_be_bytes(), row.to_be_bytes()].concat(), value.clone().into());
+    }
+    rows.commit(1);
+    let position = Position { index: Index(index), ..frozen().position };
+    FrozenState { position, view: store.freeze(), ..frozen() }
+}
+
+#[test]
+fn a_replaced_snapshot_is_cut_down_unless_it_is_still_in_use() {
+    let directory = tempfile::tempdir().unwrap();
+    let snapshots = SnapshotDirectory::open(Arc::new(RealDisk), directory.path(), "demo").unwrap();
+    let write = |index| snapshots.write(&large_frozen(index, 0), |_| Ok(())).unwrap();
+    let observe = |index| std::fs::File::open(snapshots.path(Index(index))).unwrap();
+    let (_read, read) = (snapshots.open_file(write(1).name).unwrap(), observe(1));
+    write(2);
+    std::fs::hard_link(snapshots.path(Index(2)), directory.path().join("link")).unwrap();
+    let linked = observe(2);
+    write(3);
+    let unused = observe(3);
+    write(4);
+    let is_empty = [read, linked, unused].map(|file| file.metadata().unwrap().len() == 0);
+    assert_eq!(is_empty, [false, false, true]);
+}
+
+/// Returns at how many of its whole MiB a file is in the page cache, if the system can tell.
+fn cached_mib(path: &Path) -> Option<usize> {
+    let file = std::fs::File::open(path).unwrap();
+    rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::Random).unwrap();
+    let probe = |mib: u64| {
+        let mut byte = [0];
+        match preadv2(&file, &mut [IoSliceMut::new(&mut byte)], mib << 20, ReadWriteFlags::NOWAIT) {
+            Err(Errno::AGAIN) => Some(0),
+            read => read.ok(),
+        }
+    };
+    (0..file.metadata().unwrap().len() >> 20).map(probe).sum()
+}
+
+#[test]
+fn a_snapshot_keeps_only_its_last_part_in_the_page_cache() {
+    let directory = tempfile::tempdir().unwrap();
+    let snapshots = SnapshotDirectory::open(Arc::new(RealDisk), directory.path(), "demo").unwrap();
+    let mut cached = Vec::new();
+    let pace = |bytes| {
+        if bytes > 17 << 20 && cached.is_empty() {
+            cached.push(cached_mib(&directory.path().join("writing")));
+        }
+        Ok(())
+    };
+    snapshots.write(&large_frozen(1, 17), pace).unwrap();
+    cached.push(cached_mib(&snapshots.path(Index(1))));
+    assert!(cached.iter().flatten().all(|mib| *mib <= 8), "written, verified: {cached:?}");
+}
+
+#[test]
+fn a_scan_without_caching_neither_adds_pages_nor_drops_any() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("table");
+    let (file, mut buffer) = (RealDisk.open(&path, Open::CreateNew).unwrap(), vec![1; 8 << 20]);
+    file.write_at(&buffer, 0).unwrap();
+    file.sync().unwrap();
+    file.uncache(4 << 20);
+    buffer.fill(0);
+    assert_eq!(without_caching(|| file.read_at(&mut buffer, 0)).unwrap(), 8 << 20);
+    assert!(buffer == vec![1; 8 << 20]);
+    let (file, dont_cache) = (std::fs::File::open(&path), ReadWriteFlags::from_bits_retain(0x80));
+    let last = (8 << 20) - 1;
+    if preadv2(file.unwrap(), &mut [IoSliceMut::new(&mut [0])], last, dont_cache).is_ok() {
+        assert_eq!(cached_mib(&path).unwrap_or(4), 4);
     }
 }
