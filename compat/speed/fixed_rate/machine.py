@@ -116,6 +116,8 @@ class Machine:
             "disk_operations": disk[0] + disk[4],
             "disk_reads": disk[0],
             "disk_read_ms": disk[3],
+            "disk_writes": disk[4],
+            "disk_write_ms": disk[7],
         }
 
     def disk_usage(self) -> dict[str, float]:

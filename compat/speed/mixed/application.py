@@ -100,8 +100,8 @@ def choose_data(seed: int, total_bytes: float) -> dict[str, Keys]:
 class Traffic:
     """Generates commands that keep the size of the data, and that never get a null or empty reply."""
 
-    def __init__(self, seed: int, data: dict[str, Keys], rate: int) -> None:
-        self.data, self.rate = data, rate
+    def __init__(self, seed: int, data: dict[str, Keys], rate: int, pipeline: int | None) -> None:
+        self.data, self.rate, self.pipeline = data, rate, pipeline
         self.chance = chance = random.Random(f"traffic {seed}")
         self.skew, self.single_share = chance.uniform(0.9, 1.2), chance.uniform(0.3, 0.7)
         self.lifetime, self.session_bytes = round(between(chance, 60, 300)), round(between(chance, 200, 2000))
@@ -126,9 +126,12 @@ class Traffic:
 
     def __str__(self) -> str:
         shares = ", ".join(f"{action.__name__} {share:.0%}" for action, share in self.shares.items())
+        lengths = (
+            f"pipelines of {self.pipeline}" if self.pipeline else f"{self.single_share:.0%} of requests are single"
+        )
         return (
             f"{shares}; Zipf exponent {self.skew:.2f}; {self.live_sessions:,} sessions of {self.session_bytes} B for "
-            f"{self.lifetime} s; {self.script_keys} undeclared keys; {self.single_share:.0%} of requests are single"
+            f"{self.lifetime} s; {self.script_keys} undeclared keys; {lengths}"
         )
 
     def setup(self) -> Iterator[bytes]:
@@ -146,9 +149,11 @@ class Traffic:
         """Yields single commands and pipelines without end, each with the second at which it is due."""
         actions, weights = list(self.shares), list(itertools.accumulate(self.shares.values()))
         mean_length = self.single_share + (1 - self.single_share) * (2 + PIPELINE_MAX) / 2
+        mean_length = self.pipeline or mean_length
         due, commands = 0.0, list[bytes]()
         while True:
             length = 1 if self.chance.random() < self.single_share else self.chance.randint(2, PIPELINE_MAX)
+            length = self.pipeline or length
             while len(commands) < length:
                 commands += self.chance.choices(actions, cum_weights=weights)[0]()
             yield due, commands[:length]

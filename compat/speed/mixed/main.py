@@ -44,6 +44,8 @@ def parse(words: list[str]) -> argparse.Namespace:
     add("--memory-mib", type=positive, default=256, help="for each server and its page cache [%(default)s]")
     add("--seconds", type=positive, default=120, help="of each run, after its warm-up [%(default)s]")
     add("--rate", type=positive, default=2000, help="commands a second [%(default)s]")
+    add("--pipeline", type=positive, help="commands in each request [1 to 20, at random]")
+    add("--no-faults", action="store_true", help="request no snapshot, and stop no node")
     add("--server", choices=[*ENGINES, "kvrocks"], default=DEFAULT_ENGINE, help="[%(default)s]")
     add("--nodes", type=int, choices=[1, 3], help="[3, and 1 for Kvrocks]")
     add("--program", type=Path, action="append", help="can be repeated, oldest first [a build of this tree]")
@@ -115,7 +117,7 @@ def measure(options: argparse.Namespace, system: System, programs: list[Path]) -
     rest(system, ("cpu_seconds", "disk_written"))
     teardown: Iterable[bytes] = []
     for number, (program, seed) in enumerate(itertools.product(programs, options.seeds), 1):
-        traffic = Traffic(seed, data, options.rate)
+        traffic = Traffic(seed, data, options.rate, options.pipeline)
         write(system, itertools.chain(teardown, traffic.setup()))
         system.stop()
         for machine in system.machines:
@@ -124,7 +126,7 @@ def measure(options: argparse.Namespace, system: System, programs: list[Path]) -
         system.start()
         pids = [machine.pid() for machine in system.machines]
         say(f"The load starts at {time.strftime('%T', time.gmtime())} UTC: processes {pids}, ports {system.ports}")
-        run = Run(system, traffic, options.seconds)
+        run = Run(system, traffic, options.seconds, has_faults=not options.no_faults)
         run.run()
         run.write_timeline(options.output / f"timeline-{number}.txt")
         print(f"\n{program}, {options.server}, seed {seed}: {traffic}\n\n{run.report()}", flush=True)

@@ -20,7 +20,7 @@ from speed.fixed_rate.main import cell
 from speed.fixed_rate.phase import STRETCH_SECONDS, say
 from speed.fixed_rate.systems import IsDone, System
 from speed.mixed.application import COUNTER, SCRIPT, Traffic
-from speed.mixed.usage import Meter, Usage, apply_share, describe_reads, describe_resources, total
+from speed.mixed.usage import Meter, Usage, apply_share, describe_reads, describe_resources, signs_of_waits, total
 
 CONNECTIONS = 64
 # The seconds of a run count from the start of its warm-up.
@@ -33,6 +33,8 @@ WAIT_SECONDS_MAX = 15
 # A node with less free space than this may write additional snapshots.
 FREE_GIB_MIN = 0.5
 FRACTIONS = {"median": 0.5, "p99": 0.99, "longest": 1}
+HALF_MINUTE, P99_MS_MAX = 30, 50
+PHASES_WITHOUT_FAULT = {"steady", "snapshot"}
 
 
 @dataclass(frozen=True)
@@ -45,8 +47,8 @@ class Sample:
 
 
 class Run:
-    def __init__(self, system: System, traffic: Traffic, seconds: int) -> None:
-        self.system, self.traffic, self.seconds = system, traffic, seconds
+    def __init__(self, system: System, traffic: Traffic, seconds: int, has_faults: bool) -> None:
+        self.system, self.traffic, self.seconds, self.has_faults = system, traffic, seconds, has_faults
         self.samples: list[Sample] = []
         self.waits: defaultdict[int, Waits] = defaultdict(lambda: defaultdict(int))
         self.send_delays: Waits = defaultdict(int)
@@ -131,7 +133,7 @@ class Run:
     def cause_faults(self) -> None:
         """Returns when the run is over."""
         system, machines = self.system, self.system.machines
-        if len(machines) > 1:
+        if len(machines) > 1 and self.has_faults:
             self.wait_until(SNAPSHOT_AT)
             self.announce("a snapshot is requested")
             system.snapshot()
@@ -212,6 +214,32 @@ class Run:
     def write_timeline(self, path: Path) -> None:
         path.write_text("".join(self.describe(range(at, at + 1), {}) + "\n" for at in range(len(self.samples))))
 
+    def half_minutes(self, measured: range) -> list[str]:
+        """Returns a table of the half minutes, and the worst of those without a fault."""
+        rows, p99s = [], []
+        for start in measured[::HALF_MINUTE]:
+            seconds = range(start, min(start + HALF_MINUTE, measured.stop))
+            phases = dict.fromkeys(self.samples[second].phase for second in seconds)
+            usages = [self.usage(node, seconds) for node in range(len(self.system.machines))]
+            signs = [signs_of_waits(usage) for usage in usages]
+            row = {"from second": str(start), "phases": ", ".join(phases), **self.figures(seconds)}
+            row["disks"] = " ".join(f"{usage['busy'] / usage['seconds']:.0%}" for usage in usages)
+            for name in ("snapshot", "flush"):
+                row[f"{name} writes, MB"] = " ".join(f"{usage[f'wrote {name}'] / 1e6:.0f}" for usage in usages)
+            rows.append(row | {name: " ".join(f"{node[name]:.1f}" for node in signs) for name in signs[0]})
+            p99 = percentile([self.waits.get(second, {}) for second in seconds], 0.99)
+            if p99 is not None and len(seconds) == HALF_MINUTE and phases.keys() <= PHASES_WITHOUT_FAULT:
+                p99s.append(p99)
+        table: list[Iterable[str]] = [rows[0], ["---"] * len(rows[0]), *(row.values() for row in rows)]
+        verdict = "No whole half minute was without a fault."
+        if p99s:
+            missed = sum(p99 > P99_MS_MAX for p99 in p99s)
+            verdict = (
+                f"Of {len(p99s)} half minutes without a fault, {missed} had a p99 above {P99_MS_MAX} ms. "
+                f"The highest was {cell(max(p99s))} ms."
+            )
+        return [*(f"| {' | '.join(cells)} |" for cells in table), "", verdict]
+
     def report(self) -> str:
         measured, nodes = range(WARM_UP_SECONDS, len(self.samples)), range(len(self.system.machines))
         if not measured:
@@ -242,4 +270,4 @@ class Run:
         used_bytes = max(usage["space_seconds"] / usage["seconds"] for sample in self.samples for usage in sample.nodes)
         if self.system.machines[0].limits.disk_gib - used_bytes / 2**30 < FREE_GIB_MIN:
             verdict += " A disk was nearly full, which adds background work; raise --disk-gib."
-        return "\n".join([*lines, "", self.describe(measured, notes), delay, verdict])
+        return "\n".join([*lines, "", *self.half_minutes(measured), "", self.describe(measured, notes), delay, verdict])

@@ -10,9 +10,11 @@ from pathlib import Path
 from speed.fixed_rate.machine import Machine
 from speed.processes import TICKS_PER_SECOND, wanted_and_stolen_ticks
 
-# Amounts by name. Those of threads are "read NAME" in bytes, and "ran NAME" and "runnable NAME" in seconds.
+# Amounts by name. Those of threads are "read NAME" and "wrote NAME" in bytes, and "ran NAME" and "runnable NAME" in
+# seconds.
 Usage = defaultdict[str, float]
 COMMAND_THREADS = ("apply", "load-ahead", "load", "io")
+BACKGROUND_THREADS = ("snapshot", "flush", "check", "housekeeping", "read")
 
 
 def total(parts: Iterable[Usage]) -> Usage:
@@ -28,8 +30,8 @@ def read(path: str) -> str:
         return file.read(1000).decode()
 
 
-def read_bytes(task: str) -> int:
-    return int(read(f"{task}/io").partition("read_bytes:")[2].split()[0])
+def disk_bytes(task: str, direction: str) -> int:
+    return int(read(f"{task}/io").partition(f"\n{direction}_bytes:")[2].split()[0])
 
 
 class Meter:
@@ -62,9 +64,11 @@ class Meter:
                     name = read(f"{task}/comm").rstrip("0123456789 -\n")
                     usage[f"ran {name}"] += ran
                     usage[f"runnable {name}"] += self.growth(task, "runnable", runnable_ns / 1e9)
-                    usage[f"read {name}"] += self.growth(task, "read", read_bytes(task))
+                    usage[f"read {name}"] += self.growth(task, "read", disk_bytes(task, "read"))
+                    usage[f"wrote {name}"] += self.growth(task, "wrote", disk_bytes(task, "write"))
         # The counter of a process includes its threads that have ended.
-        usage["read ended"] = self.growth(process, "read", read_bytes(process)) - sum(by_thread(usage, "read").values())
+        all_bytes = self.growth(process, "read", disk_bytes(process, "read"))
+        usage["read ended"] = all_bytes - sum(by_thread(usage, "read").values())
         usage["resident_seconds"] = (
             int(read(f"{process}/statm").split()[1]) * os.sysconf("SC_PAGESIZE") * usage["seconds"]
         )
@@ -92,6 +96,17 @@ def describe_reads(usage: Usage) -> str:
     commands = ", ".join(text for name, text in reads.items() if name in COMMAND_THREADS)
     others = ", ".join(text for name, text in reads.items() if name not in COMMAND_THREADS)
     return "MB read: " + (" | ".join(filter(None, [commands, others])) or "none")
+
+
+def signs_of_waits(usage: Usage) -> dict[str, float]:
+    """Returns a figure for each resource, which grows when commands wait for it."""
+    runnable = sum(amount for name, amount in by_thread(usage, "runnable").items() if name not in BACKGROUND_THREADS)
+    return {
+        "processor: runnable, ms/s": 1000 * runnable / usage["seconds"],
+        "disk: ms a read": usage["disk_read_ms"] / max(1, usage["disk_reads"]),
+        "ms a write": usage["disk_write_ms"] / max(1, usage["disk_writes"]),
+        "page cache: misses, MB/s": sum(usage[f"read {name}"] for name in COMMAND_THREADS) / 1e6 / usage["seconds"],
+    }
 
 
 def apply_share(usage: Usage) -> float | None:
