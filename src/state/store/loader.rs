@@ -17,11 +17,12 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::memtable::Memtables;
-use super::portion::{Part, Portion};
+use super::portion::{LARGE_VALUE_BYTES, Part, Portion};
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
+use super::rows::StoreError;
 use super::shared::{Shared, Store};
 
 /// A read may start this many loads. It is repeated after each, so its work grows quadratically.
@@ -31,9 +32,6 @@ const BYTES_MAX: usize = 16 << 20;
 /// A load that holds more than this may use only three quarters of the limit for all clients, so
 /// that large reads cannot crowd out small ones.
 const SMALL_BYTES_MAX: usize = 64 << 10;
-/// While values are larger than this, one thread reads at a time. A value's size is known only after
-/// the read, so all threads together could otherwise exceed the node's memory.
-const PARALLEL_VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// Identifies the state of the engine between two flushes.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,11 +97,9 @@ impl Load {
     }
 
     fn load_row(&self, shared: &Shared, row: Bytes) {
-        let are_large = shared.engine_reads.recent_value_bytes() > PARALLEL_VALUE_BYTES_MAX;
-        let _alone = are_large.then(|| shared.loader.large_read.lock());
-        let is_wanted = self.state.lock().takes_rows();
         // The engine may change the row during this read, so an error does not prove corruption.
-        let result = is_wanted.then(|| shared.read_engine(&row, self.part));
+        let (_turn, result) =
+            shared.read_in_turn(&row, self.part, &|| self.state.lock().takes_rows());
         if let Some(Ok(value)) = &result {
             let memtables = shared.memtables.read();
             if Epoch::of(&memtables) == self.epoch {
@@ -202,7 +198,7 @@ pub(super) struct Loader {
     queue: Mutex<Queue>,
     arrived: Condvar,
     pub has_threads: AtomicBool,
-    /// Held by the one thread that reads while values are large.
+    /// See [`Shared::read_in_turn`].
     large_read: Mutex<()>,
     /// The size of the rows in all loads for clients.
     held_bytes: Arc<AtomicUsize>,
@@ -224,6 +220,26 @@ impl Shared {
     /// be dropped meanwhile, and read again.
     pub fn loads_ahead(&self) -> bool {
         self.engine_reads.recent_value_bytes() <= CACHED_VALUE_BYTES_MAX
+    }
+
+    /// Like [`Shared::read_engine`], for one of many threads, whose large values together could exceed the
+    /// node's memory. They read those one at a time, and end their turn once they have stored or dropped
+    /// the value. There is no result unless the row `is_wanted` when its turn comes.
+    pub fn read_in_turn(
+        &self,
+        row: &[u8],
+        part: Part,
+        is_wanted: &dyn Fn() -> bool,
+    ) -> (Option<MutexGuard<'_, ()>>, Option<Result<Option<Portion>, StoreError>>) {
+        // Only tables know a value's size before they read it. Otherwise the recent values predict it.
+        if self.engine_reads.recent_value_bytes() <= LARGE_VALUE_BYTES && is_wanted() {
+            match self.read_engine(row, part.min(Part::WholeUnlessLarge)) {
+                Ok(Some(value)) if !value.has(part) => {}
+                read => return (None, Some(read)),
+            }
+        }
+        let turn = self.loader.large_read.lock();
+        (Some(turn), is_wanted().then(|| self.read_engine(row, part)))
     }
 
     /// Starts to load `part` of rows that are not in memory. Returns `None` if loading has stopped.

@@ -92,5 +92,5 @@ pub use rows::{RowList, Rows, RowsMut, StoreError};
 pub use shared::Store;
 pub use small_file::{MemoryFile, RealFile, SmallFile};
 pub use space::StoreSpace;
-pub use speculation::Speculation;
+pub use speculation::{Overflow, Speculation};
 pub use view::ReadView;

@@ -6,11 +6,16 @@ use bytes::Bytes;
 /// The length of the prefix that a scan or an engine returns at least.
 pub const STORED_PREFIX_BYTES: usize = 92;
 
+/// Threads that load in parallel read the values above this size one at a time.
+pub(super) const LARGE_VALUE_BYTES: usize = 1 << 20;
+
 /// What a reader needs of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
     /// Its length and its prefix. The reader may get more.
     Prefix,
+    /// All of it, or only its length if a lookup knows in advance that it is above [`LARGE_VALUE_BYTES`].
+    WholeUnlessLarge,
     /// All of it.
     Whole,
     /// All of it, or its tombstone. Only scans for this part visit the tombstones in the engine, which

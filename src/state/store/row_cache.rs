@@ -62,6 +62,11 @@ enum Holds {
     Prefix,
 }
 
+/// Returns the size of the largest row that a cache of `bytes_max` takes after a read.
+pub(super) fn large_row_bytes_max(bytes_max: usize) -> usize {
+    bytes_max / LARGE_DIVISOR / LARGE_DIVISOR
+}
+
 fn may_truncate(row: &[u8], value: &[u8]) -> bool {
     (TRUNCATED_BYTES_MIN..=CACHED_VALUE_BYTES_MAX).contains(&value.len()) && is_key(row)
 }
@@ -364,7 +369,7 @@ impl RowCache {
         let budget = self.bytes_max / LARGE_DIVISOR;
         let bytes = key.row().len() + value.map_or(0, Bytes::len);
         let is_large = value.is_some_and(|value| value.len() > CACHED_VALUE_BYTES_MAX);
-        if !is_large || !is_short(key) || bytes > budget / LARGE_DIVISOR {
+        if !is_large || !is_short(key) || bytes > large_row_bytes_max(self.bytes_max) {
             let slot = (!is_large && is_short(key)).then(|| Slot::new(key, value));
             let has_no_prefix = value.is_some_and(|value| !may_truncate(key.row(), value));
             if self.replace(key, slot) == Some(Holds::Prefix) || has_no_prefix {

@@ -168,6 +168,9 @@ impl Shared {
         let began = Instant::now();
         crate::planted::delay_read_if_planted(row);
         let (stored, took) = (engine.get_part(row, part)?, began.elapsed());
+        if part == Part::WholeUnlessLarge && stored.as_ref().is_some_and(|it| !it.has(part)) {
+            return Ok(stored);
+        }
         let value = stored.map(|stored| verify_portion(row, &stored)).transpose()?;
         let bytes = value.as_ref().map(|value| value.bytes.len());
         self.engine_reads.record(duration_of_lookup(took, bytes.unwrap_or(0)), bytes);

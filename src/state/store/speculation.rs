@@ -9,13 +9,29 @@ use super::engine_reads::DiskWaits;
 use super::memtable::changes::HashedKey;
 use super::memtable::entry_changes::{EntryChanges, Written};
 use super::merge::{Range, values_only};
-use super::portion::{Part, Portion, VisitPortion};
+use super::portion::{LARGE_VALUE_BYTES, Part, Portion, VisitPortion};
+use super::row_cache::large_row_bytes_max;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::{Shared, Store};
 use super::unlocked::Unlocked;
 
 /// The number of expected rows that are loaded together. The reads of clients queue behind them.
 const PARALLEL_ROWS: usize = 8;
+
+/// A speculation loads at most the row cache's size divided by this. Further rows would displace its
+/// first ones, and the real execution would read all of them again.
+const CACHE_DIVISOR: u64 = 2;
+/// On a slow disk it goes on up to the node's memory divided by this, because the kernel keeps the blocks.
+const MEMORY_DIVISOR: u64 = 4;
+
+/// What has stopped a speculation that needs too much memory.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overflow {
+    /// It is [small](Speculation::small), and has met a large value.
+    LargeValue,
+    /// The caches cannot keep what it reads, so another attempt is useless.
+    Caches,
+}
 
 /// Changes on top of the store's state at one index, which are never committed. It holds no lock.
 ///
@@ -27,17 +43,39 @@ pub struct Speculation<'a> {
     changes: EntryChanges,
     may_continue: &'a dyn Fn() -> bool,
     is_stopped: Cell<bool>,
+    is_small: bool,
+    loaded_bytes: Cell<u64>,
+    overflow: Cell<Option<Overflow>>,
 }
 
 impl<'a> Speculation<'a> {
     /// Begins on the present state. It stops if `may_continue` returns false after a wait for the disk,
-    /// or if it delays a flush.
+    /// if it delays a flush, or at an [`Overflow`].
     pub fn new(store: &'a Store, may_continue: &'a dyn Fn() -> bool) -> Speculation<'a> {
         let shared = &*store.shared;
         let memtables = shared.memtables.read();
         let (applied, rows) = (memtables.applied, Unlocked::new(shared, memtables));
-        let (changes, is_stopped) = Default::default();
-        Speculation { shared, applied, rows, changes, may_continue, is_stopped }
+        Speculation {
+            shared,
+            applied,
+            rows,
+            changes: EntryChanges::default(),
+            may_continue,
+            is_stopped: Cell::new(false),
+            is_small: false,
+            loaded_bytes: Cell::new(0),
+            overflow: Cell::new(None),
+        }
+    }
+
+    /// Says whether it is one of so many that their commands must not hold large values, or copies of them.
+    pub fn small(self, is_small: bool) -> Speculation<'a> {
+        Speculation { is_small, ..self }
+    }
+
+    /// Returns the overflow that has stopped it, if any.
+    pub fn overflow(&self) -> Option<Overflow> {
+        self.overflow.get()
     }
 
     /// Returns whether writes to `store` may have to wait for the disk at all.
@@ -64,14 +102,43 @@ impl<'a> Speculation<'a> {
         }
         match self.rows.find(row, part) {
             Err(StoreError::NotInMemory) => {}
-            found => return found,
+            found => return self.admit(found?, part),
         }
         let before = DiskWaits::of_thread();
-        let value = self.rows.load(row, part)?;
+        let value = self.load(row, part)?;
         if before.since().count > 0 {
             self.after_wait()?;
         }
         Ok(value)
+    }
+
+    fn load(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
+        let (_turn, read) = self.shared.read_in_turn(row, part, &|| true);
+        let value = self.rows.keep(row, part, read.ok_or(StoreError::WouldWait)?)?;
+        let bytes = row.len() + value.as_ref().map_or(0, |value| value.bytes.len());
+        self.loaded_bytes.update(|loaded| loaded + bytes as u64);
+        self.admit(value, part)
+    }
+
+    /// Passes a value on to the command, unless that is an [`Overflow`].
+    fn admit(&self, value: Option<Portion>, part: Part) -> Result<Option<Portion>, StoreError> {
+        let (options, loaded_bytes) = (&self.shared.options, self.loaded_bytes.get());
+        let bytes = value.as_ref().filter(|_| part != Part::Prefix).map_or(0, |it| it.length);
+        let is_large = bytes > LARGE_VALUE_BYTES;
+        let has_room = loaded_bytes <= options.cache_bytes / CACHE_DIVISOR
+            || loaded_bytes <= options.memory_bytes / MEMORY_DIVISOR
+                && self.shared.engine_reads.are_slow();
+        let overflow =
+            if !has_room || is_large && bytes > large_row_bytes_max(options.cache_bytes as usize) {
+                Overflow::Caches
+            } else if is_large && self.is_small {
+                Overflow::LargeValue
+            } else {
+                return Ok(value);
+            };
+        self.overflow.set(Some(overflow));
+        self.is_stopped.set(true);
+        Err(StoreError::WouldWait)
     }
 
     fn load_together(&self, rows: &RowList) -> Result<(), StoreError> {

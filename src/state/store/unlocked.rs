@@ -69,7 +69,16 @@ impl<'a> Unlocked<'a> {
 
     /// Reads a row that is not in memory from the engine, and caches it.
     pub fn load(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
-        let value = self.shared.read_engine(row, part);
+        self.keep(row, part, self.shared.read_engine(row, part))
+    }
+
+    /// Caches and returns the result of reading a row that was not in memory.
+    pub fn keep(
+        &self,
+        row: &[u8],
+        part: Part,
+        value: Result<Option<Portion>, StoreError>,
+    ) -> Result<Option<Portion>, StoreError> {
         // A rebuild removes the files under a read, which is no damage.
         let memtables = self.lock()?;
         if let Ok(value) = &value {

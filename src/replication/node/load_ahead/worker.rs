@@ -18,7 +18,7 @@ use crate::command::apply::speculation::{Task, Tried, speculate};
 use crate::keyspace::Quota;
 use crate::node::clock::boot_us;
 use crate::node::panics::contain;
-use crate::store::{DiskWaits, Speculation, StoreError};
+use crate::store::{DiskWaits, Overflow, Speculation, StoreError};
 
 /// The limits of a small task.
 const SMALL: Quota = Quota { steps: 20_000, bytes: 2 << 20 };
@@ -114,11 +114,14 @@ impl LoadAhead {
             goes_on.then(|| job.take_task())?.inspect(|_| job.finish_task())
         };
         for _ in 0..RESTARTS_MAX {
-            let (attempt, mut rows) =
-                (DiskWaits::of_thread(), Speculation::new(&self.store, &after_wait));
-            match contain(|| speculate(&job.batch, &mut rows, quota, task, next)) {
-                Ok(Tried::Interrupted) if attempt.since().count > 0 && may_continue() => {}
-                tried => return tried.unwrap_or(Tried::Done),
+            let attempt = DiskWaits::of_thread();
+            let mut rows = Speculation::new(&self.store, &after_wait).small(size == Size::Small);
+            let tried = contain(|| speculate(&job.batch, &mut rows, quota, task, next));
+            match (tried.unwrap_or(Tried::Done), rows.overflow()) {
+                (_, Some(Overflow::Caches)) => return Tried::Done,
+                (_, Some(Overflow::LargeValue)) => return Tried::TooLarge,
+                (Tried::Interrupted, _) if attempt.since().count > 0 && may_continue() => {}
+                (tried, _) => return tried,
             }
         }
         Tried::Done

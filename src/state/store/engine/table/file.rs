@@ -14,7 +14,7 @@ use super::filter::{self, Probe, RowHash};
 use super::index::{self, Extent};
 use super::parts::{CHECKSUM_BYTES, PartReader};
 use crate::store::engine::span::Seek;
-use crate::store::portion::{Part, Portion};
+use crate::store::portion::{LARGE_VALUE_BYTES, Part, Portion};
 use crate::store::rows::StoreError;
 
 /// What the manifest records about a table.
@@ -161,6 +161,13 @@ impl TableFile {
             && let Some(prefix) = Listed::prefix(listing)
         {
             return Ok(Some(Some(prefix)));
+        }
+        if part == Part::WholeUnlessLarge
+            && listed.is_value
+            && listed.extent.bytes > LARGE_VALUE_BYTES
+        {
+            let length = listed.extent.bytes - CHECKSUM_BYTES;
+            return Ok(Some(Some(Portion { bytes: Bytes::new(), length })));
         }
         let block = self.parts.read(listed.extent)?;
         if listed.is_value {

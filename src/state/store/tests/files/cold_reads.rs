@@ -28,7 +28,10 @@ fn prefixes_are_read_without_their_large_values() {
     }
     store.close(6).expect("closes");
     drop(store);
-    let (store, _) = open(tables, directory.path());
+    // A speculation reads no more than the row cache can keep.
+    let options = StoreOptions { cache_bytes: 1 << 20, ..options() };
+    let (store, _) =
+        Store::open(options, place(tables, directory.path(), "boot 1")).expect("opens");
     let check = |rows: &dyn Rows| {
         store.shared.clear_cache();
         let mut seen = 0;
@@ -102,5 +105,83 @@ fn only_a_scan_that_asks_for_them_visits_flushed_tombstones() {
         };
         store.read().scan_part(&row(1, "K"), None, false, part, visit).expect("scans");
         assert_eq!(first, Some((row(1, name), has_value)));
+    }
+}
+
+fn node(number: u32) -> Vec<u8> {
+    [&row(1, "Lcollection")[..], &number.to_be_bytes()].concat()
+}
+
+/// Returns a store with a cache of `cache_bytes`, whose nodes have these sizes and are only in its tables.
+fn with_cold_nodes(directory: &Path, cache_bytes: u64, sizes: &[usize]) -> Store {
+    let options = StoreOptions { cache_bytes, ..StoreOptions::default() };
+    let (store, _) = Store::open(options, place(tables, directory, "boot 1")).expect("opens");
+    let mut entry = store.entry();
+    for (number, bytes) in (0..).zip(sizes) {
+        entry.put(&node(number), vec![number as u8; *bytes].into());
+    }
+    entry.commit(1);
+    flush(&store);
+    store.shared.clear_cache();
+    store
+}
+
+#[test]
+fn even_the_first_large_value_is_read_only_in_its_turn() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 0, &[100_000, 2 << 20]);
+    let (turn, _) = store.shared.read_in_turn(&node(0), Part::Whole, &|| true);
+    assert!(turn.is_none());
+    let asked = std::cell::Cell::new(false);
+    let bytes = bytes_read_by(|| {
+        // The row is no longer wanted once its turn has come.
+        let (turn, read) =
+            store.shared.read_in_turn(&node(1), Part::Whole, &|| !asked.replace(true));
+        assert!(turn.is_some() && read.is_none());
+    });
+    assert!(bytes < 20_000, "{bytes}");
+    let (turn, read) = store.shared.read_in_turn(&node(1), Part::Whole, &|| true);
+    let value = read.expect("is wanted").expect("reads").expect("exists");
+    assert!(turn.is_some() && value.bytes == vec![1; 2 << 20]);
+}
+
+#[test]
+fn a_speculation_gets_no_value_that_is_too_large_for_it_or_for_the_cache() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 32 << 20, &[1_500_000, 3 << 20]);
+    for (number, is_small, overflow, values_read) in [
+        (0, true, Some(Overflow::LargeValue), 1),
+        (0, true, Some(Overflow::LargeValue), 0),
+        (0, false, None, 0),
+        (1, false, Some(Overflow::Caches), 2),
+    ] {
+        let rows = Speculation::new(&store, &|| true).small(is_small);
+        let bytes =
+            bytes_read_by(|| assert_eq!(rows.get(&node(number)).is_ok(), overflow.is_none()));
+        assert_eq!((rows.overflow(), bytes / 1_500_000), (overflow, values_read), "{number}");
+    }
+}
+
+#[test]
+fn a_command_on_more_rows_than_the_cache_holds_reads_them_once() {
+    const NODES: u32 = 2000;
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 1 << 20, &[1500; NODES as usize]);
+    for numbers in [Vec::from_iter(0..NODES), Vec::from_iter((0..NODES).rev())] {
+        store.shared.clear_cache();
+        let read_all = |rows: &dyn Rows| {
+            numbers.iter().try_for_each(|number| {
+                let value = rows.get(&node(*number))?;
+                assert!(value.expect("exists") == vec![*number as u8; 1500]);
+                Ok::<(), StoreError>(())
+            })
+        };
+        let bytes = bytes_read_by(|| {
+            let ahead = Speculation::new(&store, &|| true);
+            assert!(read_all(&ahead).is_err() && ahead.overflow() == Some(Overflow::Caches));
+            drop(ahead);
+            read_all(&store.entry()).expect("reads");
+        });
+        assert!(bytes < u64::from(NODES) * 1500 * 5 / 2, "{bytes}");
     }
 }
