@@ -19,6 +19,7 @@ use super::memtable::empty_ranges::EmptyRanges;
 use super::memtable::entry_changes::{EntryChanges, Written};
 use super::memtable::inline_key::InlineKey;
 use super::merge::{Range, values_only};
+use super::neighbours::Neighbours;
 use super::portion::{Part, Portion, VisitPortion};
 use super::prefix_demand::Lookup;
 use super::row_cache::CACHED_VALUE_BYTES_MAX;
@@ -68,7 +69,14 @@ struct Fetched {
     /// such a row would load it again.
     values: HashMap<Bytes, Bytes>,
     bytes: usize,
+    neighbours: Neighbours,
+    /// The size of the rows that `neighbours` has returned.
+    walked_bytes: u64,
 }
+
+/// The nodes that an entry walks may take the row cache's size divided by this. More would displace
+/// the rows of all other commands, and in the end each other.
+const WALKED_DIVISOR: u64 = 4;
 
 /// The values in [`Fetched`] may take as much as the memtables, within these bounds. The lower one
 /// leaves room for the largest value.
@@ -135,6 +143,15 @@ impl EntryRows {
         let mut fetched = self.fetched.borrow_mut();
         if let Some(value) = fetched.values.get(row) {
             return Ok(Some(Portion::whole(value.clone())));
+        }
+        if part == Part::Whole
+            && let Some(node) = fetched.neighbours.get(&self.shared, row)
+        {
+            fetched.walked_bytes += node.length as u64;
+            if fetched.walked_bytes <= self.shared.options.cache_bytes / WALKED_DIVISOR {
+                self.shared.cache_row(&self.memtables(), row, part, Some(&node));
+            }
+            return Ok(Some(node));
         }
         let found = self.shared.record_corruption(self.shared.read_engine(row, part))?;
         let Some(value) = found.as_ref().filter(|value| value.has(Part::Whole)) else {

@@ -40,6 +40,7 @@ mod loader;
 mod local_rows;
 mod memtable;
 mod merge;
+mod neighbours;
 mod options;
 mod overlay;
 mod pace;

@@ -1,6 +1,6 @@
 //! Rows on which writes are executed ahead of their turn, only to load what they read into the caches.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -9,6 +9,7 @@ use super::engine_reads::DiskWaits;
 use super::memtable::changes::HashedKey;
 use super::memtable::entry_changes::{EntryChanges, Written};
 use super::merge::{Range, values_only};
+use super::neighbours::Neighbours;
 use super::portion::{LARGE_VALUE_BYTES, Part, Portion, VisitPortion};
 use super::row_cache::large_row_bytes_max;
 use super::rows::{RowList, Rows, RowsMut, StoreError};
@@ -44,6 +45,7 @@ pub struct Speculation<'a> {
     may_continue: &'a dyn Fn() -> bool,
     is_stopped: Cell<bool>,
     is_small: bool,
+    neighbours: RefCell<Neighbours>,
     loaded_bytes: Cell<u64>,
     overflow: Cell<Option<Overflow>>,
 }
@@ -63,6 +65,7 @@ impl<'a> Speculation<'a> {
             may_continue,
             is_stopped: Cell::new(false),
             is_small: false,
+            neighbours: RefCell::default(),
             loaded_bytes: Cell::new(0),
             overflow: Cell::new(None),
         }
@@ -113,7 +116,11 @@ impl<'a> Speculation<'a> {
     }
 
     fn load(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
-        let (_turn, read) = self.shared.read_in_turn(row, part, &|| true);
+        let walk = || self.neighbours.borrow_mut().get(self.shared, row);
+        let (_turn, read) = match (part == Part::Whole).then(walk).flatten() {
+            Some(node) => (None, Some(Ok(Some(node)))),
+            None => self.shared.read_in_turn(row, part, &|| true),
+        };
         let value = self.rows.keep(row, part, read.ok_or(StoreError::WouldWait)?)?;
         let bytes = row.len() + value.as_ref().map_or(0, |value| value.bytes.len());
         self.loaded_bytes.update(|loaded| loaded + bytes as u64);

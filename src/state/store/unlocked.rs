@@ -112,31 +112,9 @@ impl<'a> Unlocked<'a> {
         let older = older.map(|memtable| memtable.scan(first, Some(end), reverse));
         let sources = own.into_iter().chain([self.newer_changes(range)]).chain(older).collect();
         let scanned = Merged::new(sources, reverse)
-            .visit_above(|visit| self.scan_engine(range, part, after_wait, visit), visit);
+            .visit_above(|visit| self.shared.scan_engine(range, part, after_wait, visit), visit);
         drop(self.lock()?);
         self.shared.record_corruption(scanned)
-    }
-
-    fn scan_engine(
-        &self,
-        Range { first, end, reverse }: Range,
-        part: Part,
-        after_wait: &dyn Fn() -> Result<(), StoreError>,
-        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
-    ) -> Result<(), StoreError> {
-        let (mut began, mut waited, mut checked) = (Instant::now(), Duration::ZERO, Ok(()));
-        self.shared.engine.scan_part(first, Some(end), reverse, part, &mut |row, value| {
-            let value_bytes = value.as_ref().map_or(0, |value| value.bytes.len());
-            if let Some(wait) = wait_in_scan(began.elapsed(), value_bytes) {
-                (waited, checked) = (waited + wait, after_wait());
-            }
-            let continues = checked.is_ok() && visit(row, value);
-            began = Instant::now();
-            continues
-        })?;
-        waited += wait_in_scan(began.elapsed(), 0).unwrap_or_default();
-        self.shared.engine_reads.record(waited, None);
-        checked
     }
 
     /// Returns the changes that the active memtable had when this reader began.
@@ -166,6 +144,31 @@ impl<'a> Unlocked<'a> {
             Some(changes)
         };
         Box::new(std::iter::from_fn(copy_some).flatten())
+    }
+}
+
+impl Shared {
+    /// Scans the engine alone, and measures its waits for the disk. The values have their checksums.
+    pub fn scan_engine(
+        &self,
+        Range { first, end, reverse }: Range,
+        part: Part,
+        after_wait: &dyn Fn() -> Result<(), StoreError>,
+        visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
+    ) -> Result<(), StoreError> {
+        let (mut began, mut waited, mut checked) = (Instant::now(), Duration::ZERO, Ok(()));
+        self.engine.scan_part(first, Some(end), reverse, part, &mut |row, value| {
+            let value_bytes = value.as_ref().map_or(0, |value| value.bytes.len());
+            if let Some(wait) = wait_in_scan(began.elapsed(), value_bytes) {
+                (waited, checked) = (waited + wait, after_wait());
+            }
+            let continues = checked.is_ok() && visit(row, value);
+            began = Instant::now();
+            continues
+        })?;
+        waited += wait_in_scan(began.elapsed(), 0).unwrap_or_default();
+        self.engine_reads.record(waited, None);
+        checked
     }
 }
 

@@ -3,9 +3,14 @@
 use super::*;
 
 fn bytes_read_by(read: impl FnOnce()) -> u64 {
+    growth_of("rchar: ", read)
+}
+
+/// Returns how much one of the kernel's counts for this thread grows during `read`.
+fn growth_of(count: &str, read: impl FnOnce()) -> u64 {
     let total = || -> u64 {
         let counts = fs::read_to_string("/proc/thread-self/io").expect("the kernel counts");
-        counts.lines().find_map(|line| line.strip_prefix("rchar: ")?.parse().ok()).expect("a count")
+        counts.lines().find_map(|line| line.strip_prefix(count)?.parse().ok()).expect("a count")
     };
     let before = total();
     read();
@@ -182,6 +187,26 @@ fn a_command_on_more_rows_than_the_cache_holds_reads_them_once() {
             drop(ahead);
             read_all(&store.entry()).expect("reads");
         });
-        assert!(bytes < u64::from(NODES) * 1500 * 5 / 2, "{bytes}");
+        assert!(bytes < u64::from(NODES) * 1500 * 3 / 2, "{bytes}");
     }
+}
+
+#[test]
+fn a_walk_over_neighbouring_nodes_takes_few_reads_and_sees_every_change() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 0, &[1500; 2000]);
+    let mut entry = store.entry();
+    entry.put(&node(1001), "new".into());
+    entry.delete(&node(1002));
+    entry.commit(2);
+    let entry = store.entry();
+    let get = |number| entry.get(&node(number)).expect("reads");
+    let reads = growth_of("syscr: ", || {
+        (0..=1000)
+            .for_each(|number| assert!(get(number).expect("exists") == vec![number as u8; 1500]));
+    });
+    assert!(reads < 300, "{reads}");
+    // The last scan has read the old values of these nodes.
+    flush(&store);
+    assert_eq!([1001, 1002].map(get), [Some("new".into()), None]);
 }
