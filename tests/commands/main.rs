@@ -12,6 +12,7 @@ mod golden;
 mod info_fields;
 mod json;
 mod key_use;
+mod large_scripts;
 mod limits;
 mod log_entries;
 mod logins;

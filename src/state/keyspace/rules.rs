@@ -110,6 +110,8 @@ rules! {
     stops_scripts_at_limits: V2,
     /// The instructions of a script count towards the budget of its item.
     charges_script_instructions: V2,
+    /// The keys that a script removes pay for its commands.
+    credits_removed_keys: V8,
     /// Scripts and functions may have the flag `atomic`.
     has_atomic_scripts: V2,
     /// A script may call XREAD and XREADGROUP with BLOCK, and they return at once.

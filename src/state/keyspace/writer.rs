@@ -235,6 +235,11 @@ impl<'a> Keyspace<'a> {
         self.database as u8
     }
 
+    /// Returns the number of keys that have a row in the selected database.
+    pub(crate) fn keys(&self) -> u64 {
+        self.meta.databases[self.database].keys
+    }
+
     /// Returns the replicated clock, in ms since the epoch.
     pub fn clock_ms(&self) -> u64 {
         self.meta.clock_ms

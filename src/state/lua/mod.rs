@@ -71,6 +71,12 @@ pub trait Host {
         0
     }
 
+    /// Returns the part of a command's cost in instructions that the script must pay itself.
+    #[doc(hidden)]
+    fn after_credit(&mut self, instructions: usize) -> usize {
+        instructions
+    }
+
     /// Returns whether the script's user has the rights for `args`, or the error for a call that
     /// cannot be checked. [`Stopped`] aborts the script, as it does in [`Host::command`].
     fn permits(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped>;

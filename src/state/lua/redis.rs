@@ -89,8 +89,8 @@ pub fn command(
     let which = code.map(|code| code & !STATEMENT);
     let mut budget = MemoryBudget { bytes: interpreter.memory_bytes() };
     let args = arguments_of(values, &mut budget)?;
-    interpreter
-        .pay(COMMAND_COST + (interpreter.memory_bytes() - budget.bytes) / BYTES_PER_INSTRUCTION)?;
+    let cost = COMMAND_COST + (interpreter.memory_bytes() - budget.bytes) / BYTES_PER_INSTRUCTION;
+    interpreter.pay(host.after_credit(cost))?;
     let reply = match args {
         Err(text) => Reply::error(text),
         Ok(args) if which != Some(ACL_CHECK_CMD) => {

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use resp::Reply;
 
+use super::credit::Credit;
 use super::run::{Job, dialect_of};
 use super::state::ScriptState;
 use super::{questions, scan, trace};
@@ -241,6 +242,7 @@ pub(super) struct FromLog<'k, 'a> {
     uncounted_instructions: u64,
     /// The overhead that costs no instructions. It can at most double the script's work.
     exempt_steps_left: u64,
+    credit: Credit,
     seed: u64,
     failure: Option<Failure>,
 }
@@ -263,6 +265,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
             uncounted_instructions: 0,
             seed,
             exempt_steps_left: limits.instructions / STEP_COST,
+            credit: match context.rules().credits_removed_keys {
+                true => Credit::new(limits.instructions),
+                false => Credit::default(),
+            },
             refuses_additions: context.maxmemory().is_out_of_memory && job.may_not_add_first(),
             context,
             read_only: job.read_only,
@@ -405,7 +411,7 @@ impl Admitting for FromLog<'_, '_> {
         self.commands += 1;
         trace::record(Some(self.context.selected()), args);
         let (changes, steps) = (self.context.changes(), self.context.meter().steps());
-        let exempt_before = self.context.meter().exempt_steps();
+        let (exempt_before, keys) = (self.context.meter().exempt_steps(), self.context.keys());
         let reply = self.run_within_limits(call, reads_reply).map_err(|error| {
             self.failure = Some(error);
             Stopped
@@ -414,7 +420,8 @@ impl Admitting for FromLog<'_, '_> {
         let exempt = self.context.meter().exempt_steps().saturating_sub(exempt_before);
         let exempt = exempt.min(spent).min(self.exempt_steps_left);
         self.exempt_steps_left -= exempt;
-        self.uncounted_instructions += (spent - exempt) * STEP_COST;
+        let has_removed_keys = spec.is_write() && self.credit.note_write(keys, self.context.keys());
+        self.uncounted_instructions += self.credit.pay((spent - exempt) * STEP_COST);
         let has_continued = || self.context.scripts().cursors.borrow().has_continued;
         if spec.does(Behaviour::Scans) && !(spec.does(Behaviour::HasCursor) && has_continued()) {
             let deletions = self.context.script_rows().map_or(0, |rows| rows.deletions);
@@ -426,7 +433,10 @@ impl Admitting for FromLog<'_, '_> {
         }
         if spec.is_write() || spec.publishes() {
             self.context.scripts().cursors.borrow_mut().note_passed_on(args);
-            charge_written(&self.written, args)?;
+            // The names of a job's keys, of which most are absent, would use up the limit.
+            if !has_removed_keys {
+                charge_written(&self.written, args)?;
+            }
         }
         if self.held_bytes() > self.limits.written_bytes { Err(Stopped) } else { Ok(reply) }
     }
@@ -439,6 +449,10 @@ impl Host for FromLog<'_, '_> {
 
     fn seed(&self) -> u64 {
         self.seed
+    }
+
+    fn after_credit(&mut self, instructions: usize) -> usize {
+        self.credit.pay(instructions as u64) as usize
     }
 
     fn take_instructions(&mut self) -> usize {

@@ -5,6 +5,7 @@
 //! appended to the log as one command and runs on every node. The `lua` module makes its result
 //! deterministic.
 
+mod credit;
 mod eval;
 pub mod functions;
 mod host;
