@@ -13,6 +13,7 @@ mod info_fields;
 mod json;
 mod key_use;
 mod large_scripts;
+mod lifetimes;
 mod limits;
 mod log_entries;
 mod logins;

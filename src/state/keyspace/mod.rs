@@ -62,6 +62,7 @@
 //! | 1.. | `D` | expiry time u64, key | empty: the index of keys by expiry time |
 //! | 1.. | `H` | expiry time u64, key | empty: the index of hashes by earliest field expiry |
 //! | 1.. | `L` | id, node | a tree node of a collection |
+//! | 1.. | `V` | key | a string or document that is detached from its header (`keys/detached.rs`) |
 //! | u32::MAX | | | reserved for the store |
 //!
 //! Rows sort in the byte order of their keys. The tree nodes of a collection are addressed by its

@@ -6,6 +6,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 pub(super) const TAG_KEY: u8 = crate::store::BULK_TAG;
 pub(super) const TAG_DEADLINE: u8 = b'D';
 pub(super) const TAG_FIELD_DEADLINE: u8 = b'H';
+pub(super) const TAG_VALUE: u8 = b'V';
 /// The length of a row key's prefix: four bytes that identify the database, and one tag byte for
 /// the kind of row.
 pub(super) const PREFIX_BYTES: usize = 5;

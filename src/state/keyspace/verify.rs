@@ -7,9 +7,10 @@ use bytes::Bytes;
 use super::collections::layouts::layouts_of;
 use super::collections::measuring::measure_stored;
 use super::indexes::verify_indexes;
+use super::keys::detached::value_row;
 use super::keys::header::{HEADER_BYTES, Stored, Type};
 use super::keys::meta::{Database, Meta};
-use super::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
+use super::row_keys::{PREFIX_BYTES, TAG_KEY, TAG_VALUE, prefix};
 use super::strings::PageTable;
 use super::tree::{
     Cache, CachedNodes, Content, InsertionOrder, Location, NODE_TAG, read_node, sum_of_elements,
@@ -19,7 +20,7 @@ use super::{ClusterRecord, Rules};
 use crate::store::{Rows, StoreError};
 
 /// Checks the key counts and sizes, the element counts of all collections, the totals of the users,
-/// the rows of all indexes, and that no tree node or page is missing or leaked.
+/// the rows of all indexes, and that no tree node, page or detached value is missing or leaked.
 pub fn verify(rows: &dyn Rows) -> Result<(), StoreError> {
     let meta = Meta::read(rows)?;
     let mut garbage = meta.garbage.nodes(rows)?;
@@ -57,7 +58,8 @@ fn verify_database(
         && !meta.maxmemory.is_measuring;
     let (mut nodes, mut bytes) = (BTreeSet::new(), 0);
     for (key, row) in keys {
-        let stored = Stored::decode(row)?;
+        let stored = Stored::decode(row)?.joined(rows, database.space, &key)?;
+        nodes.extend(stored.is_detached.then(|| Bytes::from(value_row(database.space, &key))));
         bytes += (key.len() + HEADER_BYTES) as u64 + stored.bytes()?;
         if stored.header.is_paged {
             let table = PageTable::decode(&stored.raw_content())?;
@@ -107,7 +109,7 @@ fn verify_database(
     if meta.maxmemory.is_on() && !meta.maxmemory.is_counting() && bytes != database.bytes {
         return Err(wrong(format!("a database has {bytes} bytes but counts {}", database.bytes)));
     }
-    let (first, end) = (prefix(database.space, NODE_TAG), prefix(database.space, NODE_TAG + 1));
+    let (first, end) = (prefix(database.space, NODE_TAG), prefix(database.space, TAG_VALUE + 1));
     let mut extra = None;
     rows.scan(&first, Some(&end), false, &mut |row, _| {
         if !nodes.contains(row) && !garbage.remove(row) {
@@ -116,7 +118,7 @@ fn verify_database(
         extra.is_none()
     })?;
     match extra {
-        Some(row) => Err(wrong(format!("node {} belongs to no key", row.escape_ascii()))),
+        Some(row) => Err(wrong(format!("row {} belongs to no key", row.escape_ascii()))),
         None => Ok(()),
     }
 }

@@ -63,6 +63,8 @@ pub struct View<'a> {
     deleted_rows: Option<&'a DeletedRows>,
     hits: Cell<u64>,
     misses: Cell<u64>,
+    /// The rows of the latest [`View::touch`].
+    pub(super) touched: Cell<RowList>,
     /// The number, from 1 on, of the command that a script is calling. It is 0 between calls.
     pub(super) script_call: Cell<u64>,
 }
@@ -121,6 +123,7 @@ impl<'a> View<'a> {
             deleted_rows: None,
             hits,
             misses,
+            touched: Cell::default(),
             script_call: Cell::new(0),
         }
     }
@@ -318,7 +321,7 @@ impl<'a> View<'a> {
     /// Reads the row of a key whose header has been found, which has charged for all of it.
     pub(crate) fn read_found(&self, key: &[u8]) -> Result<Stored, StoreError> {
         let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;
-        Stored::decode(row.unwrap_or_default())
+        Stored::decode(row.unwrap_or_default())?.joined(self.rows, self.space(), key)
     }
 
     #[inline]
@@ -347,8 +350,14 @@ impl<'a> View<'a> {
         let row = with_key_row(self.database.space, key, |row| self.rows.get(row))?;
         self.spend(row.as_ref().map_or(1, |row| steps_of(row)))?;
         let Some(row) = row else { return Ok(None) };
-        let stored = Stored::decode(row)?;
-        Ok(self.is_visible(key, &stored.header).then_some(stored))
+        let mut stored = Stored::decode(row)?;
+        if !self.is_visible(key, &stored.header) {
+            return Ok(None);
+        }
+        if stored.is_detached {
+            stored.content = self.detached_value(key, &stored.header)?;
+        }
+        Ok(Some(stored))
     }
 
     /// Like [`View::look_up`], but does not read a large value.
@@ -372,6 +381,7 @@ impl<'a> View<'a> {
         let mut rows = RowList::with_capacity(USUAL_KEYS_MAX);
         keys.for_each(|key| rows.add(&[&prefix(self.database.space, TAG_KEY), key]));
         self.rows.touch(&rows);
+        self.touched.set(rows);
     }
 
     /// Returns the key's version, or [`Version::ABSENT`] if it does not exist.
@@ -521,12 +531,15 @@ impl<'a> View<'a> {
             let found = self.spend(steps).and_then(|()| {
                 let Some(value) = value else { return Ok(None) };
                 let header = Header::decode(&value.bytes)?;
-                let content = if part == Part::Whole {
-                    value.bytes.slice(header.bytes()..)
-                } else {
-                    Bytes::new()
+                let content = match part {
+                    _ if !self.is_visible(key, &header) => return Ok(None),
+                    Part::Whole if header.is_detached_in(value.length) => {
+                        self.detached_value(key, &header)?
+                    }
+                    Part::Whole => value.bytes.slice(header.bytes()..),
+                    _ => Bytes::new(),
                 };
-                Ok(self.is_visible(key, &header).then_some((header, content)))
+                Ok(Some((header, content)))
             });
             match found {
                 Ok(found) => visit(key, found.as_ref().map(|(header, value)| (header, value))),

@@ -356,6 +356,11 @@ impl<'a> Keyspace<'a> {
     /// Returns the key if it exists. If the key has expired or is hidden by a range deletion, its
     /// row is deleted. A value in the key's row is charged as loaded.
     pub fn find(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
+        self.find_row(key)?.map(|stored| self.join(key, stored)).transpose()
+    }
+
+    /// Like [`Keyspace::find`], but does not read a detached value. The result is for [`Keyspace::renew`].
+    pub(crate) fn find_row(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
         let space = self.selected_space();
         let Some(row) = with_key_row(space, key, |row| self.rows.get(row))? else {
             return Ok(None);
@@ -379,8 +384,8 @@ impl<'a> Keyspace<'a> {
         Ok(is_visible.then_some(header))
     }
 
-    /// Reads the row of a key that [`Keyspace::find_replaced`] has found and charged for.
-    pub(crate) fn read_found(&self, key: &[u8]) -> Result<Stored, StoreError> {
+    /// Like [`Keyspace::find_row`], for a key that [`Keyspace::find_replaced`] has found and charged for.
+    pub(crate) fn read_found_row(&self, key: &[u8]) -> Result<Stored, StoreError> {
         let row = with_key_row(self.selected_space(), key, |row| self.rows.unmetered.get(row))?;
         Stored::decode(row.unwrap_or_default())
     }
@@ -471,7 +476,7 @@ impl<'a> Keyspace<'a> {
             true => self.put_pages(key, header, &stored.content(), Some(&stored.header)),
             false => {
                 let content = self.rewritten_content(key, stored)?;
-                self.put_row(key, header, &content, Some(&stored.header))
+                self.put_header(key, header, &content, Some(&stored.header), stored.is_detached)
             }
         }
     }
@@ -491,7 +496,7 @@ impl<'a> Keyspace<'a> {
         let content = self.sizes().remeasured(space, header.kind, content)?;
         let content = self.requeue_purge(name, header.kind, content)?;
         self.eviction().note_moved(selected, key, name);
-        self.put(name, header, &content, old)?;
+        self.instead_of_pages(stored.had_pages(), |it| it.put(name, header, &content, old))?;
         self.changes += 1;
         // The value's tree nodes or pages now belong to the new key, so only the old key's row is
         // removed.
@@ -521,7 +526,9 @@ impl<'a> Keyspace<'a> {
                 let content = self.copy_pages(from, source)?;
                 self.put(key, header, &content, old)
             }
-            false => self.put(key, header, &source.content(), old),
+            false => self.instead_of_pages(source.had_pages(), |it| {
+                it.put(key, header, &source.content(), old)
+            }),
         }
     }
 
@@ -647,12 +654,26 @@ impl<'a> Keyspace<'a> {
 
     /// Like [`Keyspace::put`], but leaves the old value's further rows alone, because they are still
     /// in use or already freed.
+    #[inline]
     pub(super) fn put_row(
+        &mut self,
+        key: &[u8],
+        header: Header,
+        content: &[u8],
+        old: Option<&Header>,
+    ) -> Result<(), StoreError> {
+        self.put_header(key, header, content, old, false)
+    }
+
+    /// Like [`Keyspace::put_row`]. With `keeps_detached`, the old value stays in its own row, and
+    /// `content` serves only feeds and indexes.
+    fn put_header(
         &mut self,
         key: &[u8],
         mut header: Header,
         content: &[u8],
         old: Option<&Header>,
+        keeps_detached: bool,
     ) -> Result<(), StoreError> {
         self.changes += 1;
         self.effects.note_changed(key);
@@ -707,6 +728,10 @@ impl<'a> Keyspace<'a> {
         self.sizes().count_size(database, key, old, Some((&header, content)));
         let value = header.encode(content, &mut self.buffer);
         self.indexer().update_key(database, key, old, Some(&value))?;
+        let value = match keeps_detached {
+            true => header.encode(&[], &mut self.buffer),
+            false => self.detach(key, &header, value, old)?,
+        };
         let overhead_bytes = self.overhead_bytes(&header, content);
         with_key_row(space, key, |row| self.rows.put_with_overhead(row, value, overhead_bytes));
         Ok(())
@@ -766,6 +791,7 @@ impl<'a> Keyspace<'a> {
         }
         self.unindex(database, header.deadline_ms, key);
         self.unindex_fields(database, header.fields.first_ms, key);
+        self.free_detached(self.meta.databases[database].space, key, header)?;
         let counts = self.database_mut(database);
         assert!(counts.keys > 0, "cannot delete {key:?} from an empty database");
         counts.keys -= 1;

@@ -268,14 +268,14 @@ fn change_deadline(
 ) -> Outcome {
     let deletes = (1..=keyspace.expired_until_ms()).contains(&deadline_ms);
     if conditions == Conditions::default() && !deletes {
-        let Some(stored) = keyspace.find(key)? else { return Ok(Reply::Integer(0)) };
-        keyspace.set_deadline(key, &stored, deadline_ms)?;
+        let Some(stored) = keyspace.find_row(key)? else { return Ok(Reply::Integer(0)) };
+        keyspace.renew(key, stored, deadline_ms)?;
     } else {
         let found = keyspace.find_replaced(key)?;
         match found.filter(|header| conditions.allow(header.deadline_ms, deadline_ms)) {
             None => return Ok(Reply::Integer(0)),
             Some(header) if deletes => keyspace.delete(key, &header)?,
-            Some(_) => keyspace.set_deadline(key, &keyspace.read_found(key)?, deadline_ms)?,
+            Some(_) => keyspace.renew(key, keyspace.read_found_row(key)?, deadline_ms)?,
         }
     }
     keyspace.notify_deadline(key, deadline_ms);

@@ -260,6 +260,11 @@ impl Indexes {
         Ok(Indexes { directory: Directory::read(rows)?, ..Indexes::default() })
     }
 
+    /// Returns whether any database has an index.
+    pub fn exist(&self) -> bool {
+        !self.directory.all().is_empty()
+    }
+
     /// Returns to the list of a savepoint.
     pub fn roll_back(&mut self, directory: Directory) {
         (self.directory, self.former) = (directory, FormerTexts::default());

@@ -85,6 +85,8 @@ impl Indexer<'_, '_> {
             }
             let stored = Stored::decode(row.clone())?;
             if stored.header.kind == index.kind() {
+                stored.charge_join(&self.rows.meter);
+                let stored = stored.joined(&*self.rows.unmetered, space, key)?;
                 self.update_index(&index, space, key, true, Some(&stored))?;
             }
             (cursor.examined, last) = (cursor.examined + 1, Some(key));

@@ -74,6 +74,7 @@ fn read_texts(
     let Some(stored) = stored.filter(|it| it.header.kind == index.kind()) else {
         return Ok((None, counted.steps.get()));
     };
+    let stored = stored.joined(rows, space, key)?;
     let nodes = if has_parts(&stored) { counted.rows } else { rows };
     let (record, steps) = Record::of_fields(index, (nodes, space), key, &stored, is_wanted)?;
     let texts = if let Record::Indexed(texts) = record { Some(texts) } else { None };

@@ -135,6 +135,7 @@ fn expected_rows(
         if stored.header.kind != index.kind() || !index.covers(key) || is_pending {
             continue;
         }
+        let stored = stored.joined(rows, database_space, key)?;
         let (record, _) = Record::of(index, (rows, database_space), key, &stored)?;
         let Footprint { record, terms, postings, counts: own, mut summary, .. } =
             Footprint::of(index, key, record);

@@ -305,17 +305,23 @@ pub fn is_past(deadline_ms: u64, clock_ms: u64) -> bool {
     deadline_ms != 0 && deadline_ms <= clock_ms
 }
 
-/// An existing key: its decoded header and its whole row.
+/// An existing key: its decoded header and what follows that.
 #[derive(Clone, Debug)]
 pub struct Stored {
     /// The decoded header.
     pub header: Header,
-    row: Bytes,
+    pub(in crate::keyspace) content: Bytes,
+    /// Whether the value has a row of its own (`detached.rs`). `content` is empty until that is joined.
+    pub(in crate::keyspace) is_detached: bool,
 }
 
 impl Stored {
-    pub(in crate::keyspace) fn decode(row: Bytes) -> Result<Stored, StoreError> {
-        Ok(Stored { header: Header::decode(&row)?, row })
+    /// Decodes a key's row. A caller that needs a string or document must use [`Stored::joined`] next.
+    pub(in crate::keyspace) fn decode(mut row: Bytes) -> Result<Stored, StoreError> {
+        let header = Header::decode(&row)?;
+        let is_detached = header.is_detached_in(row.len());
+        row.advance(header.bytes());
+        Ok(Stored { header, content: row, is_detached })
     }
 
     /// Returns the size in bytes of a string or document, or of all elements of a collection.
@@ -330,36 +336,34 @@ impl Stored {
     pub fn value_bytes(&self) -> usize {
         match self.header.is_paged {
             true => self.header.size as usize,
-            false => self.row.len() - self.header.bytes(),
+            false => self.content.len(),
         }
     }
 
     /// Returns a document's text, or the roots of a collection's B+ trees. A string must be loaded with
     /// [`crate::keyspace::View::string`], because it may have pages.
     pub fn content(&self) -> Bytes {
-        assert!(
-            !(planted::IS_ENABLED && self.header.is_paged),
-            "the string is not in its key's row"
-        );
+        self.expect_content();
         self.raw_content()
     }
 
     /// Works like [`Stored::content`], without the allocation that sharing the row may need.
     pub fn into_content(self) -> Bytes {
-        assert!(
-            !(planted::IS_ENABLED && self.header.is_paged),
-            "the string is not in its key's row"
-        );
+        self.expect_content();
         self.into_raw_content()
+    }
+
+    fn expect_content(&self) {
+        let is_elsewhere = self.header.is_paged || self.is_detached && self.content.is_empty();
+        assert!(!(planted::IS_ENABLED && is_elsewhere), "the value is not in its key's row");
     }
 
     /// Returns the bytes after the header, whatever they are.
     pub(in crate::keyspace) fn raw_content(&self) -> Bytes {
-        self.row.slice(self.header.bytes()..)
+        self.content.clone()
     }
 
-    pub(in crate::keyspace) fn into_raw_content(mut self) -> Bytes {
-        self.row.advance(self.header.bytes());
-        self.row
+    pub(in crate::keyspace) fn into_raw_content(self) -> Bytes {
+        self.content
     }
 }

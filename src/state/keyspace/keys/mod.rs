@@ -4,6 +4,7 @@ mod copies;
 pub(super) mod databases;
 pub(super) mod deleted_names;
 pub(super) mod deletion_record;
+pub(super) mod detached;
 pub(super) mod expiry;
 pub(super) mod header;
 pub(super) mod mean_ttl;
