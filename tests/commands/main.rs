@@ -30,6 +30,7 @@ mod programs;
 mod proxy;
 mod random_keys;
 mod read_ahead;
+mod read_costs;
 mod redis_8;
 mod replicated_results;
 mod replicated_users;

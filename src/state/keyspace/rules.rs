@@ -171,6 +171,8 @@ rules! {
     shortens_element_cursors: V5,
     /// A hash or set that keeps its order has leaves of the normal size, and that order in a row of its own.
     splits_ordered_leaves: V6,
+    /// A command that returns no values of a hash neither loads large ones nor is charged for any.
+    omits_unwanted_values: V8,
     /// The new bits of a large Bloom filter collect in buffers before they reach its blocks.
     buffers_bloom_bits: V6,
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use arakoon::store::{Rows, RowsMut, SharedIdIndex, StoreError};
+use arakoon_state::store::VALUE_PREFIX_BYTES;
 use bytes::Bytes;
 
 /// The bytes of rows and their values. Each row counts once. Those of space 0 do not count, because all
@@ -112,6 +113,21 @@ impl Rows for MapRows {
         let value = self.rows.get(row);
         note_access(row, value, false);
         Ok(value.cloned())
+    }
+
+    /// A tree node yields no more than a store must. A key's row counts as read whole.
+    fn peek_prefix(
+        &self,
+        row: &[u8],
+        look: &mut dyn FnMut(&[u8], usize),
+    ) -> Result<(), StoreError> {
+        let Some(node) = self.rows.get(row).filter(|_| row[4] == b'L') else {
+            return self.peek(row, &mut |value| look(value, value.len()));
+        };
+        let prefix = node.slice(..node.len().min(VALUE_PREFIX_BYTES));
+        note_access(row, Some(&prefix), false);
+        look(&prefix, node.len());
+        Ok(())
     }
 
     fn scan(

@@ -30,6 +30,7 @@ pub fn page(
         return Ok(Reply::Array(vec![Reply::bulk("0"), Reply::Array(Vec::new())]));
     };
     let options = Options::parse(&args[3..], kind)?;
+    let elements = if options.values { elements } else { elements.without_values() };
     let (mut found, mut scored) = (Vec::new(), Vec::new());
     let is_short = view.rules().shortens_element_cursors;
     let from = if is_short { position_of(cursor) } else { cursor };

@@ -4,8 +4,9 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::field_time::FieldTime;
+use super::fields::names;
 use super::{INVALID_COUNT, counted_fields, late_options};
-use crate::command::collection::{collection, elements};
+use crate::command::collection::collection;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
@@ -246,7 +247,7 @@ fn persist(keyspace: &mut Keyspace, (key, fields): (&Bytes, &[Bytes])) -> Outcom
 /// milliseconds on the replicated clock, into the number to return.
 fn with_deadlines(view: &View, args: &[Bytes], convert: impl Fn(u64) -> u64) -> Outcome {
     let (key, fields) = key_and_fields(args)?;
-    let Some(hash) = elements(view, key, Type::Hash)? else {
+    let Some(hash) = names(view, key)? else {
         return Ok(Reply::Array(vec![NO_FIELD; fields.len()]));
     };
     let mut replies = Vec::with_capacity(fields.len());

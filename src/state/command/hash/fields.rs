@@ -21,7 +21,7 @@ use crate::command::spec::{
 };
 use crate::command::string::long_double::LongDouble;
 use crate::keyspace::tree::Found;
-use crate::keyspace::{Keyspace, Metering, Type, View};
+use crate::keyspace::{Elements, Keyspace, Metering, Type, View};
 
 const RANDOM_ORDER: More = More { tips: &[Tip::NondeterministicOutputOrder], ..More::NONE };
 
@@ -300,27 +300,34 @@ fn hsetnx(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 }
 
 fn sets_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    let Some(hash) = elements(view, &args[1], Type::Hash)? else { return Ok(None) };
+    let Some(hash) = names(view, &args[1])? else { return Ok(None) };
     unless_out_of_memory(view, hash.contains(&args[2])?.then_some(Reply::Integer(0)))
 }
 
-fn value_of(view: &View, args: &[Bytes]) -> Result<Option<Bytes>, Failure> {
-    match elements(view, &args[1], Type::Hash)? {
-        Some(hash) => Ok(hash.get(&args[2])?),
-        None => Ok(None),
-    }
+/// Opens a hash for a command that returns none of its values.
+pub(super) fn names<'v, 'a>(
+    view: &'v View<'a>,
+    key: &[u8],
+) -> Result<Option<Elements<'v, 'a>>, Failure> {
+    Ok(elements(view, key, Type::Hash)?.map(Elements::without_values))
 }
 
 fn hget(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(value_of(view, args)?.map_or(Reply::Null, Reply::Bulk))
+    let Some(hash) = elements(view, &args[1], Type::Hash)? else { return Ok(Reply::Null) };
+    Ok(hash.get(&args[2])?.map_or(Reply::Null, Reply::Bulk))
+}
+
+fn value_length(view: &View, args: &[Bytes]) -> Result<Option<usize>, Failure> {
+    let Some(hash) = names(view, &args[1])? else { return Ok(None) };
+    Ok(hash.value_length(&args[2])?)
 }
 
 fn hexists(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(Reply::Integer(i64::from(value_of(view, args)?.is_some())))
+    Ok(Reply::Integer(i64::from(value_length(view, args)?.is_some())))
 }
 
 fn hstrlen(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(Reply::Integer(value_of(view, args)?.map_or(0, |value| value.len() as i64)))
+    Ok(Reply::Integer(value_length(view, args)?.unwrap_or(0) as i64))
 }
 
 fn hmget(view: &View, args: &[Bytes]) -> Outcome {
@@ -341,9 +348,9 @@ fn hlen(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 /// Calls `take` on every field of the hash, and returns the results.
-fn all<T>(view: &View, args: &[Bytes], take: impl Fn(Found) -> T) -> Result<Vec<T>, Failure> {
+fn all<T>(hash: Option<Elements>, take: impl Fn(Found) -> T) -> Result<Vec<T>, Failure> {
     let mut all = Vec::new();
-    if let Some(hash) = elements(view, &args[1], Type::Hash)? {
+    if let Some(hash) = hash {
         hash.scan(0, false, &mut |found| {
             all.push(take(found));
             Ok(true)
@@ -354,15 +361,16 @@ fn all<T>(view: &View, args: &[Bytes], take: impl Fn(Found) -> T) -> Result<Vec<
 
 fn hgetall(view: &View, args: &[Bytes]) -> Outcome {
     let pair = |found: Found| (Reply::Bulk(found.name), Reply::Bulk(found.value));
-    Ok(Reply::Map(all(view, args, pair)?))
+    Ok(Reply::Map(all(elements(view, &args[1], Type::Hash)?, pair)?))
 }
 
 fn hkeys(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(all(view, args, |found| Reply::Bulk(found.name))?))
+    Ok(Reply::Array(all(names(view, &args[1])?, |found| Reply::Bulk(found.name))?))
 }
 
 fn hvals(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(all(view, args, |found| Reply::Bulk(found.value))?))
+    let hash = elements(view, &args[1], Type::Hash)?;
+    Ok(Reply::Array(all(hash, |found| Reply::Bulk(found.value))?))
 }
 
 fn hdel(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
@@ -376,7 +384,7 @@ fn hdel(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 }
 
 fn deletes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    let Some(hash) = elements(view, &args[1], Type::Hash)? else {
+    let Some(hash) = names(view, &args[1])? else {
         return Ok(Some(Reply::Integer(0)));
     };
     Ok(holds_for_all(&args[2..], |field| Ok(!hash.contains(field)?))?.then_some(Reply::Integer(0)))
@@ -431,7 +439,7 @@ fn hincrbyfloat(keyspace: &mut Keyspace, (args, amount): (&[Bytes], LongDouble))
 fn hrandfield(view: &View, args: &[Bytes]) -> Outcome {
     let with_values = match &args[2..] {
         [] => {
-            let Some(hash) = elements(view, &args[1], Type::Hash)? else { return Ok(Reply::Null) };
+            let Some(hash) = names(view, &args[1])? else { return Ok(Reply::Null) };
             let mut name = Reply::Null;
             random_fields(&hash, Sample::WithRepeats(1), &mut |found| {
                 name = Reply::Bulk(view.keep_free_under_old_rules(found)?.name);
@@ -446,6 +454,7 @@ fn hrandfield(view: &View, args: &[Bytes]) -> Outcome {
     let wanted = Sample::parse(&args[2], with_values)?;
     let (mut names, mut pairs) = (Vec::new(), Vec::new());
     if let Some(hash) = elements(view, &args[1], Type::Hash)? {
+        let hash = if with_values { hash } else { hash.without_values() };
         random_fields(&hash, wanted, &mut |found| {
             let Found { name, value } = view.keep(found)?;
             match with_values {

@@ -1,5 +1,7 @@
 //! Read-only access to the elements of a collection, such as a list or a hash.
 
+use std::cell::Cell;
+
 use bytes::Bytes;
 
 use super::layouts::{
@@ -8,7 +10,7 @@ use super::layouts::{
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::limits::metering::ELEMENT_BYTES;
 use crate::keyspace::tree::{
-    Content, Found, InsertionOrder, Layout, Location, Node, Nodes, Reader, read_node,
+    Content, Found, InsertionOrder, Layout, Location, Node, Nodes, Reader, read_node, without_value,
 };
 use crate::keyspace::{Candidate, Header, Metering, ReadError, Stored, Type, View};
 use crate::store::StoreError;
@@ -21,6 +23,8 @@ pub(in crate::keyspace) const ELEMENTS_PER_STEP: u64 = 8;
 /// the `View` that it was opened from.
 pub struct Elements<'v, 'a> {
     nodes: ViewNodes<'v, 'a>,
+    /// The nodes of the first tree after [`Elements::without_values`].
+    names: Option<Box<ViewNodes<'v, 'a>>>,
     kind: Type,
     count: u64,
     content: Content,
@@ -45,13 +49,13 @@ pub(in crate::keyspace) struct ViewNodes<'v, 'a> {
     are_parts: bool,
     /// Whether the first step for each node is overhead in a log entry.
     is_flat: bool,
+    /// If the values of single leaves are left out, the length of the latest one.
+    omitted_bytes: Option<Cell<usize>>,
 }
 
-impl Nodes for ViewNodes<'_, '_> {
-    type Error = ReadError;
-
-    fn node(&self, node: u64) -> Result<Node<'_>, ReadError> {
-        let bytes = read_node(self.view.rows, self.location, node)?;
+impl ViewNodes<'_, '_> {
+    #[inline]
+    fn charged(&self, bytes: Bytes) -> Result<Node<'_>, ReadError> {
         if !self.are_parts {
             if self.is_flat
                 && let Some(meter) = self.view.item_meter()
@@ -61,6 +65,30 @@ impl Nodes for ViewNodes<'_, '_> {
             self.view.spend(steps_of(&bytes))?;
         }
         Ok(Node::Shared(bytes))
+    }
+}
+
+impl Nodes for ViewNodes<'_, '_> {
+    type Error = ReadError;
+
+    fn node(&self, node: u64) -> Result<Node<'_>, ReadError> {
+        self.charged(read_node(self.view.rows, self.location, node)?)
+    }
+
+    fn single_leaf(&self, node: u64) -> Result<Node<'_>, ReadError> {
+        let Some(omitted_bytes) = &self.omitted_bytes else { return self.node(node) };
+        let mut found = None;
+        self.view.rows.peek_prefix(&self.location.row(node), &mut |prefix, length| {
+            found = without_value(prefix, length);
+        })?;
+        // How much a prefix holds differs between nodes, so a long name must lead to the same charge.
+        if found.is_none() {
+            let whole = read_node(self.view.rows, self.location, node)?;
+            found = without_value(&whole, whole.len());
+        }
+        let (leaf, bytes) = found.ok_or_else(|| StoreError::Damaged("malformed leaf".into()))?;
+        omitted_bytes.set(bytes);
+        self.charged(leaf)
     }
 }
 
@@ -83,10 +111,11 @@ impl<'a> View<'a> {
         let location = Location { space: self.database.space, id };
         let is_flat =
             self.meter().outer.is_some() && self.rules().has_flat_nodes(stored.header.kind);
-        let nodes = ViewNodes { view: self, location, are_parts: content.has_order(), is_flat };
+        let are_parts = content.has_order();
+        let nodes = ViewNodes { view: self, location, are_parts, is_flat, omitted_bytes: None };
         let Header { kind, size, fields, .. } = stored.header;
         let expired = Expired::default();
-        let mut elements = Elements { nodes, kind, count: size, content, expired };
+        let mut elements = Elements { nodes, names: None, kind, count: size, content, expired };
         if self.may_have_expired(fields.first_ms) {
             elements.expired = elements.count_expired()?;
         }
@@ -109,6 +138,32 @@ pub type Visit<'f, T, E> = dyn FnMut(T) -> Result<bool, E> + 'f;
 pub type VisitScored<'f, T, E> = dyn FnMut(T, f64) -> Result<bool, E> + 'f;
 
 impl<'v, 'a> Elements<'v, 'a> {
+    /// Returns the hash for a command that returns none of its values. Those may then be empty.
+    pub(crate) fn without_values(self) -> Elements<'v, 'a> {
+        let omits = self.kind == Type::Hash && self.view().rules().omits_unwanted_values;
+        let names = || Box::new(ViewNodes { omitted_bytes: Some(Cell::new(0)), ..self.nodes });
+        Elements { names: omits.then(names), ..self }
+    }
+
+    /// Drops the value of a field that a command does not want, so that it is not charged for it.
+    #[inline]
+    fn wanted(&self, mut found: Found) -> Found {
+        if self.names.is_some() {
+            found.value = Bytes::new();
+        }
+        found
+    }
+
+    /// Returns the length of a field's value, also after [`Elements::without_values`].
+    pub(crate) fn value_length(&self, name: &[u8]) -> Result<Option<usize>, ReadError> {
+        let Some(omitted_bytes) = self.names.as_ref().and_then(|it| it.omitted_bytes.as_ref())
+        else {
+            return Ok(self.get(name)?.map(|value| value.len()));
+        };
+        omitted_bytes.set(0);
+        Ok(self.look_up(name)?.map(|value| value.len() + omitted_bytes.get()))
+    }
+
     /// Returns the number of elements, without expired fields.
     pub fn count(&self) -> u64 {
         self.count - self.gone()
@@ -158,7 +213,8 @@ impl<'v, 'a> Elements<'v, 'a> {
     }
 
     pub(in crate::keyspace) fn first(&self) -> Reader<'_, ViewNodes<'v, 'a>> {
-        self.tree(0, layout_of(self.kind))
+        let nodes = self.names.as_deref().unwrap_or(&self.nodes);
+        self.content.trees[0].reader(nodes, layout_of(self.kind))
     }
 
     /// Returns the first tree in the order that clients see. The leaves of an ordered collection are
@@ -292,7 +348,7 @@ impl<'v, 'a> Elements<'v, 'a> {
                 skip_seen -= 1;
                 return Ok(true);
             }
-            visit(found)
+            visit(self.wanted(found))
         })
     }
 
@@ -356,7 +412,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         count: u64,
         visit: &mut Visit<Candidate<Found>, ReadError>,
     ) -> Result<u64, ReadError> {
-        let mut visit = |found: Found| visit(found.into());
+        let mut visit = |found: Found| visit(self.wanted(found).into());
         match (self.kind, self.content.trees.len()) {
             (Type::SortedSet, 1) => {
                 self.first().scan(0, false, &mut |Found { name, .. }| {

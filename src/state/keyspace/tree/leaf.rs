@@ -3,6 +3,8 @@
 use std::cmp::Ordering;
 use std::ops::Range;
 
+use bytes::Bytes;
+
 use super::order::{Layout, Order, SortKey};
 use super::{STRIDE, damaged};
 use crate::store::StoreError;
@@ -132,6 +134,15 @@ pub fn put(leaf: &mut Vec<u8>, name: &[u8], value: &[u8], layout: Layout) {
     if layout.pairs {
         put_string(leaf, value);
     }
+}
+
+/// Takes the start of a leaf of `length` bytes that holds one name with its value. Returns the leaf with an
+/// empty value, and the length of the real one, unless `prefix` ends within the name.
+pub(in crate::keyspace) fn without_value(prefix: &[u8], length: usize) -> Option<(Bytes, usize)> {
+    let name_end = string_at(prefix, 0)?.end;
+    let rest = length.checked_sub(name_end)?;
+    let value_bytes = (0..rest).rev().take(5).find(|it| it + length_bytes(*it) == rest)?;
+    Some(([&prefix[..name_end], &[0]].concat().into(), value_bytes))
 }
 
 /// Returns the encoded length of an entry.

@@ -64,6 +64,7 @@ pub use content::{Allocation, Content, NodeList, Root, StaleMembers};
 pub(super) use edit::Delta;
 pub use edit::{Action, Seek};
 pub(super) use insertion_order::{InsertionOrder, ORDER_NODE, allows_order};
+pub(super) use leaf::without_value;
 pub use leaf::{entry_bytes, put_string, string_at};
 pub use merge::Element;
 pub use node::{Data, Node, Nodes};

@@ -14,6 +14,13 @@ pub trait Nodes {
 
     /// Returns the bytes of a node.
     fn node(&self, node: u64) -> Result<Node<'_>, Self::Error>;
+
+    /// Like [`Nodes::node`] for a leaf with one element, which is where a large value is. A source that
+    /// serves only names may leave the value out.
+    #[doc(hidden)]
+    fn single_leaf(&self, node: u64) -> Result<Node<'_>, Self::Error> {
+        self.node(node)
+    }
 }
 
 /// The bytes of a node, copied on the first write.

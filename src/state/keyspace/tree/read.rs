@@ -51,11 +51,21 @@ impl<'a, N: Nodes> Reader<'a, N> {
         Search { nodes: self.nodes, layout: self.layout, level, branch }
     }
 
+    /// Reads a child of a branch at `level`.
+    #[inline]
+    fn below(&self, level: u8, child: &Child) -> Result<Node<'a>, N::Error> {
+        match level == 1 && child.count == 1 {
+            true => self.nodes.single_leaf(child.node),
+            false => self.nodes.node(child.node),
+        }
+    }
+
     /// Returns the element with this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
         let (key, mut leaf) = (SortKey::new(self.layout.order, name), self.root.clone());
         for level in (1..=self.level).rev() {
-            leaf = self.nodes.node(self.search(level, &leaf).child(&key)?.node)?;
+            let child = self.search(level, &leaf).child(&key)?;
+            leaf = self.below(level, &child)?;
         }
         Ok(find(&leaf, name, self.layout)?.map(|entry| Found::new(&leaf, &entry)))
     }
@@ -123,7 +133,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
                 *skip -= child.count;
                 return Ok(true);
             }
-            self.walk(&self.nodes.node(child.node)?, level - 1, skip, reverse, visit)
+            self.walk(&self.below(level, child)?, level - 1, skip, reverse, visit)
         };
         while let Some(child) = child_at(node, at, 0)? {
             at = child.separator.end;
@@ -188,7 +198,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             if let Some(after) = child_at(&node, child.separator.end, 0)? {
                 next = Some(search.lower_bound(&after)?);
             }
-            node = self.nodes.node(child.node)?;
+            node = self.below(level, &child)?;
         }
         Ok((node, next))
     }

@@ -4,7 +4,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use crate::store::memtable::bulk::is_key;
+use crate::store::memtable::bulk::is_bulk;
 use crate::store::portion::{Part, Portion, STORED_PREFIX_BYTES};
 use crate::store::rows::StoreError;
 
@@ -55,9 +55,9 @@ pub(in crate::store) fn verify_portion(
     })
 }
 
-/// Returns the prefix that a table keeps apart from a large value. Only a key's row has one.
+/// Returns the prefix that a table keeps apart from a large value. Only keys and tree nodes have one.
 pub(super) fn stored_prefix<'a>(row: &[u8], checksummed: &'a [u8]) -> Option<&'a [u8]> {
-    checksummed.get(..CHECKSUM_BYTES + STORED_PREFIX_BYTES).filter(|_| is_key(row))
+    checksummed.get(..CHECKSUM_BYTES + STORED_PREFIX_BYTES).filter(|_| is_bulk(row))
 }
 
 fn damaged(row: &[u8], what: &str) -> StoreError {

@@ -132,6 +132,20 @@ fn with_cold_nodes(directory: &Path, cache_bytes: u64, sizes: &[usize]) -> Store
 }
 
 #[test]
+fn the_prefix_of_a_large_node_is_read_without_the_rest() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 0, &[20_000; 100]);
+    let bytes = bytes_read_by(|| {
+        for number in 0..100 {
+            let look =
+                &mut |prefix: &[u8], length| assert_eq!((prefix[64], length), (number, 20_000));
+            store.read().peek_prefix(&node(number.into()), look).expect("reads");
+        }
+    });
+    assert!(bytes < 100_000, "{bytes}");
+}
+
+#[test]
 fn even_the_first_large_value_is_read_only_in_its_turn() {
     let directory = tempfile::tempdir().expect("a directory");
     let store = with_cold_nodes(directory.path(), 0, &[100_000, 2 << 20]);
