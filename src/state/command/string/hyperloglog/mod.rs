@@ -1,8 +1,9 @@
 //! HyperLogLog commands, which estimate the number of distinct elements in at most 12 KiB.
 //!
 //! The values are strings that match those of Redis byte for byte. The one difference is that
-//! PFCOUNT does not cache its result in the value, because it is a read.
+//! PFCOUNT does not cache its result in the value, because it is a read (`counts.rs`).
 
+mod counts;
 mod dense;
 mod estimate;
 mod registers;
@@ -153,14 +154,29 @@ fn pfadd(keyspace: &mut Keyspace, (key, elements): (&Bytes, &[Bytes])) -> Outcom
     Ok(Reply::Integer(i64::from(changed)))
 }
 
+fn read_sketch(view: &View, key: &[u8]) -> Result<Option<Sketch>, Failure> {
+    let Some(stored) = view.briefly(|| view.find(key))? else { return Ok(None) };
+    sketch_in(&view.briefly(|| into_string(view, stored))?).map(Some)
+}
+
+fn count_of(view: &View, sketch: &Sketch) -> Result<i64, Failure> {
+    if let Some(count) = sketch.cached_count() {
+        return Ok(count);
+    }
+    // The charge must not depend on what this node remembers.
+    view.spend(STEPS_PER_VALUE)?;
+    counts::remembered(sketch.bytes(), || Ok(count(&*sketch.registers()?)))
+}
+
 fn pfcount(view: &View, args: &[Bytes]) -> Outcome {
+    if let [_, key] = args {
+        return Ok(Reply::Integer(
+            read_sketch(view, key)?.map_or(Ok(0), |it| count_of(view, &it))?,
+        ));
+    }
     let mut union = zeros();
     for key in &args[1..] {
-        let Some(stored) = view.briefly(|| view.find(key))? else { continue };
-        let sketch = sketch_in(&view.briefly(|| into_string(view, stored))?)?;
-        if let (Some(count), 2) = (sketch.cached_count(), args.len()) {
-            return Ok(Reply::Integer(count));
-        }
+        let Some(sketch) = read_sketch(view, key)? else { continue };
         view.spend(STEPS_PER_VALUE)?;
         let registers = sketch.registers()?;
         union.iter_mut().zip(registers.iter()).for_each(|(all, rank)| *all = *rank.max(all));

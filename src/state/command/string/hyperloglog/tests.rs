@@ -120,3 +120,22 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_changed_value_is_counted_again() {
+    let (mut sketch, mut computed) = (with_elements(777), 0);
+    for element in 0..3 {
+        // An element that is already there changes nothing, so this takes several.
+        let added = (0..20).map(|it| locate(format!("further:{element}:{it}").as_bytes()));
+        assert_eq!(sketch.raise(added), Ok(true));
+        let expected = count(&sketch.registers().expect("valid"));
+        for _ in 0..5 {
+            let counted = counts::remembered(sketch.bytes(), || {
+                computed += 1;
+                sketch.registers().map(|registers| count(&registers))
+            });
+            assert_eq!(counted, Ok(expected));
+        }
+    }
+    assert_eq!(computed, 3);
+}
