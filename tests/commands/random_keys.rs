@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use test_support::text;
 
 use crate::support::client::Client;
+use crate::support::map::traffic_of;
 
 fn with_keys(keys: impl Iterator<Item = String>) -> Client {
     let mut client = Client::new();
@@ -50,4 +51,23 @@ fn keys_that_are_prefixes_of_each_other_are_drawn() {
     let mut client = with_keys((0..300).map(|length| "a".repeat(length)));
     let drawn: BTreeSet<String> = (0..50).map(|_| text::of(&client.run("RANDOMKEY"))).collect();
     assert!(drawn.len() > 35, "{drawn:?}");
+}
+
+#[test]
+fn most_draws_read_the_keys_of_one_descent() {
+    let mut client = with_keys(users(10_000));
+    let mut bytes: Vec<_> =
+        (0..64).map(|_| traffic_of(|| client.run("RANDOMKEY")).1.read).collect();
+    let first = bytes[0];
+    bytes.sort_unstable();
+    assert!(bytes[60] < 6000 && bytes[32] < first / 4, "{bytes:?}");
+}
+
+#[test]
+fn a_draw_finds_a_key_after_all_of_them_were_replaced() {
+    let mut client = with_keys(users(1000));
+    client.run("RANDOMKEY");
+    client.run_with("DEL", &Vec::from_iter(users(1000)));
+    client.run_with("MSET", &Vec::from_iter((0..2000).map(|it| format!("zone:{}", it / 2))));
+    assert!((0..40).all(|_| text::of(&client.run("RANDOMKEY")).contains("zone:")));
 }

@@ -7,11 +7,13 @@
 use std::rc::Rc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::id_index::SharedIdIndex;
 use super::loader::{Loads, Missed};
 use super::pace::Pace;
 use super::portion::{Part, Portion, VisitPortion};
+use super::range_sizes::RangeSizes;
 
 /// An error from the store. It is never sent to a client. `Io`, `Engine` and `Damaged` stop the
 /// node.
@@ -73,6 +75,12 @@ pub trait Rows {
 
     /// Returns the pace that a long read of these rows must follow.
     fn pace(&self) -> Option<&Rc<dyn Pace>> {
+        None
+    }
+
+    /// Returns the place in which RANDOMKEY may keep its estimates, if there is one.
+    #[doc(hidden)]
+    fn range_sizes(&self) -> Option<&Mutex<RangeSizes>> {
         None
     }
 

@@ -24,6 +24,7 @@ use super::memtable::usage::{MemtableUsage, UsageCounters};
 use super::options::StoreOptions;
 use super::portion::{Part, Portion};
 use super::prefix_demand::{Lookup, VALUE_PREFIX_BYTES};
+use super::range_sizes::RangeSizes;
 use super::row_cache::RowCache;
 use super::rows::{RowList, StoreError};
 use super::small_file::{SmallFile, is_full_disk};
@@ -55,6 +56,7 @@ pub(super) struct Shared {
     /// The number of retired spaces whose rows the engine still holds.
     pub retired_spaces: AtomicU64,
     pub id_index: SharedIdIndex,
+    pub range_sizes: Mutex<RangeSizes>,
     pub engine_reads: EngineReads,
     pub loader: Loader,
     pub memtables: RwLock<Memtables>,

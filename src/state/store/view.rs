@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::RwLockReadGuard;
+use parking_lot::{Mutex, RwLockReadGuard};
 
 use super::engine_reads::DiskWaits;
 use super::loader::{Loads, Missed};
@@ -14,6 +14,7 @@ use super::memtable::Memtables;
 use super::memtable::changes::HashedKey;
 use super::merge::{Range, values_only};
 use super::portion::{Part, Portion, VisitPortion};
+use super::range_sizes::RangeSizes;
 use super::rows::{RowList, Rows, StoreError};
 use super::shared::{Shared, Store};
 use super::unlocked::Unlocked;
@@ -153,6 +154,10 @@ impl<'a> ReadView<'a> {
 impl Rows for ReadView<'_> {
     fn index(&self) -> Option<u64> {
         Some(self.applied)
+    }
+
+    fn range_sizes(&self) -> Option<&Mutex<RangeSizes>> {
+        Some(&self.shared.range_sizes)
     }
 
     fn is_outdated(&self) -> bool {

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
 use arakoon::store::{Rows, RowsMut, SharedIdIndex, StoreError};
-use arakoon_state::store::VALUE_PREFIX_BYTES;
+use arakoon_state::store::{RangeSizes, VALUE_PREFIX_BYTES};
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 /// The bytes of rows and their values. Each row counts once. Those of space 0 do not count, because all
 /// commands of an entry share them.
@@ -56,9 +57,9 @@ pub struct MapRows {
     id_index: CachedIndex,
 }
 
-/// An index that is derived from the rows. A copy of the rows fills its own, as a restarted node does.
+/// What a store derives from the rows. A copy of the rows fills its own, as a restarted node does.
 #[derive(Default)]
-struct CachedIndex(SharedIdIndex);
+struct CachedIndex(SharedIdIndex, Mutex<RangeSizes>);
 
 impl Clone for CachedIndex {
     fn clone(&self) -> CachedIndex {
@@ -104,6 +105,10 @@ impl MapRows {
 impl Rows for MapRows {
     fn index(&self) -> Option<u64> {
         self.index
+    }
+
+    fn range_sizes(&self) -> Option<&Mutex<RangeSizes>> {
+        Some(&self.id_index.1)
     }
 
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {

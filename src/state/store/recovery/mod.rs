@@ -200,6 +200,7 @@ impl Store {
             keys: Default::default(),
             retired_spaces: Default::default(),
             id_index: Default::default(),
+            range_sizes: Default::default(),
             engine_reads: Default::default(),
             loader: Default::default(),
             memtables: RwLock::new(memtables),
