@@ -33,6 +33,8 @@ const BYTES_MAX: usize = 16 << 20;
 /// that large reads cannot crowd out small ones.
 const SMALL_BYTES_MAX: usize = 64 << 10;
 
+type EngineRead = Result<Option<Portion>, StoreError>;
+
 /// Identifies the state of the engine between two flushes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Epoch {
@@ -230,7 +232,7 @@ impl Shared {
         row: &[u8],
         part: Part,
         is_wanted: &dyn Fn() -> bool,
-    ) -> (Option<MutexGuard<'_, ()>>, Option<Result<Option<Portion>, StoreError>>) {
+    ) -> (Option<MutexGuard<'_, ()>>, Option<EngineRead>) {
         // Only tables know a value's size before they read it. Otherwise the recent values predict it.
         if self.engine_reads.recent_value_bytes() <= LARGE_VALUE_BYTES && is_wanted() {
             match self.read_engine(row, part.min(Part::WholeUnlessLarge)) {

@@ -256,7 +256,7 @@ impl LogWriter {
             below.min(snapshots.newest().map_or(Index(0), |newest| newest.name.index.next()))
         });
         let first = self.first_kept(&log.reader(), below);
-        while first > before {
+        while first > log.base().index {
             if log.preparer().spare_bytes_beyond(SPARES_MAX) >= self.undeleted_bytes_max {
                 self.awaits_deletions.store(true, Ordering::SeqCst);
                 break;

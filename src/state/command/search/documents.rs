@@ -106,6 +106,7 @@ impl Spelling {
     }
 }
 
+#[expect(clippy::large_enum_variant, reason = "a box would cost each hash an allocation")]
 enum Content<'v, 'a> {
     Hash(Elements<'v, 'a>),
     Json(Bytes),
