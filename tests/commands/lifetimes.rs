@@ -31,6 +31,10 @@ fn a_change_of_lifetime_neither_reads_nor_writes_the_value() {
         ] {
             let mut client = Client::new();
             setup.split("; ").for_each(|line| drop(run(&mut client, line)));
+            // A string above 16 KiB gets pages at its first extension.
+            if bytes > 16 << 10 {
+                run(&mut client, "EXPIRE k 150");
+            }
             let before = run(&mut client, read);
             for line in ["EXPIRE k 200", "PEXPIRE k 5000 LT", "PERSIST k", "EXPIRE k 300 NX"] {
                 let (reply, traffic) = traffic_of(|| client.run(line));
@@ -101,6 +105,7 @@ fn no_call_on_a_renewed_value_is_charged_more_than_at_version_7() {
         let overwrite = format!("SET k {value} EX 100");
         for line in [
             "SETBIT k 0 1",
+            "EVAL redis.call('set','c',1)for\ti=1,99\tdo\tredis.call('getrange','k',0,9)end 0",
             "APPEND k x",
             "GETEX k EX 5",
             "DEL k",

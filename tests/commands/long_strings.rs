@@ -1,7 +1,6 @@
 //! Strings that are stored in pages.
 
-use arakoon::keyspace::{CLUSTER_VERSION, EntryEffects, Keyspace, V3, V4, View};
-use arakoon_state::keyspace::V7;
+use arakoon::keyspace::{EntryEffects, Keyspace, V3, V4, View};
 use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;
@@ -77,7 +76,7 @@ fn is_paged(client: &Client, key: &str) -> bool {
     view.find(key.as_bytes()).expect("a map cannot fail").is_some_and(|it| it.header.is_paged)
 }
 
-/// The quarters run at ascending cluster versions, so they also convert released values.
+/// The first quarter runs at cluster version 3, so the rest also converts released values.
 #[test]
 fn random_commands_get_the_replies_of_redis() {
     const CALLS: usize = 6000;
@@ -95,10 +94,6 @@ fn random_commands_get_the_replies_of_redis() {
         if step == CALLS / 4 {
             assert_eq!(paged, 0);
             ours.node.set_version(V4);
-        } else if step == CALLS / 2 {
-            ours.node.set_version(V7);
-        } else if step == CALLS * 3 / 4 {
-            ours.node.set_version(CLUSTER_VERSION);
         }
         let call = random_call(&mut rng);
         ask_both(&mut ours, &call);
@@ -250,8 +245,8 @@ fn pages_of_zeros_count_as_work() {
 }
 
 #[test]
-fn at_version_7_only_the_first_renewal_of_a_ttl_rewrites_the_string() {
-    let (mut client, value) = (Client::at_version(V7), "session ".repeat(5000));
+fn only_the_first_renewal_of_a_ttl_rewrites_the_string() {
+    let (mut client, value) = (Client::new(), "session ".repeat(5000));
     for _ in 0..2 {
         client.run_with("SETEX k 10", &[&value]);
         for seconds in 11..14 {

@@ -47,8 +47,7 @@ rules! {
     pages_long_strings: V4,
     /// A string whose TTL is renewed gets pages like one that is changed in part.
     pages_renewed_strings: V6,
-    /// A string or document of several KiB that has a TTL is stored apart from its header, and needs no
-    /// pages to be renewed.
+    /// A string or document of several KiB that has a TTL is stored apart from its header.
     detaches_expiring_values: V8,
     /// A key that one transaction or script deletes and writes again keeps the version that created it.
     keeps_creation_within_items: V5,

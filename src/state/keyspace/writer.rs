@@ -496,7 +496,7 @@ impl<'a> Keyspace<'a> {
         let content = self.sizes().remeasured(space, header.kind, content)?;
         let content = self.requeue_purge(name, header.kind, content)?;
         self.eviction().note_moved(selected, key, name);
-        self.instead_of_pages(stored.had_pages(), |it| it.put(name, header, &content, old))?;
+        self.put(name, header, &content, old)?;
         self.changes += 1;
         // The value's tree nodes or pages now belong to the new key, so only the old key's row is
         // removed.
@@ -526,9 +526,7 @@ impl<'a> Keyspace<'a> {
                 let content = self.copy_pages(from, source)?;
                 self.put(key, header, &content, old)
             }
-            false => self.instead_of_pages(source.had_pages(), |it| {
-                it.put(key, header, &source.content(), old)
-            }),
+            false => self.put(key, header, &source.content(), old),
         }
     }
 

@@ -105,7 +105,7 @@ impl View<'_> {
 
 impl Keyspace<'_> {
     /// Sets the expiry time of a key like [`Keyspace::set_deadline`]. `stored` has been charged for, but
-    /// not joined. A detached value is read only if a feed or an index may need it.
+    /// not joined. A detached value is read only if it gets pages, or if a feed or an index may need it.
     pub(crate) fn renew(
         &mut self,
         key: &[u8],
@@ -113,7 +113,8 @@ impl Keyspace<'_> {
         deadline_ms: u64,
     ) -> Result<(), StoreError> {
         let may_be_indexed = stored.header.kind == Type::Json && self.indexes.exist();
-        if may_be_indexed || self.feeds().iter().any(|feed| feed.with_values) {
+        let gets_pages = self.needs_pages_to_renew(&stored.header, deadline_ms);
+        if gets_pages || may_be_indexed || self.feeds().iter().any(|feed| feed.with_values) {
             stored = self.join(key, stored)?;
         }
         self.set_deadline(key, &stored, deadline_ms)

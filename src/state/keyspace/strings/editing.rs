@@ -17,8 +17,6 @@ pub struct StringEditor<'k, 'a> {
     keyspace: &'k mut Keyspace<'a>,
     key: &'k [u8],
     old: Option<Header>,
-    /// See [`Stored::had_pages`].
-    had_pages: bool,
     length: usize,
     body: Body,
 }
@@ -106,8 +104,7 @@ impl<'a> Keyspace<'a> {
         } else {
             Body::Whole(Piece::new(content, length))
         };
-        let had_pages = stored.is_some_and(Stored::had_pages);
-        Ok(StringEditor { keyspace: self, key, old, had_pages, length, body })
+        Ok(StringEditor { keyspace: self, key, old, length, body })
     }
 }
 
@@ -163,7 +160,7 @@ impl StringEditor<'_, '_> {
 
     /// Writes the string, even if it has not changed. The key keeps its expiry time.
     pub fn finish(self) -> Result<(), StoreError> {
-        let StringEditor { keyspace, key, old, had_pages, length, body } = self;
+        let StringEditor { keyspace, key, old, length, body } = self;
         let deadline_ms = old.map_or(0, |old| old.deadline_ms);
         let mut pages = match body {
             Body::Whole(whole) => {
@@ -174,16 +171,14 @@ impl StringEditor<'_, '_> {
         if !old.is_some_and(|old| old.is_paged) {
             pages.table.id = keyspace.new_id();
             for page in pages.table.pages_of(&(0..pages.unpaged.len())) {
-                keyspace.instead_of_pages(had_pages, |it| pages.load(it, page, 0).map(drop))?;
+                pages.load(keyspace, page, 0)?;
             }
         }
         let Pages { mut table, loaded, .. } = pages;
         for (page, piece) in loaded {
             let is_new = !table.is_stored(page);
             if is_new && !is_zero(&piece.after) || !is_new && piece.has_changed() {
-                keyspace.instead_of_pages(had_pages && !piece.has_changed(), |it| {
-                    it.put_page(&mut table, page, piece.after.into_boxed_slice().into(), false);
-                });
+                keyspace.put_page(&mut table, page, piece.after.into_boxed_slice().into(), false);
             }
         }
         let version = keyspace.version;

@@ -26,8 +26,8 @@ const WHOLE_BYTES_MAX: usize = 128 << 10;
 /// The pages of such a string are large, because it is usually read as a whole too. The row cache
 /// takes no larger value.
 const WHOLE_PAGE_BITS: u8 = 16;
-/// A string that is changed in part, such as a bitmap, gets pages above this length. At cluster versions 6
-/// and 7, so does one whose TTL is renewed.
+/// A string that is changed in part, such as a bitmap, gets pages above this length. So does one whose TTL
+/// is renewed.
 const EDITED_BYTES_MAX: usize = 16 << 10;
 /// The pages of such a string are small, because each change copies one.
 const EDITED_PAGE_BITS: u8 = 13;

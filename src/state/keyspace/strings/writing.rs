@@ -11,14 +11,6 @@ use crate::keyspace::{Header, Keyspace, Stored, Type};
 use crate::planted::{Bug, plants};
 use crate::store::{Rows, RowsMut, StoreError};
 
-impl Stored {
-    /// Returns whether this is a detached string that a renewal would have given pages at cluster version 7.
-    pub(in crate::keyspace) fn had_pages(&self) -> bool {
-        let Header { kind, size, .. } = self.header;
-        self.is_detached && kind == Type::String && size > EDITED_BYTES_MAX as u64
-    }
-}
-
 impl Keyspace<'_> {
     /// Returns whether a value that is about to be written in its key's row must get pages instead.
     #[inline]
@@ -37,22 +29,7 @@ impl Keyspace<'_> {
             && old.kind == Type::String
             && !old.is_paged
             && self.rules().pages_renewed_strings
-            && !self.rules().detaches_expiring_values
             && (1..deadline_ms).contains(&old.deadline_ms)
-    }
-
-    /// Calls `work`, which copies a string. That is overhead if the string is detached but `had_pages`
-    /// at cluster version 7, where it was renamed or changed in part without a copy.
-    pub(in crate::keyspace) fn instead_of_pages<T>(
-        &mut self,
-        had_pages: bool,
-        work: impl FnOnce(&mut Self) -> T,
-    ) -> T {
-        let before = self.meter().is_overhead.get();
-        self.meter().is_overhead.set(before || had_pages);
-        let result = work(self);
-        self.meter().is_overhead.set(before);
-        result
     }
 
     /// Returns whether the pages of this string are charged as parts of one row (`limits/metered_rows.rs`).
