@@ -119,3 +119,16 @@ fn no_call_on_a_renewed_value_is_charged_more_than_at_version_7() {
         }
     }
 }
+
+#[test]
+fn a_range_deletion_counts_the_detached_values_towards_its_portion() {
+    let [old, new] = [V7, CLUSTER_VERSION].map(|version| {
+        let mut client = Client::at_version(version);
+        for number in 0..20 {
+            run(&mut client, &format!("JSON.SET j{number} $ {}", document("a", 500_000)));
+            run(&mut client, &format!("EXPIRE j{number} 100"));
+        }
+        ["MULTI", "AK.DELPREFIX j", "DBSIZE", "EXEC"].map(|line| run(&mut client, line))
+    });
+    assert_eq!(old, new);
+}

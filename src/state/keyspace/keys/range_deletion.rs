@@ -302,8 +302,12 @@ impl Keyspace<'_> {
             last.clear();
             last.extend_from_slice(key);
             match Header::decode(&value.bytes) {
-                Ok(header) if wanted(key, &header) => found.rows.push((key.to_vec(), header)),
-                Ok(_) => (),
+                Ok(header) => {
+                    if header.is_detached_in(value.length) {
+                        bytes += header.size as usize;
+                    }
+                    found.rows.extend(wanted(key, &header).then(|| (key.to_vec(), header)));
+                }
                 Err(error) => damage = Some(error),
             }
             damage.is_none()
