@@ -53,4 +53,5 @@ mod version_1;
 mod version_3;
 mod version_5;
 mod version_6;
+mod version_8;
 mod watches;

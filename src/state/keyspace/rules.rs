@@ -114,6 +114,8 @@ rules! {
     charges_script_instructions: V2,
     /// The keys that a script removes pay for its commands.
     credits_removed_keys: V8,
+    /// MOVE and COPY leave the database of a script that calls them selected.
+    keeps_database_of_script: V8,
     /// Scripts and functions may have the flag `atomic`.
     has_atomic_scripts: V2,
     /// A script may call XREAD and XREADGROUP with BLOCK, and they return at once.

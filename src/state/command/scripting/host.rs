@@ -333,7 +333,12 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 // Each write gets its own key version, so that a key never has the same version
                 // twice.
                 self.context.next_item();
-                self.context.run(apply, args)
+                let selected = self.context.selected();
+                let outcome = self.context.run(apply, args);
+                if self.context.selected() != selected && rules.keeps_database_of_script {
+                    self.context.select(selected);
+                }
+                outcome
             }),
             Action::Read(read) => {
                 self.context.effects().note_read(spec.keys_of(args));
@@ -420,7 +425,9 @@ impl Admitting for FromLog<'_, '_> {
         let exempt = self.context.meter().exempt_steps().saturating_sub(exempt_before);
         let exempt = exempt.min(spent).min(self.exempt_steps_left);
         self.exempt_steps_left -= exempt;
-        let has_removed_keys = spec.is_write() && self.credit.note_write(keys, self.context.keys());
+        let has_removed_keys = spec.is_write()
+            && !spec.does(Behaviour::ChangesDatabase)
+            && self.credit.note_write(keys, self.context.keys());
         self.uncounted_instructions += self.credit.pay((spent - exempt) * STEP_COST);
         let has_continued = || self.context.scripts().cursors.borrow().has_continued;
         if spec.does(Behaviour::Scans) && !(spec.does(Behaviour::HasCursor) && has_continued()) {
