@@ -83,11 +83,6 @@ pub trait DiskFile: Send + Sync {
     /// Advises the system to drop the synced bytes before `end` from its page cache.
     #[doc(hidden)]
     fn uncache(&self, _end: u64) {}
-    /// Cuts up to `bytes` off the end of a file that has no name left, and returns whether it has.
-    #[doc(hidden)]
-    fn shrink_if_removed(&self, _bytes: u64) -> io::Result<bool> {
-        Ok(false)
-    }
 }
 
 /// Writes `bytes` zeros at `offset` by calling `write` with block-aligned buffers.

@@ -5,7 +5,7 @@ use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, IoSliceMut};
 use std::num::NonZeroU64;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
@@ -197,14 +197,6 @@ impl DiskFile for RealFile {
             // The advice changes no data, so its failure does not matter.
             let _ = rustix::fs::fadvise(&self.file, 0, Some(end), Advice::DontNeed);
         }
-    }
-
-    fn shrink_if_removed(&self, bytes: u64) -> io::Result<bool> {
-        let metadata = self.file.metadata()?;
-        if metadata.nlink() > 0 || metadata.len() == 0 {
-            return Ok(false);
-        }
-        self.file.set_len(metadata.len().saturating_sub(bytes)).map(|()| true)
     }
 }
 

@@ -1,5 +1,7 @@
 //! Snapshots, and the removal of what they replace, stay out of the clients' way.
 
+use std::fs::File;
+use std::io::Read;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -32,6 +34,27 @@ fn writes_do_not_wait_for_the_removal_of_the_log() {
         reached.exists().then_some(())
     });
     write();
+}
+
+/// A program that copies the node's directory can have that file open.
+#[test]
+fn a_replaced_snapshot_stays_whole_for_another_process() {
+    let cluster = Cluster::single_node();
+    let save = |key| {
+        for words in [&["SET", key, "value"][..], &["SAVE"]] {
+            assert_eq!(cluster.redis_cli(cluster.master(), words), "OK");
+        }
+    };
+    save("first");
+    let index = cluster.report(0).and_then(|report| report.number("head_index"));
+    let path = cluster.dir(0).join(format!("heads/{:016x}.head", index.expect("a snapshot")));
+    let (whole, mut file) = (std::fs::read(&path).expect("read"), File::open(&path).expect("open"));
+    // The third snapshot begins only after the first is removed.
+    ["second", "third"].into_iter().for_each(save);
+    let mut copy = Vec::new();
+    file.read_to_end(&mut copy).expect("read");
+    assert!(!path.exists());
+    assert_eq!(copy, whole);
 }
 
 #[test]

@@ -8,9 +8,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::{self};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::Instant;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -36,10 +35,6 @@ use crate::store::{DiskBudget, FrozenView, Store, StoreError};
 const ROWS_PER_STOP_CHECK: u64 = 1024;
 /// The store learns of a snapshot's progress each time this many bytes of rows are written.
 const RELEASE_BYTES: u64 = 1 << 20;
-/// A replaced snapshot is freed in slices of this size, because the log's syncs can wait for a whole
-/// slice. It pauses for at most as long as it works, because the log is compacted only afterwards.
-const FREED_BYTES: u64 = 32 << 20;
-const FREEING_URGENCY: f64 = 0.5;
 const WRITING: &str = "writing";
 const PART: &str = ".part";
 
@@ -99,9 +94,6 @@ pub fn position_of(meta: &SnapshotMeta) -> Position {
     Position { index: Index(meta.index), ballot }
 }
 
-/// A file that was opened for reading, and may still be open.
-type OpenedFile = (PathBuf, Weak<dyn DiskFile>);
-
 /// The snapshots of one node. Clones share their state, and may be used from several threads.
 #[derive(Clone)]
 pub struct SnapshotDirectory {
@@ -113,7 +105,6 @@ pub struct SnapshotDirectory {
     highest_version: u16,
     /// The complete snapshots, oldest first.
     pub(super) snapshots: Arc<Mutex<Vec<SnapshotInfo>>>,
-    opened: Arc<Mutex<Vec<OpenedFile>>>,
     writing: Arc<AtomicBool>,
     writing_bytes: Arc<AtomicU64>,
     /// See [`SnapshotDirectory::take_backup_read`].
@@ -152,7 +143,6 @@ impl SnapshotDirectory {
             budget: DiskBudget::default(),
             highest_version: CLUSTER_VERSION,
             snapshots: Arc::default(),
-            opened: Arc::default(),
             writing: Arc::default(),
             writing_bytes: Arc::default(),
             backup_read: Arc::default(),
@@ -283,33 +273,9 @@ impl SnapshotDirectory {
         }
         let older = snapshots.len() - 1;
         let older: Vec<_> = snapshots.drain(..older).collect();
+        // Removing a large file is slow.
         drop(snapshots);
-        older.iter().try_for_each(|it| self.remove_replaced(it.name.index))
-    }
-
-    /// Removes a snapshot that is no longer listed. That is slow, so the caller must hold no lock.
-    fn remove_replaced(&self, index: Index) -> Result<(), SnapshotFileError> {
-        let path = self.path(index);
-        let file = self.disk.open(&path, Open::Write);
-        self.remove_if_there(&path)?;
-        let is_read = self.opened.lock().iter().any(|it| it.0 == path && it.1.strong_count() > 0);
-        let Some(file) = file.ok().filter(|_| !is_read) else { return Ok(()) };
-        let mut began = Instant::now();
-        // After an error, closing the file frees the rest.
-        while file.shrink_if_removed(FREED_BYTES).unwrap_or(false) && file.sync().is_ok() {
-            self.budget.pause(began.elapsed(), FREEING_URGENCY);
-            began = Instant::now();
-        }
-        Ok(())
-    }
-
-    /// Opens a file, which stays whole until it is closed, even if it is replaced meanwhile.
-    pub(super) fn open_to_read(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        let mut opened = self.opened.lock();
-        let file = self.disk.open(path, Open::Read)?;
-        opened.retain(|(_, file)| file.strong_count() > 0);
-        opened.push((path.to_owned(), Arc::downgrade(&file)));
-        Ok(file)
+        older.iter().try_for_each(|it| self.remove_if_there(&self.path(it.name.index)))
     }
 
     /// Removes the older snapshot if the newer one is intact.
@@ -434,8 +400,9 @@ impl SnapshotDirectory {
         snapshots.sort_by_key(|snapshot| snapshot.name.index);
         let obsolete = snapshots.partition_point(|snapshot| snapshot.name.index < info.name.index);
         let obsolete: Vec<_> = snapshots.drain(..obsolete).collect();
+        // Removing a large file is slow.
         drop(snapshots);
-        obsolete.iter().try_for_each(|it| self.remove_replaced(it.name.index))?;
+        obsolete.iter().try_for_each(|it| self.remove_if_there(&self.path(it.name.index)))?;
         Ok(info)
     }
 
@@ -566,7 +533,7 @@ impl SnapshotDirectory {
     }
 
     fn reader(&self, path: &Path) -> Result<SnapshotReader<FileSource>, SnapshotFileError> {
-        let file = self.open_to_read(path).map_err(io_at(path))?;
+        let file = self.disk.open(path, Open::Read).map_err(io_at(path))?;
         SnapshotReader::open(FileSource(file)).map_err(snapshot_at(path))
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::directory::{Served, SnapshotDirectory, SnapshotInfo};
 use super::error::SnapshotFileError;
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, Open};
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::paxos::NodeId;
 
@@ -74,7 +74,7 @@ impl SnapshotDirectory {
 
     /// Opens a snapshot's file. It stays readable after newer snapshots have replaced it.
     pub(in crate::node) fn open_file(&self, name: SnapshotId) -> io::Result<Arc<dyn DiskFile>> {
-        self.open_to_read(&self.path(name.index))
+        self.disk.open(&self.path(name.index), Open::Read)
     }
 
     /// Closes the snapshot file that was kept open for the transfer to `node`.

@@ -226,23 +226,6 @@ fn large_frozen(index: u64, mib: u32) -> FrozenState {
     FrozenState { position, view: store.freeze(), ..frozen() }
 }
 
-#[test]
-fn a_replaced_snapshot_is_cut_down_unless_it_is_still_in_use() {
-    let directory = tempfile::tempdir().unwrap();
-    let snapshots = SnapshotDirectory::open(Arc::new(RealDisk), directory.path(), "demo").unwrap();
-    let write = |index| snapshots.write(&large_frozen(index, 0), |_| Ok(())).unwrap();
-    let observe = |index| std::fs::File::open(snapshots.path(Index(index))).unwrap();
-    let (_read, read) = (snapshots.open_file(write(1).name).unwrap(), observe(1));
-    write(2);
-    std::fs::hard_link(snapshots.path(Index(2)), directory.path().join("link")).unwrap();
-    let linked = observe(2);
-    write(3);
-    let unused = observe(3);
-    write(4);
-    let is_empty = [read, linked, unused].map(|file| file.metadata().unwrap().len() == 0);
-    assert_eq!(is_empty, [false, false, true]);
-}
-
 /// Returns at how many of its whole MiB a file is in the page cache, if the system can tell.
 fn cached_mib(path: &Path) -> Option<usize> {
     let file = std::fs::File::open(path).unwrap();
