@@ -437,7 +437,8 @@ fn redundancy(facts: &Facts, add: Add) {
     };
     let fields = [
         ("unreachable_peers", Vec::from_iter(unreachable).join(",")),
-        ("backups_locked_out", shared.stats.locked_out.hosts(shared.clock.now_us()).join(",")),
+        ("backups_locked_out", shared.stats.locked_out.proven(shared.clock.now_us())),
+        ("backups_refused", shared.stats.locked_out.refused(shared.clock.now_us())),
         ("zone", own.and_then(|member| member.zone.clone()).unwrap_or_default()),
         ("on_zone_loss", setting("on_zone_loss")),
         ("expected_backups", setting("expected_backups")),

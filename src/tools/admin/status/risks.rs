@@ -124,22 +124,29 @@ pub fn is_backup_stalled(status: &ClusterStatus) -> Option<bool> {
 
 /// Returns why a backup is not known to be current.
 pub fn of_backup(status: &ClusterStatus) -> Option<String> {
-    let locked_out = Vec::from_iter(values(status, "backups_locked_out")).join(" and ");
-    if !locked_out.is_empty() {
-        return Some(format!(
-            "the backup on {locked_out} is locked out, because the nodes refuse its password or its rights. \
-             Give it the present password, as in docs/operate/security.md#change-a-password"
-        ));
-    }
     let is_expected = !values(status, "expected_backups").is_empty();
     let problem = match is_backup_stalled(status) {
-        Some(true) => "the backup saves nothing",
+        Some(true) => Some("the backup saves nothing"),
         None if is_expected && status.master().is_some() => {
-            "an expected backup has not reported yet"
+            Some("an expected backup has not reported yet")
         }
-        _ => return None,
+        _ => None,
     };
-    Some(format!("{problem}; check that each `arakoon backup --follow` runs, and read its output"))
+    let mut hosts = values(status, "backups_locked_out");
+    // Any client can have a report refused, so that may explain a problem, but never is one.
+    if hosts.is_empty() && problem.is_some() {
+        hosts = values(status, "backups_refused");
+    }
+    if hosts.is_empty() {
+        let remedy = "check that each `arakoon backup --follow` runs, and read its output";
+        return problem.map(|problem| format!("{problem}; {remedy}"));
+    }
+    Some(format!(
+        "{}the backup on {} is locked out, because the nodes refuse its password or its rights. If it is \
+         yours, give it the present password, as in docs/operate/security.md#change-a-password",
+        problem.map(|problem| format!("{problem}: ")).unwrap_or_default(),
+        Vec::from_iter(hosts).join(" and ")
+    ))
 }
 
 #[cfg(test)]

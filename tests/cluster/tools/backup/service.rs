@@ -45,6 +45,15 @@ fn a_backup_that_saves_nothing_shows_in_its_probe_and_on_the_nodes() {
     wait_for_probe(&http, "/readyz", 200, "has saved the writes up to");
     wait_for_status(&cluster, false);
 
+    // A report from a client without the right to send it is no risk while the backup saves.
+    set_user(&cluster, "guest on >sesame");
+    let report = "--user guest --pass sesame ak.backup following 1 1 1";
+    assert!(cluster.redis_cli(0, &Vec::from_iter(report.split(' '))).contains("NOPERM"));
+    eventually("no risk is left", || {
+        let status = arakoon(&cluster, "status --config cluster.toml --json");
+        status.has(&["\"risks\": []", "backups_refused"]).then_some(())
+    });
+
     set_user(&cluster, "backup -ak.backup");
     wait_for_probe(&http, "/readyz", 503, "has saved nothing for");
     wait_for_probe(&http, "/metrics", 200, "\narakoon_backup_ready 0");
@@ -69,7 +78,7 @@ fn a_backup_that_saves_nothing_shows_in_its_probe_and_on_the_nodes() {
     arakoon(&cluster, "status --config cluster.toml --strict")
         .fails_with(&["the backup saves nothing"]);
 
-    // A wrong password shows at once, although this node has never known that backup.
+    // The stall is explained by a wrong password.
     ask(&cluster, &["CONFIG", "SET", "requirepass", PASSWORD]);
     arakoon(&cluster, &line.replace("sesame", "wrong")).fails_with(&["WRONGPASS"]);
     let strict = format!("status --config cluster.toml --strict --pass {PASSWORD}");
