@@ -45,7 +45,12 @@ pub fn of_machines(status: &ClusterStatus) -> Vec<String> {
         })
         .chain(voters.iter().filter_map(|it| Some((&*it.name, it.zone.as_deref()?))))
         .collect();
-    let continues = values(status, "on_zone_loss").contains("continue");
+    // Releases up to 0.7.0 report neither field. Their setting is unknown, so it is no reason for an alarm.
+    let reports_zone = |it: &QueriedNode| {
+        it.report.as_ref().is_ok_and(|it| !it.status.is_witness && it.fields.contains_key("zone"))
+    };
+    let continues = values(status, "on_zone_loss").contains("continue")
+        || !status.nodes.iter().any(reports_zone);
     let mut causes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for lost in &working {
         let rest = || working.iter().filter(|it| machine(it) != machine(lost));
@@ -207,7 +212,8 @@ mod tests {
             ("a b,unreachable_peers:n3 c", "the link between n2 and n3 is cut"),
             ("a,zone=x b,zone=x c,zone=y", "of n3 would leave a zone without a voter"),
             ("a,zone:x b,zone:x c,zone:y", "of n3 would leave a zone without a voter"),
-            ("a,zone=x b,zone=y c,zone=z,role=witness", "n1 or n2 would leave a zone"),
+            ("a,zone=x,zone:x b,zone=y c,zone=z,role=witness", "n1 or n2 would leave a zone"),
+            ("a,zone=x b,zone=y c,zone=z,role=witness", ""),
         ] {
             let found = risks(members);
             assert!(
