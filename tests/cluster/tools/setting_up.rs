@@ -132,10 +132,12 @@ fn later_bundles_follow_the_config_and_outlast_lost_files() {
         );
     }
 
-    fs::remove_dir_all(space.path("bundles")).expect("remove the bundles");
     for lost in ["tls/ca.key", "tls/node-n3.key"] {
         fs::remove_file(space.path(lost)).expect("remove the key");
     }
+    space.arakoon(offline).succeeds_with(&["n3 gets no bundle"]);
+    assert!(space.read("bundles/h3").contains("tls/node-n3.key"), "the last copy is gone");
+    fs::remove_dir_all(space.path("bundles")).expect("remove the bundles");
     let next_step = "certificates.md#replace-the-authorities";
     space.arakoon(&format!("{offline} --add h5 --zones x")).fails_with(&["ca.key", next_step]);
     space.arakoon("tls init --config cluster.toml --renew").fails_with(&[next_step]);

@@ -81,6 +81,9 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
     let config = parse(file, &text)?;
     let earlier = bundle::read_all(file);
     let bundles = assign(request, &roster, &earlier)?;
+    // A member that gets no new bundle keeps its earlier one, which may have the last copy of its keys.
+    let is_former = |old: &&Bundle| bundles.iter().all(|it| it.host != old.host);
+    let former = Vec::from_iter(earlier.iter().filter(is_former));
 
     let mut updated = Updated { warnings: config.warnings(), ..Updated::default() };
     for mut bundle in bundles {
@@ -119,6 +122,11 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
         updated.add_row(file, "updated", &format!("the config of {names}"));
     }
     updated.write_bundles(file, &earlier)?;
+    for old in former {
+        let path = old.path(file);
+        fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
+        updated.add_row(&path, "removed", &format!("the former bundle for {}", old.purpose()));
+    }
     match (updated.bundles.iter().any(|it| it.has_backup), config.cluster.expected_backups) {
         (false, 1..) => updated
             .warnings
@@ -136,7 +144,7 @@ impl Updated {
         self.rows.push([&path.display().to_string(), state, purpose].map(String::from).into());
     }
 
-    /// Writes the bundles beside `config`, and removes the `earlier` ones of other machines.
+    /// Writes the bundles beside `config`, in place of the `earlier` ones.
     fn write_bundles(&mut self, config: &Path, earlier: &[Bundle]) -> anyhow::Result<()> {
         // `install` orders bundles by this time, so it must rise even if the clock goes back.
         let after_earlier =
@@ -151,14 +159,6 @@ impl Updated {
                 &format!("the bundle for {}", bundle.purpose()),
             );
             self.bundles.push(bundle);
-        }
-        for old in earlier {
-            if self.bundles.iter().all(|it| it.host != old.host) {
-                let path = old.path(config);
-                fs::remove_file(&path)
-                    .with_context(|| format!("cannot remove {}", path.display()))?;
-                self.add_row(&path, "removed", &format!("the former bundle for {}", old.purpose()));
-            }
         }
         Ok(())
     }
