@@ -48,7 +48,9 @@ pub fn decide(
         }
         Found::Nodes(status) if status.master_address.is_some() => status,
         _ if is_later => bail!(
-            "no master answers; if the cluster is down for a restore or a recovery, pass --offline"
+            "no master answers at {}; check that this machine reaches those addresses. Only if the cluster is \
+             down, as for a restore or a recovery, pass --offline",
+            bundle.servers.join(", ")
         ),
         Found::Nothing if needs_cluster => {
             bail!(
