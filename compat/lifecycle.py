@@ -333,6 +333,14 @@ def upgrade(site: Site) -> None:
     eventually("the version is raised", lambda: site.call("ak.upgrade"))
 
 
+def reboot(site: Site) -> None:
+    """Kills all nodes at once. They start with whatever configs the earlier tasks have left."""
+    for host in site.nodes:
+        site.kill(host)
+    for host in site.shuffled()[:3]:
+        site.managers[host].execute("start", "arakoon")
+
+
 def cut_link(site: Site) -> None:
     status = site.status()
     one, other = (host for host, name in site.nodes.items() if name != status["master"])
@@ -353,9 +361,10 @@ def leave_release(site: Site) -> None:
         site.install(machine)
 
 
-SHORT_TASKS = [replace, join_by_hand, renew, restore, recover, upgrade, cut_link]
-LONG_TASKS = [add_and_remove, add_learner, replace_witness, edit_settings, rebuild, change_password, lose_directory]
-ALL_TASKS = SHORT_TASKS + LONG_TASKS
+# With the default seed, the restore follows both kinds of replacement.
+SHORT_TASKS = [restore, join_by_hand, replace, cut_link]
+MEMBER_TASKS = [add_and_remove, add_learner, replace_witness, rebuild, recover, reboot]
+ALL_TASKS = [*SHORT_TASKS, *MEMBER_TASKS, renew, upgrade, edit_settings, change_password, lose_directory]
 
 
 def choose_tasks(order: random.Random) -> list[Callable[[Site], None]]:
