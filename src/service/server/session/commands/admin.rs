@@ -30,8 +30,7 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
             pairs.extend(disabled_in_scripts(cx, rest));
             let databases = pairs.iter_mut().find(|(name, _)| *name == Reply::bulk("databases"));
             if let Some(((_, value), restrictions)) = databases.zip(shared.restrictions.get()) {
-                *value =
-                    Reply::bulk(restrictions.databases(node.data.databases as usize).to_string());
+                *value = Reply::bulk(restrictions.databases(node.data.databases).to_string());
             }
         }
         Ok(reply)
