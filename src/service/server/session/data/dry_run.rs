@@ -77,7 +77,9 @@ fn run(
             let reply = outcome
                 .map(settle)
                 .transpose()?
-                .filter(|_| !scripts.must_log_messages() || cx.lacks_disk_space());
+                .filter(|_| !scripts.must_log_messages() || cx.lacks_disk_space())
+                // The write's own entry expires the key, so it needs no clock entry before it.
+                .filter(|_| !view.saw_due_key() || is_script || call.spec().more.waits.is_some());
             script_reads.iter().for_each(|reads| reads.track(&scripts, rows, budget));
             // A script that has run out of its budget runs again, and may then ask about these keys.
             if reply.is_some() && Observed::of(&view).exceeded.is_none() {
