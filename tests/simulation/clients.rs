@@ -243,7 +243,10 @@ impl World {
                 let kind = &self.history.ops[op].kind;
                 let response = classify_replies(kind, replies);
                 let response = self.clients[client].workload_state.cache.resolve(kind, response);
-                if only_reads(kind) && matches!(response, Response::Unknown) {
+                // The proxy does not know that a transaction only reads, and may have lost its round.
+                let may_be_lost =
+                    self.plan.expires_sessions && matches!(kind, Kind::GetBothInTransaction { .. });
+                if only_reads(kind) && !may_be_lost && matches!(response, Response::Unknown) {
                     self.violate("replies", format!("the read {op} got UNCERTAIN"));
                 }
                 self.complete_operation(op, response);

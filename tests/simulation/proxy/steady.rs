@@ -84,15 +84,21 @@ impl SteadyClient {
         login.into_iter().chain(["SELECT 4".to_owned()]).collect()
     }
 
-    fn set_up(&self) -> Vec<(String, String)> {
+    fn set_up(&mut self) -> Vec<(String, String)> {
         let mut requests = self.handshake();
+        let handshake_length = requests.len();
         if self.may_fail {
             requests.push("CONFIG SET once-ttl-seconds 1".to_owned());
         }
         if !self.number.is_multiple_of(2) {
             requests.push(format!("XGROUP CREATE stream{} g 0 MKSTREAM", self.number / 2));
         }
-        requests.into_iter().map(|request| (request, "OK".to_owned())).collect()
+        let mut requests = Vec::from_iter(requests.into_iter().map(|it| (it, "OK".to_owned())));
+        // The proxy closes a client whose SELECT is in a round with an unknown outcome.
+        if self.may_fail {
+            self.sequel = requests.split_off(handshake_length);
+        }
+        requests
     }
 
     fn produce(&mut self, rng: &mut Rng) -> Vec<(String, String)> {
