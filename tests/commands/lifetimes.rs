@@ -128,7 +128,8 @@ fn a_range_deletion_counts_the_detached_values_towards_its_portion() {
             run(&mut client, &format!("JSON.SET j{number} $ {}", document("a", 500_000)));
             run(&mut client, &format!("EXPIRE j{number} 100"));
         }
-        ["MULTI", "AK.DELPREFIX j", "DBSIZE", "EXEC"].map(|line| run(&mut client, line))
+        let script = "redis.pcall('ak.delprefix', 'j') return redis.call('dbsize')";
+        client.run_with("EVAL", &[script, "0"])
     });
-    assert_eq!(old, new);
+    assert_eq!([old, new], [20, 20].map(Reply::Integer), "the rows that are left for later");
 }

@@ -40,13 +40,15 @@ fn results(version: u16) -> String {
     let mut client = Client::new();
     client.node.set_version(version);
     let members: Vec<String> = (0..1000).map(|number| format!("m{number}")).collect();
-    client.run_with("SADD set", &members);
-    client.run_with("HSET hash", &members);
-    client.run_with("MSET", &members);
+    // A dry run takes a seed from its session, so the data comes from another one.
+    let mut writer = client.another();
+    writer.run_with("SADD set", &members);
+    writer.run_with("HSET hash", &members);
+    writer.run_with("MSET", &members);
     for line in ["ZADD p 0.1 x 0 y 0 z", "ZADD q 0.2 x 0 y", "ZADD r 0.3 x"] {
-        client.run(line);
+        writer.run(line);
     }
-    client.run("GEOADD places 13.361389 38.115556 a 15.087269 37.502669 b");
+    writer.run("GEOADD places 13.361389 38.115556 a 15.087269 37.502669 b");
     let mut lines = format!("version {version}\nSPOP: {:?}\n", client.run("SPOP set 4"));
     for script in SCRIPTS {
         let source = format!("redis.call('SET', 'written', 1) {script}");

@@ -125,7 +125,9 @@ fn small_writes_of_small_values_share_an_entry() {
         "GETSET a 1",
         "SETBIT b 7 1",
     ] {
-        let (submissions, replies) = client.send(vec![request(line); 1000]);
+        // Behind a write, a command is logged even if it changes nothing.
+        let (submissions, replies) =
+            client.send([vec![request("SET c 1")], vec![request(line); 1000]].concat());
         assert_eq!(submissions.len(), 1, "{line}");
         assert!(!replies.iter().any(|reply| matches!(reply, Reply::Error(_))), "{line}");
     }
@@ -190,10 +192,13 @@ fn version_1_bounds_short_writes_to_a_value_that_became_long() {
         ["APPEND a z", "EXPIRE a 1000"],
     ] {
         client.ask(&[b"FLUSHALL"]);
-        let (submissions, replies) = client.send(lines.map(request).to_vec());
+        // Behind a write, a command is logged even if it changes nothing.
+        let first_bytes = client.send(vec![request("SET first 1")]).0[0].items.len();
+        let (submissions, replies) =
+            client.send(["SET first 1", lines[0], lines[1]].map(request).to_vec());
         assert_eq!(submissions.len(), 1, "{lines:?}");
-        assert!(replies.len() == 2, "{replies:?}");
-        let item = submissions[0].items.clone();
+        assert!(replies.len() == 3, "{replies:?}");
+        let item = submissions[0].items.slice(first_bytes..);
         client.ask(&[b"FLUSHALL"]);
         client.ask(&[b"SETRANGE", b"a", b"16000000", b"x"]);
         let items = Bytes::from(item.repeat(50));

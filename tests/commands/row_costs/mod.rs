@@ -86,7 +86,9 @@ pub fn measure(client: &mut Client, line: &str) -> Option<(Traffic, Charges)> {
         (node.rows.clone(), node.index)
     };
     Tally::take_totals();
-    let ([.., reply], traffic) = traffic_of(|| ["MULTI", line, "EXEC"].map(|it| client.run(it)));
+    // With a request behind it, the transaction enters the log even if it changes nothing.
+    let pipeline = ["MULTI", line, "EXEC", "PING"].map(request).to_vec();
+    let (reply, traffic) = traffic_of(|| client.send(pipeline).1.swap_remove(2));
     let totals = Tally::take_totals();
     let net =
         |all: Tally, exempt: Tally| totals[all as usize].saturating_sub(totals[exempt as usize]);

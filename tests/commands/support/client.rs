@@ -26,6 +26,11 @@ impl Client {
         Client { node: Arc::new(OneNode::new(1_000_000)), session }
     }
 
+    /// Returns a further session on the same node.
+    pub fn another(&self) -> Client {
+        Client { node: self.node.clone(), ..Client::new() }
+    }
+
     /// Returns a new session on an empty node with this cluster version.
     pub fn at_version(version: u16) -> Client {
         let client = Client::new();
