@@ -14,7 +14,7 @@ pub(super) const LARGE_VALUE_BYTES: usize = 1 << 20;
 pub enum Part {
     /// Its length and its prefix. The reader may get more.
     Prefix,
-    /// All of it, or only its length if a lookup knows in advance that it is above [`LARGE_VALUE_BYTES`].
+    /// All of it, or only its length if a lookup knows in advance that it is above `LARGE_VALUE_BYTES`.
     WholeUnlessLarge,
     /// All of it.
     Whole,
