@@ -20,7 +20,16 @@ from speed.fixed_rate.main import cell
 from speed.fixed_rate.phase import STRETCH_SECONDS, say
 from speed.fixed_rate.systems import IsDone, System
 from speed.mixed.application import COUNTER, SCRIPT, Traffic
-from speed.mixed.usage import Meter, Usage, apply_share, describe_reads, describe_resources, signs_of_waits, total
+from speed.mixed.usage import (
+    Meter,
+    Usage,
+    apply_share,
+    describe_reads,
+    describe_resources,
+    describe_writes,
+    signs_of_waits,
+    total,
+)
 
 CONNECTIONS = 64
 # The seconds of a run count from the start of its warm-up.
@@ -207,6 +216,7 @@ class Run:
             usage = self.usage(node, seconds)
             lines += [
                 f"  {machine.name} {describe_resources(usage)}",
+                f"     {describe_writes(usage)}",
                 f"     {describe_reads(usage)}{notes.get(node, '')}",
             ]
         return "\n".join(lines)

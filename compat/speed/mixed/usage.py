@@ -98,6 +98,11 @@ def describe_reads(usage: Usage) -> str:
     return "MB read: " + (" | ".join(filter(None, [commands, others])) or "none")
 
 
+def describe_writes(usage: Usage) -> str:
+    writes = (f"{name} {amount / 1e6:.1f}" for name, amount in by_thread(usage, "wrote").items() if amount >= 5e4)
+    return "MB written: " + (", ".join(writes) or "none")
+
+
 def signs_of_waits(usage: Usage) -> dict[str, float]:
     """Returns a figure for each resource, which grows when commands wait for it."""
     runnable = sum(amount for name, amount in by_thread(usage, "runnable").items() if name not in BACKGROUND_THREADS)
