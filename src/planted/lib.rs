@@ -548,6 +548,24 @@ pub fn noise(bug: Bug) -> u64 {
     if plants(bug) { NOISE.replace(NOISE.get() + 1) } else { 0 }
 }
 
+/// Resets `value` to its default, such as `false` or `None`, if `bug` is enabled.
+#[inline]
+pub fn clear_if_planted<T: Default>(bug: Bug, value: &mut T) {
+    if plants(bug) {
+        *value = T::default();
+    }
+}
+
+/// Runs a statement of the correct code, unless `bug` is enabled. It is a macro so that the statement can use `?`.
+#[macro_export]
+macro_rules! skip_if_planted {
+    ($bug:expr, $statement:expr $(,)?) => {
+        if !$crate::plants($bug) {
+            $statement;
+        }
+    };
+}
+
 /// Returns whether the deliberate fault `bug` is enabled.
 #[inline]
 pub fn plants(bug: Bug) -> bool {
