@@ -46,8 +46,10 @@ pub(super) struct Bootstrap {
 /// cluster, from before `arakoon recover` started a new log at `origin`.
 fn predate_recovery(members: &[Incarnation], origin: Position) -> bool {
     let Ballot { node, incarnation, .. } = origin.ballot;
+    if plants(Bug::RecoveredNodeJoinsOldCluster) {
+        return false;
+    }
     members.get(usize::from(node.0)).is_some_and(|member| *member < incarnation)
-        && !plants(Bug::RecoveredNodeJoinsOldCluster)
 }
 
 impl Replica {

@@ -16,7 +16,7 @@ use super::message::Message;
 use super::quorum::NodeSet;
 use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
-use arakoon_planted::{Bug, plants};
+use arakoon_planted::{Bug, clear_if_planted, plants};
 
 /// The replies to this many of the latest pre-votes count. They cover more than a lease, so a node can
 /// be elected although every reply takes longer than the pause between two pre-votes.
@@ -533,7 +533,9 @@ impl Replica {
                 None if self.log.holds(promise.last) == Holds::Yes => true,
                 None => continue,
             };
-            if !adopted && !plants(Bug::ChosenIndexAdoptedUnchecked) {
+            let mut is_outdated = !adopted;
+            clear_if_planted(Bug::ChosenIndexAdoptedUnchecked, &mut is_outdated);
+            if is_outdated {
                 return None;
             }
             chosen = chosen.max(promise.chosen);

@@ -14,7 +14,7 @@ use super::message::{Message, is_plausible_position};
 use super::quorum::NodeSet;
 use super::replica::{Deferred, Event, Replica, Role};
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position};
-use arakoon_planted::{Bug, plants};
+use arakoon_planted::{Bug, clear_if_planted, plants, skip_if_planted};
 
 /// A follower's state for the leader whose ballot it has promised. It is not persisted.
 #[derive(Debug, Default)]
@@ -73,7 +73,9 @@ impl Replica {
         if ballot.node != from || ballot == self.following.released {
             return false;
         }
-        if ballot < promised && !plants(Bug::AcceptsLowerBallot) {
+        let mut is_outdated = ballot < promised;
+        clear_if_planted(Bug::AcceptsLowerBallot, &mut is_outdated);
+        if is_outdated {
             self.send(from, Message::Reject { ballot, promised });
             return false;
         }
@@ -352,8 +354,8 @@ impl Replica {
         members: &[Incarnation],
         list: Option<&MemberList>,
     ) -> bool {
-        if let Some(list) = list.filter(|_| !plants(Bug::SnapshotLacksMembers)) {
-            self.learn_members(list);
+        if let Some(list) = list {
+            skip_if_planted!(Bug::SnapshotLacksMembers, self.learn_members(list));
         }
         // The snapshot written by `arakoon recover` lists no members. Nodes may receive it until
         // the new cluster writes a snapshot of its own.

@@ -83,7 +83,10 @@ impl Replica {
 
     /// Returns whether a follower has stored nothing for too long, although it has something to store.
     pub(super) fn has_stalled(&self, progress: &Progress) -> bool {
-        progress.wait.exceeds(self.settings.stall_us()) && !plants(Bug::HeartbeatsCountAsProgress)
+        if plants(Bug::HeartbeatsCountAsProgress) {
+            return false;
+        }
+        progress.wait.exceeds(self.settings.stall_us())
     }
 
     /// Returns whether a follower has replied within `span_us`, and has not stalled.
@@ -220,7 +223,10 @@ impl Replica {
                 && now_us <= progress.heard_at_us + lease_us
                 && !(can_survey && progress.wait.us > lease_us)
         });
-        self.members.quorums.accept(voting, holding) && !plants(Bug::StuckLeaderStays)
+        if plants(Bug::StuckLeaderStays) {
+            return false;
+        }
+        self.members.quorums.accept(voting, holding)
     }
 
     /// Returns the voters that have stalled or been silent for `span_us`, if no entry can be chosen

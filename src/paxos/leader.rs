@@ -14,7 +14,7 @@ use super::quorum::NodeSet;
 use super::replica::{Deferred, Event, ReadRequest, Reader, Replica, Role};
 use super::survey::Survey;
 use super::types::{Ballot, Entry, Incarnation, Index, NodeId, Position, Value};
-use arakoon_planted::{Bug, plants};
+use arakoon_planted::{Bug, clear_if_planted, plants};
 
 /// A learner is admitted as a voter once it lags at most this many chosen entries behind. The lag
 /// is safe, because a node votes only for entries that it holds.
@@ -586,7 +586,8 @@ impl Replica {
     /// Proposes an Admit entry for a new incarnation that has caught up. It waits until all other
     /// admissions and member lists are chosen.
     fn admit_learners(&mut self) {
-        let waits_for_members = self.has_unchosen_members() && !plants(Bug::MembersBesideAdmit);
+        let mut waits_for_members = self.has_unchosen_members();
+        clear_if_planted(Bug::MembersBesideAdmit, &mut waits_for_members);
         if self.has_unchosen_admission() || waits_for_members {
             return;
         }

@@ -63,7 +63,8 @@ impl Granted {
     /// Returns whether the grants forbid a promise at `now_us`.
     pub fn binds(&self, now_us: u64) -> bool {
         match self.leader_has_ended {
-            true => now_us < self.read_lease_until_us && !plants(Bug::EndedLeaderLosesReadLease),
+            true if plants(Bug::EndedLeaderLosesReadLease) => false,
+            true => now_us < self.read_lease_until_us,
             false => now_us < self.lease_until_us,
         }
     }

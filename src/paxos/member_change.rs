@@ -110,12 +110,15 @@ impl MemberList {
     /// Refuses while a zone is suspended. The move could end the suspension although no further voter
     /// has caught up, and the loss of a minority could then take the last copy of some entries.
     fn check_voter_may_change_zone(&self, name: &str) -> Result<(), String> {
+        if plants(Bug::VoterChangesZoneDuringSuspension) {
+            return Ok(());
+        }
         match self.suspended_zones.first() {
-            Some(zone) if !plants(Bug::VoterChangesZoneDuringSuspension) => Err(format!(
+            Some(zone) => Err(format!(
                 "{name} cannot change its zone while zone {zone} is suspended. Wait until a voter in \
                  {zone} has caught up, or replace or remove the voters in {zone}"
             )),
-            _ => Ok(()),
+            None => Ok(()),
         }
     }
 

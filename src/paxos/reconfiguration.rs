@@ -15,7 +15,7 @@ use super::quorum::{NodeSet, Quorums};
 use super::replica::{Replica, Role};
 use super::settings::Settings;
 use super::types::{Index, NodeId, Position, Value};
-use arakoon_planted::{Bug, plants};
+use arakoon_planted::{Bug, clear_if_planted, plants};
 
 /// Why a leader cannot propose a member list now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -141,7 +141,9 @@ impl Replica {
         }
         self.check_quorum_of(leading, &next)?;
         // After two changes, a majority of the list could otherwise miss all grantors of the lease.
-        if !self.members_back_leases() && !plants(Bug::LeaseOutlivesMembers) {
+        let mut must_wait = !self.members_back_leases();
+        clear_if_planted(Bug::LeaseOutlivesMembers, &mut must_wait);
+        if must_wait {
             return Err(ChangeRefused::Busy);
         }
         Ok(self.append_members(next))

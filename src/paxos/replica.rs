@@ -28,7 +28,7 @@ use super::survey::Probing;
 use super::types::{
     Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, SaveId, Value,
 };
-use arakoon_planted::{Bug, plants};
+use arakoon_planted::{Bug, clear_if_planted, plants};
 
 /// The state that a node reads from its disk at startup.
 #[derive(Clone, Debug, Default)]
@@ -348,7 +348,9 @@ impl Replica {
         if !self.members.others.contains(from) || self.is_removed() || !message.is_plausible() {
             return;
         }
-        if incarnation < self.lowest_sender(from, &message) && !plants(Bug::WipedNodeVotes) {
+        let mut is_replaced = incarnation < self.lowest_sender(from, &message);
+        clear_if_planted(Bug::WipedNodeVotes, &mut is_replaced);
+        if is_replaced {
             // The sender may still run, on a replaced disk. A voter sends no Discover, so it gets the
             // answer unasked.
             if matches!(message, Message::HeartbeatReply { .. } | Message::PreVote { .. }) {

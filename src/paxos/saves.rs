@@ -4,7 +4,7 @@ use super::message::Message;
 use super::replica::{Deferred, Replica};
 use super::settings::large_write_us;
 use super::types::{Entry, Index, NodeId, Position, Save, SaveId, Value};
-use arakoon_planted::{Bug, plants};
+use arakoon_planted::{Bug, skip_if_planted};
 
 /// A record for the transaction log that has not been synced yet.
 #[derive(Clone, Copy, Debug)]
@@ -106,8 +106,8 @@ impl Replica {
         }
         let undoes_members = self.log.member_lists().last().is_some_and(|(at, _)| *at >= from);
         self.log.truncate(from);
-        if undoes_members && !plants(Bug::TruncatedMembersStay) {
-            self.refresh_members();
+        if undoes_members {
+            skip_if_planted!(Bug::TruncatedMembersStay, self.refresh_members());
         }
         self.cap_durable(from.previous());
         // Within one log record, the truncation is applied before the appends. It would therefore

@@ -118,7 +118,10 @@ impl Replica {
     pub(super) fn on_hint(&mut self, rank: Rank, list: MemberList) {
         let is_ahead = rank > Rank::new(self.state.accepted, self.log.last());
         let differs = list.voters() != self.members.list.voters();
-        if is_ahead && differs && self.leader().is_none() && !plants(Bug::WitnessHintIgnored) {
+        if plants(Bug::WitnessHintIgnored) {
+            return;
+        }
+        if is_ahead && differs && self.leader().is_none() {
             self.members.hint = Some(list);
             self.refresh_members();
         }
