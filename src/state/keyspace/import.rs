@@ -100,7 +100,10 @@ impl ImportRecord {
 /// Returns the time up to which keys and fields have expired. Nothing has during an import, because
 /// the source may still renew a key whose expiry time has passed here.
 pub(super) fn expired_until_ms(clock_ms: u64, is_importing: bool) -> u64 {
-    if is_importing && !plants(Bug::ImportExpires) { 0 } else { clock_ms }
+    if plants(Bug::ImportExpires) {
+        return clock_ms;
+    }
+    if is_importing { 0 } else { clock_ms }
 }
 
 impl View<'_> {

@@ -15,7 +15,7 @@ use super::{
     Collection, Header, KeyRange, Keyspace, ReadError, ReadStream, StreamId, StreamState, Type,
     View,
 };
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::store::{Rows, RowsMut, StoreError};
 
 const ROW: [u8; 6] = [0, 0, 0, 0, b'C', 1];
@@ -97,12 +97,14 @@ impl Keyspace<'_> {
         let row = postcard::to_extend(origin, vec![FORMAT]).expect("a vector has no size limit");
         self.rows.put(&ROW, row.into());
         self.feed_writer().continue_feeds(origin)?;
-        let unconfirmed = unconfirmed.filter(|_| !plants(Bug::RecoveryKeepsUnconfirmedVersions));
         for database in 0..self.databases() {
             self.select(database as u8);
             self.next_item();
             if let Some(first) = unconfirmed {
-                self.renew_versions(first)?;
+                skip_if_planted!(
+                    Bug::RecoveryKeepsUnconfirmedVersions,
+                    self.renew_versions(first)?
+                );
             }
             if !self.rules().continues_from_origin {
                 self.raise_last_ids(origin)?;

@@ -11,7 +11,7 @@ use super::keys::databases::{DATABASES_MIN, Databases};
 use super::keys::deletion_record::RangeDeletion;
 use super::keys::meta::{Database, Meta};
 use super::{Keyspace, Maxmemory, OnceQueue, SessionQueue};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::store::RowsMut;
 
 /// The state that a rollback restores.
@@ -170,9 +170,10 @@ impl Keyspace<'_> {
         }
         (self.deletions, self.changes) = (before.deletions, before.changes);
         self.effects.ready_keys.truncate(before.ready_keys);
-        if !plants(Bug::RollbackKeepsMessages) {
-            self.effects.published.truncate(before.published);
-        }
+        skip_if_planted!(
+            Bug::RollbackKeepsMessages,
+            self.effects.published.truncate(before.published)
+        );
         self.effects.sizes.truncate(before.sizes);
         self.effects.moves.truncate(before.moves);
         self.journal.roll_back(before.journal);

@@ -76,7 +76,10 @@ impl SessionQueue {
 
     /// Returns whether a session without a row can have had one since the log index `since`.
     fn may_have_lost(&self, since: u64) -> bool {
-        self.expired_index > since && !plants(Bug::ExpiredSessionTakenForNew)
+        if plants(Bug::ExpiredSessionTakenForNew) {
+            return false;
+        }
+        self.expired_index > since
     }
 }
 

@@ -26,7 +26,7 @@ use super::savepoint::Savepoint;
 use super::sessions::OpenRound;
 use super::tree::{Content, Location, ORDER_NODE};
 use super::view::View;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// The number of keys that are prefetched together. They take a small part of the processor's
@@ -675,8 +675,9 @@ impl<'a> Keyspace<'a> {
     ) -> Result<(), StoreError> {
         self.changes += 1;
         self.effects.note_changed(key);
-        header.created = old
-            .filter(|_| self.rules().records_creation && !plants(Bug::OverwrittenKeyIsNew))
+        let mut continued = old.filter(|_| self.rules().records_creation);
+        clear_if_planted(Bug::OverwrittenKeyIsNew, &mut continued);
+        header.created = continued
             .map_or_else(|| self.creation_of_new(key, header.version), |old| Ok(old.created))?;
         if header.gone_at(self.expired_until_ms()) {
             match old {

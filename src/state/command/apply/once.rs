@@ -130,8 +130,13 @@ impl Applying<'_> {
         if self.once.is_none() || !call.spec().runs_lua() || !has_error_reply(outcome) {
             return Ok(false);
         }
-        if self.keyspace.maxmemory().is_out_of_memory && !has_changed && has_oom_reply(outcome) {
-            return Ok(!plants(Bug::OnceStoresOutOfMemory));
+        let lacks_memory =
+            self.keyspace.maxmemory().is_out_of_memory && !has_changed && has_oom_reply(outcome);
+        if plants(Bug::OnceStoresOutOfMemory) && lacks_memory {
+            return Ok(false);
+        }
+        if lacks_memory {
+            return Ok(true);
         }
         scripting::is_missing(&self.keyspace.view(), call.spec(), call.args())
             .map_err(ReadError::into_store_error)

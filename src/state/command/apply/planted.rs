@@ -35,9 +35,6 @@ impl Applying<'_> {
 
     /// Replaces each read that [`read_as_record`] has recorded with its reply as of now.
     pub(super) fn run_recorded_reads(&mut self, records: Bytes) -> Result<Bytes, ApplyError> {
-        if !plants(Bug::ResentReadRunsLate) {
-            return Ok(records);
-        }
         let damaged = || StoreError::Damaged("invalid records of a round".into());
         let mut replaced = Vec::new();
         for mut item in RecordedItem::all_in(&Reply::Bulk(records)).ok_or_else(damaged)? {

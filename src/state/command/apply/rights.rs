@@ -123,7 +123,10 @@ impl Rights {
 
     /// Returns the user of the running item, unless it may do everything.
     pub(super) fn restricted_user(&self) -> Option<&User> {
-        Some(&*self.user).filter(|it| !it.is_unrestricted() && !plants(Bug::RightsOnlyInSession))
+        if plants(Bug::RightsOnlyInSession) {
+            return None;
+        }
+        Some(&*self.user).filter(|it| !it.is_unrestricted())
     }
 
     /// Records that a command of the running item was denied.

@@ -16,6 +16,7 @@ use super::legacy::version_3;
 use super::{ApplyError, Applying, Ending, NotRun};
 use crate::command::stored_reply::{put_reply, take_reply};
 use crate::keyspace::Round;
+use crate::planted::{Bug, plants};
 
 /// A reply is kept if the records of its round stay within this size, which holds one value of the largest
 /// size. All nodes must use the same value.
@@ -116,7 +117,10 @@ impl Applying<'_> {
             return Ok(Reply::Null);
         };
         self.held_bytes += records.len() as u64;
-        let records = self.run_recorded_reads(records)?;
+        if plants(Bug::ResentReadRunsLate) {
+            let records = self.run_recorded_reads(records)?;
+            return Ok(self.if_wanted(Reply::Bulk(records)));
+        }
         Ok(self.if_wanted(Reply::Bulk(records)))
     }
 }

@@ -84,7 +84,10 @@ impl Applying<'_> {
     /// Returns whether the running item follows a returned item of its pipeline.
     pub(super) fn is_returned(&self) -> bool {
         let Tentative { end, is_returned, .. } = self.tentative;
-        is_returned && self.position < end && !plants(Bug::ReturnedWritesApplied)
+        if plants(Bug::ReturnedWritesApplied) {
+            return false;
+        }
+        is_returned && self.position < end
     }
 
     /// Gives the scripts of an item its own answers, or else the latest ones of its pipeline.
@@ -103,11 +106,13 @@ impl Applying<'_> {
     /// Returns whether the running item, which is `call`, is a tentative blocking command.
     #[inline]
     pub(super) fn must_find_elements(&self, call: &Call) -> bool {
+        if plants(Bug::EmptyPopNotReturned) {
+            return false;
+        }
         let valid = || spec_of(call).filter(|spec| spec.check_arity(&call.args).is_ok());
         self.tentative.quota.is_some()
             && self.keyspace.rules().returns_empty_pops
             && valid().is_some_and(|spec| spec.waits(&call.args).is_some())
-            && !plants(Bug::EmptyPopNotReturned)
     }
 
     /// Runs a blocking command, and asks for a rollback if its client would have to wait.

@@ -14,7 +14,7 @@ use crate::command::scripting::questions;
 use crate::command::spec::access::INSPECT;
 use crate::command::spec::{Behaviour, Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{EvictionOrder, HEADER_BYTES, ReadError, Stored, Type, View};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
@@ -164,8 +164,8 @@ fn ask_about_use(view: &View, name: &'static str, key: &Bytes) -> Outcome {
         && let Reply::Array(parts) = &answer
         && let [Reply::Integer(idle_s), Reply::Integer(index)] = parts[..]
     {
-        let is_outdated = header.version.index > index as u64;
-        let is_outdated = is_outdated && !plants(Bug::IdleTimeIgnoresLaterWrite);
+        let mut is_outdated = header.version.index > index as u64;
+        clear_if_planted(Bug::IdleTimeIgnoresLaterWrite, &mut is_outdated);
         return Ok(Reply::Integer(if is_outdated { 0 } else { idle_s }));
     }
     Ok(answer)

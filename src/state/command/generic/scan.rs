@@ -30,7 +30,7 @@ use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::{Behaviour, Category, Cost, Group, More, Spec, Tip, read_kind};
 use crate::keyspace::{KeyRange, Version, View, after_prefix, next_key};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::Part;
 
 /// The specs of the commands in this module.
@@ -167,9 +167,9 @@ fn scan(view: &View, args: &[Bytes]) -> Outcome {
         if examined == call.count {
             return false;
         }
-        if place.since.is_some_and(|since| header.created > since)
-            && !plants(Bug::ScanReturnsNewKeys)
-        {
+        let mut is_new = place.since.is_some_and(|since| header.created > since);
+        clear_if_planted(Bug::ScanReturnsNewKeys, &mut is_new);
+        if is_new {
             return true;
         }
         examined += 1;

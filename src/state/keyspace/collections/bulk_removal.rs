@@ -13,7 +13,7 @@ use super::editing::Collection;
 use super::layouts::{HASHED_PAIRS, SEQUENCE, SORTED_NAMES};
 use super::measuring::Tally;
 use crate::keyspace::tree::{Action, Keep, Layout, NodeList, Seek, hash_order};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::StoreError;
 
 /// Up to this many elements are removed one by one. Unlike bulk removal, that merges underfull tree
@@ -57,7 +57,9 @@ impl Collection<'_, '_> {
         let mut cut = Tally::new(self.kind, &self.trees);
         let add = &mut |entries: &[u8]| cut.add(entries);
         self.trees[tree].remove_range(layout, ranks, rows, &mut self.cache, &mut gone, add)?;
-        if self.rules().measures_removed_elements && !plants(Bug::RemovedSizeEstimated) {
+        let mut measures = self.rules().measures_removed_elements;
+        clear_if_planted(Bug::RemovedSizeEstimated, &mut measures);
+        if measures {
             let has_removed_most = tree == 0 && removed > self.count / 2;
             self.bytes = self.measure_after_cut(cut, &gone, has_removed_most)?;
         } else if tree == 0 {

@@ -332,10 +332,10 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Returns whether [`Collection::set_score`] is faster than reading the score and updating it.
     pub fn sets_scores_in_one_search(&self) -> bool {
-        self.rules().searches_members_once
-            && self.trees.len() > 1
-            && self.stale.is_none()
-            && !plants(Bug::ScoreInOneTree)
+        if plants(Bug::ScoreInOneTree) {
+            return false;
+        }
+        self.rules().searches_members_once && self.trees.len() > 1 && self.stale.is_none()
     }
 
     fn move_in_score_tree(
@@ -374,7 +374,11 @@ impl<'k, 'a> Collection<'k, 'a> {
             return Ok(());
         }
         self.move_in_score_tree(member, old, score)?;
-        if self.trees.len() > 1 && !(old.is_some() && plants(Bug::ScoreInOneTree)) {
+        let mut has_member_index = self.trees.len() > 1;
+        if plants(Bug::ScoreInOneTree) && old.is_some() {
+            has_member_index = false;
+        }
+        if has_member_index {
             let value = score_bytes(score);
             let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
             if old.is_none() && replaced.is_some() {

@@ -81,7 +81,10 @@ impl Keyspace<'_> {
         let are_leaves = nodes.0.iter().all(|(level, _)| *level == 0);
         if are_leaves && (is_cheap || parts().any(|row| self.rows.is_charged(&row))) {
             self.rows.write_nodes(true, |rows| parts().for_each(|row| rows.delete(&row)));
-        } else if !nodes.0.is_empty() && !plants(Bug::DeletedCollectionLeaks) {
+        } else if !nodes.0.is_empty() {
+            if plants(Bug::DeletedCollectionLeaks) {
+                return;
+            }
             let task = Task::Delete(location, nodes);
             self.meta.garbage.tasks.push(&mut *self.rows.unmetered, task.encode());
         }
@@ -91,7 +94,10 @@ impl Keyspace<'_> {
     pub(super) fn free_subtrees(&mut self, location: Location, nodes: &NodeList) {
         if nodes.0.len() <= AT_ONCE_MAX && nodes.0.iter().all(|(level, _)| *level == 0) {
             nodes.0.iter().for_each(|(_, node)| self.rows.delete(&location.row(*node)));
-        } else if !plants(Bug::DeletedCollectionLeaks) {
+        } else {
+            if plants(Bug::DeletedCollectionLeaks) {
+                return;
+            }
             let task = Task::Delete(location, nodes.clone());
             self.meta.garbage.tasks.push(&mut self.rows, task.encode());
         }

@@ -74,7 +74,10 @@ impl EntryEffects {
 
     /// Records that a command read these keys.
     pub fn note_read<'k>(&mut self, keys: impl Iterator<Item = &'k Bytes>) {
-        if self.notes_reads && !plants(Bug::TransactionReadsUntracked) {
+        if plants(Bug::TransactionReadsUntracked) {
+            return;
+        }
+        if self.notes_reads {
             let EntryEffects { changed, read_bytes, item, .. } = self;
             let touched = |key: &Bytes| KeyAccess { key: key.clone(), item: *item, read: true };
             changed.keys.extend(keys.take_while(|key| read_bytes.admit(key)).map(touched));

@@ -255,22 +255,25 @@ impl Indexer<'_, '_> {
             grown -= (row.len() + number.len()) as i64;
             self.rows.delete(&row);
         }
-        let adds = old.record.is_none() || !plants(Bug::IndexMissesNewValue);
-        for row in new.terms.without(&old.terms).filter(|_| adds).map(|it| space.term_row(it, key))
-        {
+        for row in new.terms.without(&old.terms).map(|term| space.term_row(term, key)) {
+            if plants(Bug::IndexMissesNewValue) && old.record.is_some() {
+                break;
+            }
             grown += (row.len() + number.len()) as i64;
             self.rows.put(&row, Bytes::copy_from_slice(&number));
         }
         // A block is mostly other documents' postings, so it is not among the bytes that a script writes.
         let script_rows = self.rows.script_rows.take();
         let mut changed = old.postings.changes_to(&new.postings).try_for_each(|(term, payload)| {
-            let payload = match Family::of_word(term) {
+            let mut payload = match Family::of_word(term) {
                 Some(_) if index.has_numbers() => return Ok(()),
                 Some(_) => payload,
                 None => payload.and(Some(&number[..])),
             };
-            set_posting(&mut *self.rows, (space, term), key, payload.filter(|_| adds))
-                .map(|bytes| grown += bytes)
+            if plants(Bug::IndexMissesNewValue) && old.record.is_some() {
+                payload = None;
+            }
+            set_posting(&mut *self.rows, (space, term), key, payload).map(|bytes| grown += bytes)
         });
         if summary.number > 0 {
             changed = changed

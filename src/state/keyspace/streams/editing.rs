@@ -9,7 +9,7 @@ use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId,
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
 use crate::keyspace::tree::{Action, Element, Root, Seek, put_string};
 use crate::keyspace::{Collection, next_key};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::StoreError;
 
 /// When at least `1 / PASS_RATIO` of a group's pending entries are removed, one pass over the whole
@@ -275,9 +275,9 @@ impl Collection<'_, '_> {
             self.unqueue_releases(group, *id, |other| other == *id)?;
         }
         let is_other = |before: &&Pending| before.consumer != consumer;
-        if let Some(before) =
-            before.filter(is_other).filter(|_| !plants(Bug::ClaimedEntryKeepsOldOwner))
-        {
+        let mut taken = before.filter(is_other);
+        clear_if_planted(Bug::ClaimedEntryKeepsOldOwner, &mut taken);
+        if let Some(before) = taken {
             self.remove_element(&group.pending_of_name(&before.consumer, *id))?;
         }
         self.put_element(GROUPS, &group.pending_of_name(consumer, *id), &[])?;

@@ -16,7 +16,7 @@ use super::records::{OLDEST, damaged};
 use super::{GROUPS, Pending, ReadStream, StreamGroup, StreamId};
 use crate::keyspace::tree::Element;
 use crate::keyspace::{Collection, Metering};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::StoreError;
 
 /// The most records that one call adds, which take about 32 MiB.
@@ -109,8 +109,9 @@ impl Collection<'_, '_> {
     ) -> Result<(), StoreError> {
         let earliest = records.iter().min().filter(|_| self.rules().schedules_claims);
         let Some(&(earliest_ms, _)) = earliest else { return Ok(()) };
-        if self.element(GROUPS, &group.prefix(OLDEST))?.is_some()
-            && !plants(Bug::BackdatedEntryNotScheduled)
+        let mut has_oldest = self.element(GROUPS, &group.prefix(OLDEST))?.is_some();
+        clear_if_planted(Bug::BackdatedEntryNotScheduled, &mut has_oldest);
+        if has_oldest
             && let Some(schedule) = self.useful_schedule(group, self.pending_count(group, None)?)?
         {
             self.put_schedule(group, self.oldest_delivery_ms(group)?.min(earliest_ms), schedule)?;

@@ -8,7 +8,7 @@ use super::{
 use crate::keyspace::row_keys::with_key_row;
 use crate::keyspace::tree::Id;
 use crate::keyspace::{Header, Keyspace, Stored, Type};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::store::{Rows, RowsMut, StoreError};
 
 impl Keyspace<'_> {
@@ -64,8 +64,11 @@ impl Keyspace<'_> {
         }
         let location = table.location(self.selected_space());
         for page in old_table.iter().flat_map(PageTable::stored_pages) {
-            if !table.is_stored(page) && !plants(Bug::OverwrittenPageLeaks) {
-                self.rows.delete(&location.row(page as u64));
+            if !table.is_stored(page) {
+                skip_if_planted!(
+                    Bug::OverwrittenPageLeaks,
+                    self.rows.delete(&location.row(page as u64))
+                );
             }
         }
         self.put_row(key, Header { is_paged: true, ..header }, &table.encode(), old)

@@ -99,7 +99,10 @@ impl InsertionOrder {
         if is_added {
             self.0.iter_mut().for_each(|it| *it = it.wrapping_add((*it >= rank).into()));
             self.0.push(rank);
-        } else if !plants(Bug::RemovedElementStaysInOrder) {
+        } else {
+            if plants(Bug::RemovedElementStaysInOrder) {
+                return Ok(());
+            }
             self.0.retain(|it| *it != rank);
             self.0.iter_mut().for_each(|it| *it -= u16::from(*it > rank));
         }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use super::run::{Member, Run};
 use super::table::{Files, TableInfo};
 use crate::disk::Open;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, plants, skip_if_planted};
 use crate::store::engine::guard;
 use crate::store::rows::StoreError;
 use crate::store::small_file::at;
@@ -72,9 +72,7 @@ pub(super) fn prepare(files: &Files, runs: &[Run]) -> io::Result<()> {
         }
         let file = files.disk.open(&path, Open::CreateNew)?;
         file.write_at(&encode(runs), 0)?;
-        if !plants(Bug::ManifestNotSynced) {
-            file.sync()?;
-        }
+        skip_if_planted!(Bug::ManifestNotSynced, file.sync()?);
         // The names of new tables must be durable before a manifest lists them.
         files.disk.sync_directory(&files.directory)
     };

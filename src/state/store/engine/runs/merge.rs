@@ -109,9 +109,11 @@ impl Output {
                 return Ok(Advanced::Partly);
             }
             let (row, value) = self.cursor.change()?;
-            if value.is_some()
-                || may_hide(&self.runs[..self.target], row)? && !plants(Bug::MergeDropsTombstone)
-            {
+            let mut is_needed = value.is_some() || may_hide(&self.runs[..self.target], row)?;
+            if plants(Bug::MergeDropsTombstone) {
+                is_needed = value.is_some();
+            }
+            if is_needed {
                 self.table.push(row, value)?;
             }
             row.clone_into(&mut self.passed_row);

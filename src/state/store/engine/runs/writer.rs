@@ -19,7 +19,7 @@ use super::run::{Member, Run, may_hide, tables_of};
 use super::schedule::Backlog;
 use super::table::{Files, Table, TableWriter, table_number};
 use super::version::Version;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::store::change::{Change, change_bytes};
 use crate::store::engine::span::separator;
 use crate::store::engine::{EngineSpace, GarbageLimit};
@@ -71,9 +71,12 @@ impl Writer {
         if names.iter().all(|name| name == manifest::PREPARED_NAME) {
             manifest::prepare(&files, &[])?;
             manifest::install(&files)?;
-        } else if !plants(Bug::FoundManifestNotSynced) {
+        } else {
             // A killed process may have replaced the manifest without syncing its name.
-            files.disk.sync_directory(&files.directory)?;
+            skip_if_planted!(
+                Bug::FoundManifestNotSynced,
+                files.disk.sync_directory(&files.directory)?
+            );
         }
         let runs = manifest::read(&files)?;
         let found: BTreeSet<u64> = names.iter().filter_map(|name| table_number(name)).collect();

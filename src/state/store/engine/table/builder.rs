@@ -12,7 +12,7 @@ use super::filter::{self, RowHash};
 use super::index::Extent;
 use super::parts::checksum;
 use crate::disk::{Disk, DiskFile, Open};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::store::disk_budget::DiskBudget;
 use crate::store::engine::checksum::stored_prefix;
 use crate::store::engine::span::separator;
@@ -216,9 +216,7 @@ impl TableBuilder {
         let summary = postcard::to_stdvec(&Summary { identity, sections });
         let summary = self.push_part(&summary.expect("a vector takes any length"))?;
         self.write(self.buffer.len())?;
-        if !plants(Bug::TableNotSynced) {
-            self.file.sync().map_err(at(&self.path))?;
-        }
+        skip_if_planted!(Bug::TableNotSynced, self.file.sync().map_err(at(&self.path))?);
         let layout = Layout { filter_offset, filter_bytes, summary, identity };
         Ok(postcard::to_stdvec(&layout).expect("a vector takes any length"))
     }

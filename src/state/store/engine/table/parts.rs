@@ -9,7 +9,7 @@ use quick_cache::sync::Cache;
 
 use super::index::{Extent, Index};
 use crate::disk::{Disk, DiskFile, Open};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::engine::guard;
 use crate::store::rows::StoreError;
 
@@ -84,7 +84,9 @@ impl PartReader {
     /// Returns the contents of the `part` that was read at `offset`.
     pub fn verify(&self, offset: u64, mut part: Bytes) -> Result<Bytes, StoreError> {
         let (contents, sum) = part.split_at(part.len().saturating_sub(CHECKSUM_BYTES));
-        if sum != checksum(self.number, offset, contents) && !plants(Bug::TableNotVerified) {
+        let mut is_damaged = sum != checksum(self.number, offset, contents);
+        clear_if_planted(Bug::TableNotVerified, &mut is_damaged);
+        if is_damaged {
             return Err(self.damaged(&format!("fails its checksum at offset {offset}")));
         }
         part.truncate(contents.len());
