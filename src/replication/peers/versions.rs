@@ -48,7 +48,10 @@ impl PeerVersions {
     /// install a newer snapshot and then apply entries with outdated semantics.
     pub fn reason_to_refuse(&self, name: &str, version: u16) -> Option<String> {
         let cluster = *self.cluster.borrow();
-        (version < cluster && !plants(Bug::OldNodeLoadsNewSnapshot)).then(|| {
+        if plants(Bug::OldNodeLoadsNewSnapshot) {
+            return None;
+        }
+        (version < cluster).then(|| {
             format!(
                 "the cluster is at version {cluster}, but {name} supports only version {version}; \
                  upgrade {name}"
@@ -83,10 +86,11 @@ impl PeerVersions {
 
 impl Drop for CountedVersion {
     fn drop(&mut self) {
+        if plants(Bug::GateTrustsClosedLink) {
+            return;
+        }
         let mut open = self.open.lock();
-        if let Some(at) = open.iter().position(|version| *version == self.version)
-            && !plants(Bug::GateTrustsClosedLink)
-        {
+        if let Some(at) = open.iter().position(|version| *version == self.version) {
             open.swap_remove(at);
         }
     }

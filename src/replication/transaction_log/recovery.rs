@@ -26,7 +26,7 @@ use super::window::{WINDOW_BYTES, Window};
 use super::{Identity, LogError, TornTail};
 use crate::disk::{Disk, DiskFile, Open, write_zeros};
 use crate::paxos::{DurableState, Index};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 
 const RECORD_HEADER: u64 = RECORD_HEADER_BYTES as u64;
 const RECORDS_START: u64 = SEGMENT_HEADER_BYTES as u64;
@@ -160,8 +160,9 @@ pub(super) fn recover(
         };
         let synced = scan.synced;
         let limit = if is_last { synced } else { length_bytes };
-        let trusted = !plants(Bug::CorruptionTreatedAsTornTail);
-        if remainder.damaged && end < limit && trusted {
+        let mut is_corrupt = remainder.damaged && end < limit;
+        clear_if_planted(Bug::CorruptionTreatedAsTornTail, &mut is_corrupt);
+        if is_corrupt {
             let reason =
                 format!("{}; everything below byte {limit} had been synced", remainder.reason);
             return Err(LogError::damaged(&segment.path, end, reason));

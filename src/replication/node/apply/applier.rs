@@ -30,7 +30,7 @@ use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotFileError, S
 use crate::node::submission::{Submission, SubmissionReplies, Waiter};
 use crate::node::tracking::TrackingClients;
 use crate::paxos::{Entry, Position, Value};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::store::{RowsMut, Store, StoreError};
 
 /// Called with the cluster record (identity, version and members) whenever an entry or a snapshot
@@ -224,10 +224,10 @@ impl Applier {
             return Ok(None);
         }
         let Some(snapshot) = snapshots.adopt(name)? else { return Ok(None) };
-        let takes_users = !plants(Bug::UsersCachedPastSnapshot);
-        if takes_users {
-            self.emit(NodeEvent::UsersChanging(snapshot.name.index.0));
-        }
+        skip_if_planted!(
+            Bug::UsersCachedPastSnapshot,
+            self.emit(NodeEvent::UsersChanging(snapshot.name.index.0))
+        );
         snapshots.load(snapshot.name, &self.store)?;
         snapshots.end_divergence(snapshot.name)?;
         index_once_ids(&self.store.entry())?;
@@ -242,8 +242,9 @@ impl Applier {
             skipped: Skipped::read(&self.store.read())?,
             ..self.applied
         };
-        let users = Arc::new(UserTable::read(&self.store.read())?);
-        self.note_users(Some(users).filter(|_| takes_users))?;
+        let mut users = Some(Arc::new(UserTable::read(&self.store.read())?));
+        clear_if_planted(Bug::UsersCachedPastSnapshot, &mut users);
+        self.note_users(users)?;
         self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         self.read_events()?;
         snapshots.note_saved(self.applied.changes);
@@ -404,7 +405,9 @@ impl Applier {
                 }
             }
         };
-        if effects.changes_skips && !plants(Bug::SkipNotConfirmed) {
+        let mut must_confirm = effects.changes_skips;
+        clear_if_planted(Bug::SkipNotConfirmed, &mut must_confirm);
+        if must_confirm {
             self.applied.skipped = Skipped::read(&rows)?;
             self.counts.is_unconfirmed.store(true, Ordering::SeqCst);
         }

@@ -22,7 +22,7 @@ pub use self::repair::{Repair, read_entries};
 use crate::disk::Disk;
 use crate::node::message::SnapshotId;
 use crate::node::snapshot::{OpenSnapshot, SnapshotDirectory, SnapshotFileError};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::{Store, StoreError};
 use crate::transaction_log::Reader;
 
@@ -72,7 +72,8 @@ impl Check {
             Position::Log(position) => {
                 let (bytes, next) =
                     self.log.check(position, bytes_max).map_err(std::io::Error::other)?;
-                let newest = self.snapshots.newest().filter(|_| !plants(Bug::SnapshotNotChecked));
+                let mut newest = self.snapshots.newest();
+                clear_if_planted(Bug::SnapshotNotChecked, &mut newest);
                 let snapshot = newest.map(|newest| Position::Snapshot(newest.name, 0));
                 (bytes, next.map(Position::Log).or(snapshot).unwrap_or_else(store))
             }

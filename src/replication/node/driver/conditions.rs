@@ -13,7 +13,7 @@ use crate::node::environment::{Environment, HandOverRequest};
 use crate::node::message::PeerMessage;
 use crate::node::refusal::Refusal;
 use crate::paxos::{NodeId, NodeSet};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 
 /// A reported problem counts for this many leases, unless it is reported again.
 const REPORT_LEASES: u64 = 2;
@@ -96,7 +96,8 @@ impl Driver {
 
     /// Hands the leadership over if this master's disk is nearly full and another node has space.
     pub(super) fn make_way_for_space(&mut self) {
-        let is_full = self.conditions.disk.is_short() && !plants(Bug::FullMasterStays);
+        let mut is_full = self.conditions.disk.is_short();
+        clear_if_planted(Bug::FullMasterStays, &mut is_full);
         let successor = (is_full && self.serves()).then(|| self.successor_with_space()).flatten();
         self.conditions.hands_over &= self.succession.is_handing_over();
         let Some(successor) = successor else {

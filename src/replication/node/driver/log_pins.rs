@@ -11,7 +11,7 @@ use super::Driver;
 use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::SnapshotId;
 use crate::paxos::{Index, NodeId};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 
 /// The log is no longer retained for a follower that has been silent for this long.
 const SILENT_US_MAX: u64 = 30_000_000;
@@ -85,7 +85,8 @@ impl Driver {
         offset_bytes: u64,
         environment: &mut dyn Environment,
     ) {
-        let is_disputed = self.disputant().is_some() && !plants(Bug::DisputedSnapshotSent);
+        let mut is_disputed = self.disputant().is_some();
+        clear_if_planted(Bug::DisputedSnapshotSent, &mut is_disputed);
         if self.divergence.has_diverged || is_disputed {
             return;
         }

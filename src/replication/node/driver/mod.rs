@@ -66,7 +66,7 @@ use crate::paxos::{
     Ballot, Event, Incarnation, Index, Member, Membership, Message, NodeId, NodeSet, Rank,
     Recovered, Replica, Settings,
 };
-use crate::planted::{Bug, IS_ENABLED, plants};
+use crate::planted::{Bug, IS_ENABLED, skip_if_planted};
 
 pub use self::proposals::write_timeout_us;
 
@@ -739,9 +739,10 @@ impl Driver {
             Event::Deposed { ballot, reason } => {
                 tracing::info!(%ballot, reason, "leadership ended");
                 self.lead = None;
-                if !plants(Bug::ScriptSlotsOutliveLeadership) {
-                    self.proposals.script_slots = None;
-                }
+                skip_if_planted!(
+                    Bug::ScriptSlotsOutliveLeadership,
+                    self.proposals.script_slots = None
+                );
                 self.snapshots.leadership_ended();
                 self.succession.leadership_ended();
                 self.clock_entries.leadership_ended();

@@ -147,8 +147,9 @@ impl Driver {
             false => (0, 0),
         };
         let serving_from = match self.lead {
-            Some(lead) if !plants(Bug::ServesBeforeEstablished) => lead.establish,
-            _ => Index(0),
+            _ if plants(Bug::ServesBeforeEstablished) => Index(0),
+            Some(lead) => lead.establish,
+            None => Index(0),
         };
         // This node does not know the replicated clock until it has synchronized with a master.
         // Until then, its estimate still has the value from before the restart, or 0.

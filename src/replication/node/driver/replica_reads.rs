@@ -144,7 +144,10 @@ impl Driver {
         message: PeerMessage,
         environment: &mut dyn Environment,
     ) {
-        match self.serves_replica_reads && !plants(Bug::TimeSentBeforePublished) {
+        if plants(Bug::TimeSentBeforePublished) {
+            return environment.send(to, message);
+        }
+        match self.serves_replica_reads {
             true => self.replica_reads.unpublished.push((to, message)),
             false => environment.send(to, message),
         }
@@ -152,7 +155,10 @@ impl Driver {
 
     /// Keeps the followers from applying entries that this node has not applied.
     pub(super) fn limit_announcements(&mut self) {
-        if self.serves_replica_reads && !plants(Bug::ReplicaAppliesBeforeMaster) {
+        if plants(Bug::ReplicaAppliesBeforeMaster) {
+            return;
+        }
+        if self.serves_replica_reads {
             self.replica.announce_at_most(self.applied.index);
         }
     }

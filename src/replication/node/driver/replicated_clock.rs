@@ -9,7 +9,7 @@ use crate::node::clock::{
 use crate::node::environment::Environment;
 use crate::node::message::PeerMessage;
 use crate::paxos::{Message, NodeId};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants};
 
 /// No wall clock counts as later than this, the year 9999, so that no arithmetic on it overflows.
 const WALL_MS_MAX: u64 = 253_402_300_799_000;
@@ -119,12 +119,16 @@ impl Driver {
         environment: &dyn Environment,
     ) {
         self.wall_times.observe(from, marked_ms & !IN_DOUBT, self.now_us);
-        let sender_doubts = marked_ms & IN_DOUBT != 0 && !plants(Bug::DoubtNotPassedOn);
+        let mut sender_doubts = marked_ms & IN_DOUBT != 0;
+        clear_if_planted(Bug::DoubtNotPassedOn, &mut sender_doubts);
         let doubts = match self.keeps_time() {
             true => sender_doubts && self.replica.leader() == Some(from),
             false => sender_doubts || self.wall_times_disagree(environment),
         };
-        if doubts && !plants(Bug::SlowClockNotDoubted) {
+        if plants(Bug::SlowClockNotDoubted) {
+            return;
+        }
+        if doubts {
             self.wall_times.doubted_since_us.get_or_insert(self.now_us);
         }
     }

@@ -25,7 +25,7 @@ use crate::node::members_row::{member_list, members};
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::progress::Progress;
 use crate::paxos::{Ballot, Incarnation, Index, MemberList, NodeId, Position};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::snapshot::{
     SnapshotBallot, SnapshotError, SnapshotMeta, SnapshotReader, SnapshotWriter,
 };
@@ -133,9 +133,7 @@ impl SnapshotDirectory {
         // The previous process may have exited between renaming a snapshot and syncing the
         // directory. The log is about to rely on that snapshot, so sync now to make the rename
         // survive a power failure.
-        if !plants(Bug::SnapshotRenameNotSynced) {
-            disk.sync_directory(directory).map_err(at)?;
-        }
+        skip_if_planted!(Bug::SnapshotRenameNotSynced, disk.sync_directory(directory).map_err(at)?);
         let this = SnapshotDirectory {
             disk,
             directory: directory.to_path_buf(),
@@ -487,9 +485,10 @@ impl SnapshotDirectory {
         let path = self.path(name.index);
         let reader = self.reader(&path)?;
         let first = reader.rows_from(ClusterRecord::ROW).and_then(|mut it| it.next().transpose());
-        if let Some((row, value)) = first.map_err(snapshot_at(&path))?
+        let mut first = first.map_err(snapshot_at(&path))?;
+        clear_if_planted(Bug::OldNodeLoadsNewSnapshot, &mut first);
+        if let Some((row, value)) = first
             && row == ClusterRecord::ROW
-            && !plants(Bug::OldNodeLoadsNewSnapshot)
         {
             NewerVersion::check(ClusterRecord::version_in(&value), self.highest_version)
                 .map_err(|error| SnapshotFileError::Newer { path: path.clone(), error })?;
