@@ -40,7 +40,7 @@ use super::resumption::{Place, Position};
 use super::symptoms::{Trouble, Troubles};
 use crate::command::scripting::Name;
 use crate::keyspace::Round;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants};
 
 /// A relay adds nothing to output that has reached this size, unless a subscriber has requests.
 pub const OUTPUT_BYTES_MAX: usize = 256 << 10;
@@ -338,8 +338,10 @@ impl Relay {
     #[doc(hidden)]
     pub fn note_connected(&mut self) {
         let is_new = self.flags.is_none() && self.round.is_none() && self.failures == 0;
+        if plants(Bug::FirstRequestOvertakenInProxy) {
+            return;
+        }
         if is_new
-            && !plants(Bug::FirstRequestOvertakenInProxy)
             && let Some((master, process)) = *self.context.open_master.lock()
             && master == self.master
         {
@@ -616,9 +618,9 @@ impl Relay {
     fn update_unsent(&mut self, now_us: u64) {
         let mut changes = self.requests.unanswered().iter().take_while(|it| it.joins_changes());
         let may_send = self.sends_early || matches!(self.upstream, Upstream::Ready(_));
-        let is_unsent = (self.unsent.is_some() || !may_send)
-            && changes.any(|request| request.subscribes())
-            && !plants(Bug::SubscriptionOvertakenInProxy);
+        let mut is_unsent =
+            (self.unsent.is_some() || !may_send) && changes.any(|request| request.subscribes());
+        clear_if_planted(Bug::SubscriptionOvertakenInProxy, &mut is_unsent);
         match is_unsent {
             true if self.unsent.is_none() => {
                 self.unsent = Some(self.context.unsent_subscriptions.add(now_us))

@@ -314,7 +314,8 @@ impl Router {
         }
         let (index, has_master) = (answer.probe.applied_index, self.route.master.is_some());
         let is_same = match (self.master.node, answer.node()) {
-            (Some(known), Some(node)) if !plants(Bug::MasterKnownByAddress) => known == node,
+            _ if plants(Bug::MasterKnownByAddress) => self.master.address == address,
+            (Some(known), Some(node)) => known == node,
             _ => self.master.address == address,
         };
         // Without identities, the answer may be the master's own. Only its silence shows that it is not.

@@ -32,7 +32,7 @@ use crate::command::parse::WRONG_TYPE;
 use crate::command::spec::{Group, Sharing, Spec};
 use crate::keyspace::{ReadyKey, Type};
 use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::proxy::resumption::Place;
 use crate::server::clients::registry::Client;
 use crate::server::{ClientRefusal, ClientSubmission};
@@ -407,7 +407,9 @@ impl Blocked {
                         waiter.wake();
                         continue;
                     }
-                    if waiter.found != Found::Nothing && !plants(Bug::ServedTwice) {
+                    let mut is_served = waiter.found != Found::Nothing;
+                    clear_if_planted(Bug::ServedTwice, &mut is_served);
+                    if is_served {
                         waiter.passed_over = true;
                         continue;
                     }
@@ -433,12 +435,13 @@ impl Blocked {
             waiter.passed_over = false;
             let call = waiter.call.get();
             batch::encode_level(&mut items, call.spec().level(call.args()));
-            let is_named = waiter.user != DEFAULT_USER && !plants(Bug::RevokedWaiterServed);
+            let mut is_named = waiter.user != DEFAULT_USER;
+            clear_if_planted(Bug::RevokedWaiterServed, &mut is_named);
             if is_named && self.names_users.load(Ordering::SeqCst) {
                 batch::encode_user(&mut items, &waiter.user);
             }
-            if let Some(mark) = waiter.round.as_ref().filter(|_| !plants(Bug::BlockedPopUnmarked)) {
-                batch::encode_round(&mut items, mark);
+            if let Some(mark) = &waiter.round {
+                skip_if_planted!(Bug::BlockedPopUnmarked, batch::encode_round(&mut items, mark));
             }
             batch::encode_command(&mut items, waiter.db, call.args());
             if let Some(tracking_client) = waiter.tracking_client {

@@ -106,8 +106,10 @@ impl Incoming {
             messages_in(items).next().is_some() && !legacy::sends_content(self.version, items);
         let has_other_effects =
             summary.is_some() || self.version >= V7 && !is_from_log && !items.is_empty();
-        let expects_announcement =
-            is_from_log || has_other_effects && !plants(Bug::SubscriberAheadOfMaster);
+        let mut expects_announcement = is_from_log || has_other_effects;
+        if plants(Bug::SubscriberAheadOfMaster) {
+            expects_announcement = is_from_log;
+        }
         self.forwarded.add_entry(Entry { publication, is_from_log, expects_announcement, summary });
         if leads {
             self.forwarded.release_entries();
@@ -176,7 +178,10 @@ impl Incoming {
             local.links.node.get().filter(|node| {
                 has_master && node.status().is_some_and(|status| status.has_caught_up)
             });
-        let Some(node) = node.filter(|_| !plants(Bug::OverdueEntryNotConfirmed)) else {
+        if plants(Bug::OverdueEntryNotConfirmed) {
+            return self.forwarded.release_up_to(overdue);
+        }
+        let Some(node) = node else {
             return self.forwarded.release_up_to(overdue);
         };
         self.barrier.get_or_insert_with(|| (overdue, node.read_barrier()));

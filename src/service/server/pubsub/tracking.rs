@@ -233,7 +233,10 @@ impl Tracking {
             // An expiry or eviction belongs to no item, so it may follow any before the next access.
             let reached = if item.is_some() { causes.next() } else { causes.peek().copied() };
             let has_begun = |(position, _): &(u32, u64)| {
-                reached.is_none_or(|it| *position <= it) && !plants(Bug::InvalidationsOvertakeReads)
+                if plants(Bug::InvalidationsOvertakeReads) {
+                    return false;
+                }
+                reached.is_none_or(|it| *position <= it)
             };
             while let Some((_, client)) = items.next_if(has_begun) {
                 table.begin_item(client, &changes);

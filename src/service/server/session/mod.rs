@@ -82,7 +82,7 @@ use super::clients::state::{ClientFlag, ClientState};
 use super::{Backend, ClientRefusal, ClientSubmission, Shared};
 use crate::command::users::DeniedIn;
 use crate::node::SubmissionReplies;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::server::pubsub::registrar::Departure;
 use crate::server::statistics::acl_log::Denied;
 
@@ -314,9 +314,7 @@ impl Drop for Session {
     fn drop(&mut self) {
         let Session { shared, client, state, .. } = self;
         state.tracking.end(&shared.tracking, client);
-        if !plants(Bug::DisconnectedWaiterServed) {
-            state.parking.unpark(shared, client);
-        }
+        skip_if_planted!(Bug::DisconnectedWaiterServed, state.parking.unpark(shared, client));
         state.publisher.forget_all(&shared.pubsub);
         if client.has_subscribed() {
             let departure = match &state.attachment {

@@ -17,7 +17,7 @@ use crate::command::spec::{Kind, Spec};
 use crate::command::subscribers::{is_query, scopes_of};
 use crate::command::table;
 use crate::keyspace::subscribers::{Name, Scope};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::proxy::protocol::Note;
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Changing;
@@ -186,8 +186,8 @@ fn confirm(cx: Context, responder: &mut Responder, next: Option<&Request>) -> Re
         return Ok(false);
     };
     let replies = std::mem::take(&mut state.unconfirmed);
-    if earlier > 0 && !plants(Bug::RepliesOvertakeMessages) {
-        responder.deliver_oldest(earlier);
+    if earlier > 0 {
+        skip_if_planted!(Bug::RepliesOvertakeMessages, responder.deliver_oldest(earlier));
     }
     responder.out.extend_from_slice(&replies);
     responder.deliver();

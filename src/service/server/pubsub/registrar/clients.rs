@@ -11,7 +11,7 @@ use crate::command::scopes::covers;
 use crate::keyspace::subscribers::{
     Change, Edit, Group, Kind, Name, ScopeState, Span, TransactionChange, stored_name,
 };
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants};
 use crate::proxy::resumption::{Place, Position};
 use crate::server::clients::mailbox::{Changing, Mailbox};
 use crate::server::clients::state::ClientState;
@@ -264,7 +264,9 @@ impl Registrar {
         self.advance(local);
         if mailbox.is_cut_off() {
             Confirmation::Failed
-        } else if self.has_queued(client) && !plants(Bug::SubscriptionConfirmedEarly) {
+        } else if plants(Bug::SubscriptionConfirmedEarly) {
+            Confirmation::Done
+        } else if self.has_queued(client) {
             Confirmation::Pending
         } else {
             Confirmation::Done
@@ -427,9 +429,9 @@ fn compare(
     spans.retain(|name, _| uncovered.binary_search(name).is_err());
     let mut toggled = Vec::new();
     for name in client.mailbox().all_names() {
-        let needed_after = counted_after(scopes, &name)
-            .filter(|_| !plants(Bug::ReturningSubscriberNotCounted))
-            .map(|index| index.max(from.map_or(0, |from| from.entry)));
+        let mut needed_after =
+            counted_after(scopes, &name).map(|index| index.max(from.map_or(0, |from| from.entry)));
+        clear_if_planted(Bug::ReturningSubscriberNotCounted, &mut needed_after);
         match spans.remove(&stored_name(&name)) {
             Some(span) if needed_after.is_none_or(|index| span.after <= index) => {
                 subscriber.note(&name, edit_of(Group::Proxies, span.last.is_none()));

@@ -31,7 +31,7 @@ use crate::keyspace::Published;
 use crate::keyspace::subscribers::{Group, Kind, Scope, ScopeState, Summary, TransactionChange};
 use crate::node::{PeerMessage, Role, Status};
 use crate::paxos::{Ballot, NodeId};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::proxy::resumption::PUBLISH_DELAY_US_MAX;
 
 /// A running node reports to the master within this time.
@@ -260,14 +260,13 @@ impl Registrar {
         for group in [Group::Node(self.own_id), Group::Proxies] {
             let roster = self.roster(group);
             older.extend(roster.unlogged_changes());
-            if has_shrunk && !plants(Bug::EndedScopeKeepsRows) {
-                roster.delete_uncovered(&scopes);
+            if has_shrunk {
+                skip_if_planted!(Bug::EndedScopeKeepsRows, roster.delete_uncovered(&scopes));
             }
         }
-        if !plants(Bug::OlderSubscriptionNotReported) {
-            for (name, client, mailbox) in older {
-                self.add_missing(client, &mailbox, [name]);
-            }
+        clear_if_planted(Bug::OlderSubscriptionNotReported, &mut older);
+        for (name, client, mailbox) in older {
+            self.add_missing(client, &mailbox, [name]);
         }
         let mut started = scopes;
         started.retain(|state| state.counts_after.is_some() && !old.counts(&state.scope));

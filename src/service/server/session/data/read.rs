@@ -14,7 +14,7 @@ use crate::command::search::cursors::Pager;
 use crate::command::spec::{Behaviour, Group};
 use crate::command::users::{Caller, DeniedIn};
 use crate::keyspace::View;
-use crate::planted::{Bug, panic_if_planted, plants};
+use crate::planted::{Bug, panic_if_planted, skip_if_planted};
 use crate::server::session::context::{Handled, Lookahead};
 use crate::server::session::key_use;
 use crate::server::session::spooled::Spooling;
@@ -31,9 +31,7 @@ pub fn run(
     lookahead: Option<Lookahead>,
 ) -> Handled {
     let (cx, spec) = (data.cx, call.spec());
-    if !plants(Bug::ReadOvertakesWrite) {
-        data.pipeline.require_empty()?;
-    }
+    skip_if_planted!(Bug::ReadOvertakesWrite, data.pipeline.require_empty()?);
     if let Some(Prefetched { reply, lookups }) = data.reader.ahead.take() {
         data.reader.count_lookups(lookups);
         return Ok(reply.into());

@@ -149,10 +149,12 @@ fn run(
             batch_tentatively(data).unwrap_or_else(|| write::try_script(data, call, check))
         }
         Action::Write { check, .. } => write::run(data, call, check),
+        Action::Read(function) if plants(Bug::ReadOvertakesWrite) => {
+            let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
+            read::run(data, call, function, lookahead)
+        }
         Action::Read(function) => {
-            if !plants(Bug::ReadOvertakesWrite)
-                && let Some(batched) = batch_tentatively(data)
-            {
+            if let Some(batched) = batch_tentatively(data) {
                 return batched;
             }
             // A command that is timed individually must not also execute the reads queued behind

@@ -27,7 +27,7 @@ use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::keyspace::V8;
 use crate::keyspace::subscribers::Name;
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, plants};
 use crate::server::blocking::order::{Mark, Place};
 use crate::server::blocking::phases::Access;
 use crate::server::blocking::unapplied::NO_OP;
@@ -123,7 +123,8 @@ impl Arrivals {
         self.drained.set(if has_earlier { 0 } else { self.drained.get() + before.0.min(after.0) });
         let is_patient = || self.behind_since_us.is_none_or(|it| cx.now_us() < it + BEHIND_US_MAX);
         let has_write = counts % NO_OP > 0;
-        let has_no_op = counts >= NO_OP && !plants(Bug::NoOpOvertakesNoOp);
+        let mut has_no_op = counts >= NO_OP;
+        clear_if_planted(Bug::NoOpOvertakesNoOp, &mut has_no_op);
         match () {
             () if !(has_earlier || has_write || has_no_op) => Position::First,
             () if cx.check_writable().is_err() || is_exempt(cx) => Position::First,
@@ -417,7 +418,8 @@ fn follow_subscriptions(cx: Context, state: &mut SessionState, requests: &VecDeq
         let queued = requests.iter().map(|it| &it.arguments[..]).filter(|args| !is_ping(args));
         pending.extend(queued.map_while(changed_by).flatten());
     }
-    let has_place = cx.rights.user().is_some() && !plants(Bug::SubscriptionOvertaken);
+    let mut has_place = cx.rights.user().is_some();
+    clear_if_planted(Bug::SubscriptionOvertaken, &mut has_place);
     // The session's own submission would wait for these places, which only its next turn can release.
     if pending.is_empty() || !has_place || is_submitting || cx.check_master().is_err() {
         return arrivals.subscriptions.clear();

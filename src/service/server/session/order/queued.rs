@@ -19,7 +19,7 @@ use crate::command::apply::{Ending, ItemOutcome, NotRun};
 use crate::command::batch::Guard;
 use crate::command::limits::limit_reply;
 use crate::node::{Outcome, Respond};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted, skip_if_planted};
 use crate::server::blocking::order::{Mark, Order, Place};
 use crate::server::blocking::phases::{Access, Permit, Phases};
 use crate::server::blocking::unapplied::NO_OP;
@@ -161,9 +161,7 @@ impl QueuedSubmission {
 
     /// Keeps later requests with the same names behind this submission. Call it before any delay.
     pub fn keep_place(&mut self) {
-        if !plants(Bug::ColdWriteOvertaken) {
-            self.turn.wait();
-        }
+        skip_if_planted!(Bug::ColdWriteOvertaken, self.turn.wait());
         self.turn.has_waited = true;
     }
 
@@ -189,8 +187,8 @@ impl QueuedSubmission {
             let (order, number) = (turn.order.clone(), turn.number);
             return order.after_earlier(awaited, number, move || self.send(log, respond));
         }
-        let has_guard =
-            self.has_guards && !slots.is_empty() && !plants(Bug::ReturnedWriteOvertaken);
+        let mut has_guard = self.has_guards && !slots.is_empty();
+        clear_if_planted(Bug::ReturnedWriteOvertaken, &mut has_guard);
         let guard = has_guard.then(|| Guard::new(self.submission.count, since, &slots));
         match self.phase.clone() {
             None => self.propose(log, guard, None, respond),
