@@ -60,7 +60,10 @@ impl Files {
     pub fn new_tag(&mut self) -> Tag {
         let Medium::Objects { writer } = self.storage.medium() else { return None };
         self.tags += 1;
-        (!plants(Bug::BackupReusesNames)).then(|| format!("{writer}-{}", self.tags))
+        if plants(Bug::BackupReusesNames) {
+            return None;
+        }
+        Some(format!("{writer}-{}", self.tags))
     }
 
     /// Like [`Files::new_tag`], but in a directory too, the name differs from that of any existing file.
