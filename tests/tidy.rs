@@ -363,6 +363,20 @@ fn first_word(text: &str) -> String {
     text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect()
 }
 
+/// Returns whether `code` negates a planted fault, as in `!plants(..)` or `!(a && plants(..))`.
+fn negates_fault(code: &str) -> bool {
+    let operands = code.match_indices('!').map(|(at, _)| code.split_at(at));
+    // After a name, the mark belongs to a macro.
+    operands.filter(|(before, _)| !before.ends_with(char::is_alphanumeric)).any(|(_, rest)| {
+        let mut depth = 0;
+        let operand = rest[1..].chars().take_while(|c| {
+            depth += i32::from(*c == '(') - i32::from(*c == ')');
+            depth > 0 || c.is_alphanumeric() || "_:".contains(*c)
+        });
+        names(&operand.collect::<String>(), "plants(")
+    })
+}
+
 /// Returns the rule violations in `text`, the source of a file that belongs to `module`.
 fn violations(module: &str, text: &str) -> Vec<String> {
     let code = code(text);
@@ -374,6 +388,9 @@ fn violations(module: &str, text: &str) -> Vec<String> {
         .extend(FORBIDDEN.iter().filter(|word| names(&code, word)).map(|w| format!("names {w}")));
     let by_name = BY_NAME.iter().filter(|words| code.contains(*words));
     violations.extend(by_name.map(|words| format!("identifies a command by name: {words}")));
+    if module != "planted" && negates_fault(&code) {
+        violations.push("negates a planted fault".into());
+    }
     if module != "net" && code.contains("TcpStream::connect") {
         violations.push("opens a connection without the module net".into());
     }
@@ -522,6 +539,8 @@ fn the_checks_detect_violations() {
             "use arakoon_replication::frozen::Input;",
             "uses a released form instead of the internal type",
         ),
+        ("store", "if a && !plants(Bug::A) {}", "negates a planted fault"),
+        ("store", "if !(a() && planted::plants(Bug::A)) {}", "negates a planted fault"),
         ("unlisted", "", "unlisted is not in IMPORTS"),
         ("store", "fn f() { todo!() }", "names todo!"),
         ("", "unsafe { f() }", "names unsafe "),
@@ -569,6 +588,7 @@ fn the_checks_accept_valid_code() {
         ("store", "pub(crate) fn f() {}\n#[cfg(test)]\nmod tests {\n    use crate::node::X;\n}"),
         ("command", "use crate::store::{Row, keyspace::Meta};"),
         ("node", "let strand::x = brand::new();"),
+        ("node", "assert!(!a() || plants(Bug::A));"),
     ] {
         assert_eq!(violations(module, text), Vec::<String>::new(), "{text}");
     }
