@@ -22,7 +22,8 @@ struct Entry {
     holder: Arc<Holder>,
     /// Its place in the queue. It stays the same while a request grows, so that older ones finish first.
     place: u64,
-    /// When a search last found that the client was not stalled, and how much it had read and sent by then.
+    /// The last time that [`Ledger::evict_stalled`] saw the client make progress or wait for the server,
+    /// and the client's `moved_bytes` at that time. A stall is measured from this time.
     progress: Option<(Instant, usize)>,
     /// Its part of [`Ledger::stalled`].
     stalled: Stalled,

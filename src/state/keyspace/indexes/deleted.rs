@@ -56,8 +56,10 @@ impl Deleted {
 }
 
 impl Indexer<'_, '_> {
-    /// Puts a document that is being deleted on the stack, unless its words are to be removed at once.
-    /// If it returns true, the caller must add 1 to [`Counts::deleted`].
+    /// Leaves the removal of a deleted document's words to a background task, if this entry has already
+    /// deleted much text. Returns true if it has put the document on the index's stack of deleted
+    /// documents. The caller must then add 1 to [`Counts::deleted`], the height of that stack.
+    /// Otherwise the caller must remove the words itself.
     pub(super) fn defer_words(
         &mut self,
         index: &Index,
