@@ -1,9 +1,11 @@
 //! Released types whose shapes differ from the internal ones. They only convert and forward. They are
 //! here instead of in `src/exports/frozen/` because they implement a private trait of this crate, or
-//! name one that does.
+//! name one that does. The released names of renamed methods are here too.
 
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 
+use crate::keyspace::View;
 use crate::store::{self, DiskBudget, HasRuns, MemoryEngine, Runs, SmallFile, StoreError};
 
 /// The storage engine that a node uses, and its location.
@@ -142,5 +144,12 @@ impl FjallEngine {
 impl HasRuns for FjallEngine {
     fn runs(&self) -> &Runs {
         &self.0
+    }
+}
+
+impl<'a> View<'a> {
+    /// Returns the view with a cancellation flag. Once `stop` is true, reads fail.
+    pub fn until(self, stop: &'a AtomicBool) -> View<'a> {
+        self.with_cancellation(stop)
     }
 }

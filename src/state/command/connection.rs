@@ -1,7 +1,7 @@
 //! Identifies the commands that the session handles itself. Their specs are in [`super::session`].
 
 /// A command that the client's session handles itself, instead of a handler that runs on the
-/// keyspace.
+/// keyspace. It is named after Redis' group of connection commands, and is not a network connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant is named after its command")]
 pub enum Connection {

@@ -106,7 +106,9 @@ pub fn write(
     out: &mut dyn Write,
     control: &Control,
 ) -> Result<Summary, ExportError> {
-    let open = |number| View::open(rows, number, 0, 0).map(|it| it.until(&control.is_cancelled));
+    let open = |number| {
+        View::open(rows, number, 0, 0).map(|it| it.with_cancellation(&control.is_cancelled))
+    };
     let (meta, mut databases) = (Meta::read(rows)?, Vec::new());
     for (number, counts) in (0..=u8::MAX).zip(meta.databases.iter()) {
         if counts.keys > 0 && !options.only_functions {

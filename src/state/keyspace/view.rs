@@ -183,7 +183,8 @@ impl<'a> View<'a> {
 
     /// Returns the view with a cancellation flag. Once `stop` is true, reads fail as if they had
     /// exceeded their work quota.
-    pub fn until(mut self, stop: &'a AtomicBool) -> View<'a> {
+    #[doc(hidden)]
+    pub fn with_cancellation(mut self, stop: &'a AtomicBool) -> View<'a> {
         self.meter.stop = Some(stop);
         self
     }

@@ -79,7 +79,7 @@ type Start = Box<dyn FnOnce(Permit) + Send>;
 /// Schedules the writes to keys that have blocked clients. They run in phases, so that only writes
 /// with the same `Access` (such as adding or removing elements) are in flight together.
 #[derive(Default)]
-pub struct Phases(Mutex<State>);
+pub struct PhaseScheduler(Mutex<State>);
 
 #[derive(Default)]
 struct State {
@@ -95,9 +95,9 @@ struct State {
 
 /// Held while a batch of writes is in flight. Writes with a different `Access` wait until all
 /// permits are dropped.
-pub struct Permit(Arc<Phases>);
+pub struct Permit(Arc<PhaseScheduler>);
 
-impl Phases {
+impl PhaseScheduler {
     /// Calls `start` once writes with this `access` may be submitted: immediately, or later on the
     /// thread that completes the last conflicting write.
     pub fn enter(self: &Arc<Self>, access: Access, start: impl FnOnce(Permit) + Send + 'static) {
@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn phases_alternate_and_each_admits_all_of_its_kind() {
-        let (phases, started) = (Arc::<Phases>::default(), Arc::new(Mutex::new(Vec::new())));
+        let (phases, started) =
+            (Arc::<PhaseScheduler>::default(), Arc::new(Mutex::new(Vec::new())));
         let kinds = [Access::Adds, Access::Adds, Access::Removes, Access::Adds, Access::Removes];
         for (number, access) in kinds.into_iter().enumerate() {
             let started = started.clone();
@@ -188,7 +189,7 @@ mod tests {
 
     #[test]
     fn many_phases_that_end_at_once_do_not_recurse() {
-        let (phases, first) = (Arc::<Phases>::default(), Arc::new(Mutex::new(None)));
+        let (phases, first) = (Arc::<PhaseScheduler>::default(), Arc::new(Mutex::new(None)));
         let kept = first.clone();
         phases.enter(Access::Adds, move |permit| *kept.lock() = Some(permit));
         (0..5_000).for_each(|number| phases.enter(Access::Mixed(number), drop));

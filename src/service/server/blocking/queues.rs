@@ -23,7 +23,7 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::Reply;
 
-use super::phases::{Access, Phases};
+use super::phases::{Access, PhaseScheduler};
 use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
 use crate::command::apply::{Ending, NotRun};
@@ -143,7 +143,7 @@ pub struct Blocked {
     queues: Mutex<Queues>,
     propose: OnceLock<Arc<Propose>>,
     /// Orders the writes to keys that clients wait for.
-    pub phases: Arc<Phases>,
+    pub phases: Arc<PhaseScheduler>,
 }
 
 impl std::fmt::Debug for Blocked {

@@ -52,7 +52,7 @@ pub static COMMANDS: &[Spec] = &[
         complexity: "O(N log M) for N returned entries in a stream of M",
         more: More {
             min_version: |args| if has_claim(args) { V5 } else { 0 },
-            dry_run: Some(nothing_new),
+            dry_run: Some(delivers_nothing),
             waits: Some(waits),
             parsed_keys: Some(|args| Some((Call::parse_for_group(args).ok()?.keys, READ))),
             ..More::NONE
@@ -305,7 +305,7 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
 /// Checks whether XREADGROUP would change nothing, so that it does not need a log entry. That is
 /// the case if no stream has new entries and the consumer's last-seen time is recent. Returns the
 /// null reply in that case.
-fn nothing_new(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+fn delivers_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("the parser requires GROUP");
     for (key, from) in call.keys.iter().zip(&call.from) {

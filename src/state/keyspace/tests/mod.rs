@@ -181,7 +181,7 @@ fn a_cancelled_scan_reads_no_further_keys() {
         }
     });
     let stop = std::sync::atomic::AtomicBool::new(false);
-    let view = View::open(&rows, 0, 0, 0).unwrap().until(&stop);
+    let view = View::open(&rows, 0, 0, 0).unwrap().with_cancellation(&stop);
     let mut seen = 0;
     let scanned = view.search(&KeyRange::all(), false, &mut |_, _, _| {
         seen += 1;

@@ -74,7 +74,7 @@ fn read_slot(
     let mut read = |rows: &dyn Rows| {
         let (mut count, mut keys) = (0, Vec::new());
         let scanned = View::open(rows, db, 0, 0).map_err(ReadError::Store).and_then(|view| {
-            let view = view.until(killed).with_quota(LONG);
+            let view = view.with_cancellation(killed).with_quota(LONG);
             view.search_headers(&KeyRange::all(), false, &mut |key, _| {
                 if count < count_max && redis_keyslot(key) == slot {
                     count += 1;

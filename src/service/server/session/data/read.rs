@@ -59,7 +59,7 @@ pub fn run(
     let mut ahead = std::mem::take(&mut data.reader.ahead);
     let (mut paging, asker) = (None, Asker::of(spec));
     let result = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
-        let view = View::open(rows, db, now_ms, seed)?.until(cx.client.kill_flag());
+        let view = View::open(rows, db, now_ms, seed)?.with_cancellation(cx.client.kill_flag());
         let (view, is_script) = (view.with_quota(budget), asker == Asker::Script);
         let scripts =
             if is_script { scripts::state_on_view(cx, rows)? } else { ScriptState::default() };

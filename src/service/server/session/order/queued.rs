@@ -21,7 +21,7 @@ use crate::command::limits::limit_reply;
 use crate::node::{Outcome, Respond};
 use crate::planted::{Bug, clear_if_planted, skip_if_planted};
 use crate::server::blocking::order::{Mark, Order, Place};
-use crate::server::blocking::phases::{Access, Permit, Phases};
+use crate::server::blocking::phases::{Access, Permit, PhaseScheduler};
 use crate::server::blocking::unapplied::NO_OP;
 use crate::server::{ClientSubmission, Shared};
 
@@ -42,7 +42,7 @@ pub(super) type Returned = Arc<Mutex<Option<(Names, Place)>>>;
 pub struct QueuedSubmission {
     pub(super) submission: ClientSubmission,
     pub(super) turn: Turn,
-    pub(super) phase: Option<(Access, Arc<Phases>)>,
+    pub(super) phase: Option<(Access, Arc<PhaseScheduler>)>,
     /// Whether the cluster version has guards.
     pub(super) has_guards: bool,
     /// Whether the log may return one of its items to the session.

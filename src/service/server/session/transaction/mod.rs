@@ -347,7 +347,7 @@ impl TransactionState {
             }
         };
         let result = data.reader.view(cx, &mut |rows, now_ms, budget| {
-            let view = View::open(rows, db, now_ms, 0)?.until(cx.client.kill_flag());
+            let view = View::open(rows, db, now_ms, 0)?.with_cancellation(cx.client.kill_flag());
             let view = view.with_quota(budget);
             let versions: Result<Vec<_>, _> =
                 new_keys.iter().map(|key| view.watch(db, key)).collect();

@@ -387,7 +387,7 @@ impl Views<'_> {
             Entry::Occupied(opened) => opened.into_mut(),
             Entry::Vacant(vacant) => {
                 let view = View::open(self.rows, db, self.now_ms, self.seed)?;
-                vacant.insert(view.until(self.killed))
+                vacant.insert(view.with_cancellation(self.killed))
             }
         };
         view.meter().allow(self.left);
