@@ -9,7 +9,8 @@
 //! A reference always finds its script: an entry is applied only after all earlier entries of its
 //! leader, and a new leader assumes nothing about the slots.
 
-use std::collections::{BTreeSet, HashMap};
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 
 use bytes::{Bytes, BytesMut};
@@ -40,9 +41,37 @@ pub enum ScriptUse {
 pub struct ScriptText {
     /// The offsets of its encoding.
     range: Range<usize>,
-    text: Bytes,
-    hash: u64,
+    text: TextKey,
 }
+
+/// A script's text as the key of an ordered map. A search usually reads only the text that it finds,
+/// and not even that if both share their memory.
+#[derive(Clone, Debug)]
+pub struct TextKey(pub Bytes);
+
+impl Ord for TextKey {
+    fn cmp(&self, other: &TextKey) -> Ordering {
+        let (one, other) = (&self.0[..], &other.0[..]);
+        match std::ptr::eq(one, other) {
+            true => Ordering::Equal,
+            false => one.len().cmp(&other.len()).then_with(|| one.cmp(other)),
+        }
+    }
+}
+
+impl PartialOrd for TextKey {
+    fn partial_cmp(&self, other: &TextKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for TextKey {
+    fn eq(&self, other: &TextKey) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+
+impl Eq for TextKey {}
 
 /// Finds the commands that concern the slots in `count` items that a session has encoded.
 pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
@@ -55,8 +84,8 @@ pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
             } else if spec.does(Behaviour::RunsScript)
                 && let Some(text) = call.args.get(1).filter(|text| TEXT_BYTES.contains(&text.len()))
             {
-                let (range, hash) = (range_of_argument(items, text), xxh3_64(text));
-                found.push(ScriptUse::Run(ScriptText { range, text: text.clone(), hash }));
+                let (range, text) = (range_of_argument(items, text), TextKey(text.clone()));
+                found.push(ScriptUse::Run(ScriptText { range, text }));
             }
         }
     }
@@ -67,7 +96,8 @@ pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
 #[derive(Default)]
 pub struct ScriptSlots {
     slots: Vec<Slot>,
-    by_hash: HashMap<u64, u8>,
+    by_text: BTreeMap<TextKey, u8>,
+    /// The hashes of the scripts that have been seen without a slot.
     seen: BTreeSet<u64>,
     /// The number of the entry that is being built.
     entry: u64,
@@ -78,8 +108,7 @@ pub struct ScriptSlots {
 }
 
 struct Slot {
-    hash: u64,
-    text: Bytes,
+    text: TextKey,
     reference: Bytes,
     used_in_entry: u64,
 }
@@ -120,20 +149,20 @@ impl ScriptSlots {
     }
 
     fn reference_to(&mut self, script: &ScriptText) -> Option<Bytes> {
-        let number = self.by_hash.get(&script.hash).copied().or_else(|| self.assign(script))?;
+        let number = self.by_text.get(&script.text).copied().or_else(|| self.assign(script))?;
         let slot = &mut self.slots[usize::from(number)];
         slot.used_in_entry = self.entry;
-        // Different texts can have the same hash.
-        (slot.text == script.text).then(|| slot.reference.clone())
+        Some(slot.reference.clone())
     }
 
     /// Gives a script the slot that was used least recently, unless it is the script's first use.
     fn assign(&mut self, script: &ScriptText) -> Option<u8> {
-        if !self.seen.contains(&script.hash) {
+        let hash = xxh3_64(&script.text.0);
+        if !self.seen.contains(&hash) {
             if self.seen.len() == SEEN_MAX {
                 self.seen.clear();
             }
-            self.seen.insert(script.hash);
+            self.seen.insert(hash);
             return None;
         }
         let position = match self.slots.len() {
@@ -144,17 +173,17 @@ impl ScriptSlots {
         if self.slots.get(position).is_some_and(|slot| slot.used_in_entry == self.entry) {
             return None;
         }
-        let (number, text) = (position as u8, Bytes::copy_from_slice(&script.text));
+        let (number, text) = (position as u8, Bytes::copy_from_slice(&script.text.0));
         let mut reference = BytesMut::new();
         encode_reference(&mut reference, number, &name_of(&text));
         self.new.push((number, text.clone()));
-        let (hash, reference) = (script.hash, reference.freeze());
-        let slot = Slot { hash, text, reference, used_in_entry: self.entry };
+        let (text, reference) = (TextKey(text), reference.freeze());
+        let slot = Slot { text: text.clone(), reference, used_in_entry: self.entry };
         match self.slots.get_mut(position) {
-            Some(old) => _ = self.by_hash.remove(&std::mem::replace(old, slot).hash),
+            Some(old) => _ = self.by_text.remove(&std::mem::replace(old, slot).text),
             None => self.slots.push(slot),
         }
-        self.by_hash.insert(hash, number);
+        self.by_text.insert(text, number);
         Some(number)
     }
 }

@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::command::spec::{Behaviour, KeyFlag, Spec};
 
@@ -61,7 +62,7 @@ impl Access {
                 }
             }
             if touches {
-                (spec.name, spec.runs_lua().then(|| &args[1])).hash(&mut hasher);
+                (spec.name, spec.runs_lua().then(|| xxh3_64(&args[1]))).hash(&mut hasher);
             }
         }
         match (adds, removes) {

@@ -5,8 +5,6 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 
-use super::hash;
-
 const WRITES_AGAIN_WITHIN_US: u64 = 100_000;
 /// The maximum number of scripts that are remembered as having recently run a write command. The
 /// table is cleared when it reaches this size.
@@ -19,8 +17,8 @@ const REMEMBERED_MAX: usize = 10_000;
 pub struct Writers(Mutex<HashMap<u64, u64>>);
 
 impl Writers {
-    pub fn add(&self, script: &[u8], now_us: u64) {
-        let (hash, mut writers) = (hash(script), self.0.lock());
+    pub fn add(&self, hash: u64, now_us: u64) {
+        let mut writers = self.0.lock();
         if writers.len() >= REMEMBERED_MAX {
             writers.clear();
         }
@@ -31,8 +29,7 @@ impl Writers {
         self.0.lock().clear();
     }
 
-    pub fn contains(&self, script: &[u8], now_us: u64) -> bool {
-        let hash = hash(script);
+    pub fn contains(&self, hash: u64, now_us: u64) -> bool {
         self.0.lock().get(&hash).is_some_and(|at_us| now_us < at_us + WRITES_AGAIN_WITHIN_US)
     }
 }

@@ -4,6 +4,8 @@
 //! every slow call is reported. A submission is sampled as a whole, by the draw of its last request, because
 //! finding one of its items means decoding all before it.
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use resp::Reply;
 use rustix::time::ClockId;
@@ -11,7 +13,7 @@ use rustix::time::ClockId;
 use super::context::Context;
 use crate::command::apply::ItemOutcome;
 use crate::command::batch::{Item, Items};
-use crate::command::spec::{Flag, Kind};
+use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table;
 use crate::server::clients::state::ClientState;
 use crate::server::secrets::redact;
@@ -156,7 +158,7 @@ impl Sampler {
             });
         let report = |db, args: &[Bytes], weight, reply_bytes| {
             let Some(spec) = table::find_call(args) else { return };
-            let call = Call { spec, db, args, client };
+            let call = Call { spec, db, args: &with_script_name(cx.shared, spec, args), client };
             let cost = cost(weight, slow.is_some(), running_ns, request_bytes(args) + reply_bytes);
             stats.profile.record(call, Cost { longest_ns: ns, ..cost });
             // The meter makes a read long, so this one has not merely waited.
@@ -217,6 +219,7 @@ impl Sampler {
                 }
                 let Some(spec) = table::find_call(args) else { continue };
                 let bytes = request_bytes(args) + replies.get(part).map_or(0, reply_bytes);
+                let args = &with_script_name(shared, spec, args);
                 let (call, mut cost) =
                     (Call { spec, db, args, client }, cost(self.weight, us >= SLOW_US, ns, bytes));
                 cost.samples *= u64::from(position == independent && ns > 0);
@@ -228,6 +231,16 @@ impl Sampler {
             }
         }
     }
+}
+
+/// Replaces the text of a cached script by its name, which a report would otherwise compute.
+fn with_script_name<'a>(shared: &Shared, spec: &Spec, args: &'a [Bytes]) -> Cow<'a, [Bytes]> {
+    let text = args.get(1).filter(|_| spec.does(Behaviour::RunsScript));
+    let mut args = Cow::from(args);
+    if let Some(name) = text.and_then(|text| shared.scripts.cache.name(text)) {
+        args.to_mut()[1] = Bytes::copy_from_slice(&name);
+    }
+    args
 }
 
 fn cost(weight: u32, is_slow: bool, ns: u64, bytes: usize) -> Cost {

@@ -10,7 +10,7 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::reader::{NoResult, Observed, ReadAt};
-use super::{Reader, legacy};
+use super::{Reader, legacy, scripts};
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::limits::limit_reply;
 use crate::command::parse::command_bytes;
@@ -219,7 +219,7 @@ impl Asking {
         for call in calls {
             follows_load |= call.spec().does(Behaviour::LoadsFunctions);
             if call.spec().runs_lua() {
-                let script = hash(&call.args()[1]);
+                let script = scripts::hash_of(cx, call);
                 first.get_or_insert(script);
                 is_needed = is_needed || follows_load || may_ask(cx, call, script);
             }

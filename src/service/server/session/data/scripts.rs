@@ -57,11 +57,16 @@ pub fn register_running<'a>(
     Some(cx.shared.scripts.running.begin_on_view(script, scripts, cx.now_us()))
 }
 
+/// Returns the hash by which this node remembers the script or function that `call` runs.
+pub(super) fn hash_of(cx: Context, call: Admitted) -> u64 {
+    cx.shared.scripts.cache.hash(&call.args()[1])
+}
+
 /// Returns whether a script that may write should first be dry-run, in case it turns out to be
 /// read-only and needs no log entry.
 pub fn should_try_on_view(cx: Context, call: Admitted) -> bool {
     match cx.check_writable() {
-        Ok(()) => !cx.shared.scripts.writers.contains(&call.args()[1], cx.now_us()),
+        Ok(()) => !cx.shared.scripts.writers.contains(hash_of(cx, call), cx.now_us()),
         Err(_) => cx.may_read_on_replica() || cx.check_master().is_ok(),
     }
 }
@@ -83,7 +88,7 @@ pub fn declares_no_writes(cx: Context, call: Resolved) -> bool {
 /// Records that a script has attempted a write, so that later calls skip the read-only attempt and
 /// are replicated at once.
 pub fn remember_writer(cx: Context, call: Admitted) {
-    cx.shared.scripts.writers.add(&call.args()[1], cx.now_us());
+    cx.shared.scripts.writers.add(hash_of(cx, call), cx.now_us());
 }
 
 /// Returns whether compiling a call's Lua code could delay the other connections of this thread.
@@ -176,7 +181,7 @@ pub fn evalsha_as_eval(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
         return None;
     }
     let mut eval = args.to_vec();
-    let command = String::from_utf8_lossy(&args[0]).to_lowercase().replace("sha", "");
+    let command = if spec.is_write() { "eval" } else { "eval_ro" };
     (eval[0], eval[1]) = (command.into(), script);
     Some(eval)
 }
