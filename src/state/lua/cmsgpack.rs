@@ -3,7 +3,7 @@
 use mlua::{Function, Lua, LuaString, MultiValue, Result, Table, Value};
 
 use super::arguments::{Arguments, VALUES_MAX, error};
-use super::interpreter::{VALUE_COST, function, pay};
+use super::interpreter::{Interpreter, Packer, VALUE_COST, function, pay};
 use super::numbers::{canonical_nan, from_f32, to_f32, to_i32, to_i64};
 use super::output::Output;
 
@@ -167,10 +167,13 @@ fn unpack(mut arguments: Arguments, limit: i64, offset: i64) -> Result<MultiValu
         return Err(arguments.error(&text));
     };
     let all = limit == 0 && offset == 0;
+    if all && Interpreter::of(arguments.lua()).return_packed(|packer| repack_all(packer, rest)) {
+        return Ok(MultiValue::new());
+    }
     let limit = if all { usize::MAX } else { limit as usize };
-    let mut reader = Reader { lua: arguments.lua(), data: rest, open: Vec::new() };
+    let mut reader = Reader { lua: arguments.lua(), data: Input(rest), open: Vec::new() };
     let mut results = MultiValue::new();
-    while !reader.data.is_empty() && results.len() < limit {
+    while !reader.data.0.is_empty() && results.len() < limit {
         if results.len() >= VALUES_MAX {
             let text = "too many return values at once; use unpack_one or unpack_limit instead.";
             return Err(arguments.error(&format!("stack overflow ({text})")));
@@ -179,15 +182,48 @@ fn unpack(mut arguments: Arguments, limit: i64, offset: i64) -> Result<MultiValu
         results.push_back(value);
     }
     if !all {
-        let next = data.len() - reader.data.len();
-        results.push_front(Value::Integer(if reader.data.is_empty() { -1 } else { next as i64 }));
+        let next = data.len() - reader.data.0.len();
+        results.push_front(Value::Integer(if reader.data.0.is_empty() { -1 } else { next as i64 }));
     }
     Ok(results)
 }
 
+/// Works like [`Reader::value`], with the same charges, if `data` is exactly one valid value.
+fn repack_all(packer: &mut Packer, data: &[u8]) -> Option<()> {
+    let mut input = Input(data);
+    repack(packer, &mut input, 0).filter(|()| input.0.is_empty())
+}
+
+fn repack(packer: &mut Packer, input: &mut Input, depth: usize) -> Option<()> {
+    packer.pay(VALUE_COST);
+    match input.item().ok().filter(|_| depth <= Packer::DEPTH_MAX)? {
+        Item::Nil => packer.nil(),
+        Item::Boolean(truth) => packer.boolean(truth),
+        Item::Number(number) => packer.number(number),
+        Item::String(string) => packer.string(string),
+        Item::Array(length) => {
+            packer.map(0, length)?;
+            (1..=length).try_for_each(|index| {
+                packer.number(index as f64)?;
+                repack(packer, input, depth + 1)
+            })
+        }
+        Item::Map(length) => {
+            packer.map(0, length)?;
+            (0..length).try_for_each(|_| {
+                // Other keys are rare, and some are invalid.
+                let Ok(Item::String(key)) = input.item() else { return None };
+                packer.pay(VALUE_COST);
+                packer.string(key)?;
+                repack(packer, input, depth + 1)
+            })
+        }
+    }
+}
+
 struct Reader<'a> {
     lua: &'a Lua,
-    data: &'a [u8],
+    data: Input<'a>,
     /// The stack of tables that are being decoded.
     open: Vec<Open>,
 }
@@ -208,40 +244,50 @@ enum Key {
 }
 
 /// A decoded scalar, or the header of an array or a map.
-enum Item {
-    Value(Value),
+enum Item<'a> {
+    Nil,
+    Boolean(bool),
+    Number(f64),
+    String(&'a [u8]),
     Array(usize),
     Map(usize),
 }
 
-impl<'a> Reader<'a> {
+impl Reader<'_> {
     /// Decodes one complete value. `held` is the number of values already decoded, which count
     /// towards the Lua stack limit.
     fn value(&mut self, held: usize) -> Result<Value> {
         loop {
-            let (left, key) = match self.item()? {
-                Item::Value(value) => {
-                    if let Some(value) = self.put(value)? {
-                        return Ok(value);
-                    }
-                    continue;
-                }
-                Item::Array(length) => (length, Key::Index(1)),
-                Item::Map(length) => (length, Key::Map(None)),
+            pay(self.lua, VALUE_COST)?;
+            let complete = match self.data.item().map_err(|text| error(self.lua, text))? {
+                Item::Nil => Some(Value::Nil),
+                Item::Boolean(truth) => Some(Value::Boolean(truth)),
+                Item::Number(number) => Some(Value::Number(number)),
+                Item::String(string) => Some(Value::String(self.lua.create_string(string)?)),
+                Item::Array(length) => self.begin_table(length, Key::Index(1), held)?,
+                Item::Map(length) => self.begin_table(length, Key::Map(None), held)?,
             };
-            let table = self.lua.create_table()?;
-            if left > 0 {
-                // Fail at the depth where lua-cmsgpack would overflow the Lua stack: there, each
-                // level may hold a table and a key.
-                if held + self.open.len() * 2 >= VALUES_MAX {
-                    let text = "stack overflow (in function mp_decode_to_lua_array)";
-                    return Err(error(self.lua, text));
-                }
-                self.open.push(Open { table, left, key });
-            } else if let Some(value) = self.put(Value::Table(table))? {
+            if let Some(value) = complete
+                && let Some(value) = self.put(value)?
+            {
                 return Ok(value);
             }
         }
+    }
+
+    /// Creates a table for `left` elements or pairs. Returns it if it is already complete.
+    fn begin_table(&mut self, left: usize, key: Key, held: usize) -> Result<Option<Value>> {
+        let table = self.lua.create_table()?;
+        if left == 0 {
+            return Ok(Some(Value::Table(table)));
+        }
+        // Fail at the depth where lua-cmsgpack would overflow the Lua stack: there, each level may
+        // hold a table and a key.
+        if held + self.open.len() * 2 >= VALUES_MAX {
+            return Err(error(self.lua, "stack overflow (in function mp_decode_to_lua_array)"));
+        }
+        self.open.push(Open { table, left, key });
+        Ok(None)
     }
 
     /// Adds a value to the innermost table, and closes every table that this completes. Returns the
@@ -276,54 +322,51 @@ impl<'a> Reader<'a> {
             }
         }
     }
+}
 
-    fn take(&mut self, length: usize) -> Result<&'a [u8]> {
-        let Some((taken, rest)) = self.data.split_at_checked(length) else {
-            return Err(error(self.lua, "Missing bytes in input."));
-        };
-        self.data = rest;
+/// The bytes that remain to be decoded.
+struct Input<'a>(&'a [u8]);
+
+/// The error is the message for the script.
+type Decoded<T> = std::result::Result<T, &'static str>;
+
+impl<'a> Input<'a> {
+    fn take(&mut self, length: usize) -> Decoded<&'a [u8]> {
+        let (taken, rest) = self.0.split_at_checked(length).ok_or("Missing bytes in input.")?;
+        self.0 = rest;
         Ok(taken)
     }
 
     /// Reads a big-endian unsigned integer of `length` bytes.
-    fn number(&mut self, length: usize) -> Result<u64> {
+    fn number(&mut self, length: usize) -> Decoded<u64> {
         Ok(self.take(length)?.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
 
-    fn string(&mut self, length: usize) -> Result<Item> {
-        let bytes = self.take(length)?;
-        Ok(Item::Value(Value::String(self.lua.create_string(bytes)?)))
-    }
-
-    fn item(&mut self) -> Result<Item> {
-        pay(self.lua, VALUE_COST)?;
+    fn item(&mut self) -> Decoded<Item<'a>> {
         let marker = self.number(1)? as u8;
-        let value = match marker {
-            0x00..=0x7f => Value::Integer(i64::from(marker)),
-            0x80..=0x8f => return Ok(Item::Map(usize::from(marker & 0xf))),
-            0x90..=0x9f => return Ok(Item::Array(usize::from(marker & 0xf))),
-            0xa0..=0xbf => return self.string(usize::from(marker & 0x1f)),
-            0xc0 => Value::Nil,
-            0xc2 | 0xc3 => Value::Boolean(marker == 0xc3),
-            0xca => Value::Number(from_f32(f32::from_bits(self.number(4)? as u32))),
-            0xcb => Value::Number(f64::from_bits(self.number(8)?)),
+        Ok(match marker {
+            0x00..=0x7f => Item::Number(marker.into()),
+            0x80..=0x8f => Item::Map(usize::from(marker & 0xf)),
+            0x90..=0x9f => Item::Array(usize::from(marker & 0xf)),
+            0xa0..=0xbf => Item::String(self.take(usize::from(marker & 0x1f))?),
+            0xc0 => Item::Nil,
+            0xc2 | 0xc3 => Item::Boolean(marker == 0xc3),
+            0xca => Item::Number(from_f32(f32::from_bits(self.number(4)? as u32))),
+            0xcb => Item::Number(f64::from_bits(self.number(8)?)),
             // As in Redis, values from 2^63 on become negative.
-            0xcc..=0xcf => Value::Integer(self.number(1 << (marker - 0xcc))? as i64),
-            0xd0 => Value::Integer(i64::from(self.number(1)? as i8)),
-            0xd1 => Value::Integer(i64::from(self.number(2)? as i16)),
-            0xd2 => Value::Integer(i64::from(self.number(4)? as i32)),
-            0xd3 => Value::Integer(self.number(8)? as i64),
+            0xcc..=0xcf => Item::Number(self.number(1 << (marker - 0xcc))? as i64 as f64),
+            0xd0 => Item::Number((self.number(1)? as i8).into()),
+            0xd1 => Item::Number((self.number(2)? as i16).into()),
+            0xd2 => Item::Number((self.number(4)? as i32).into()),
+            0xd3 => Item::Number(self.number(8)? as i64 as f64),
             0xd9..=0xdb => {
                 let length = self.number(1 << (marker - 0xd9))?;
-                return self.string(length as usize);
+                Item::String(self.take(length as usize)?)
             }
-            0xdc | 0xdd => return Ok(Item::Array(self.number(2 << (marker - 0xdc))? as usize)),
-            0xde | 0xdf => return Ok(Item::Map(self.number(2 << (marker - 0xde))? as usize)),
-            0xe0..=0xff => Value::Integer(i64::from(marker as i8)),
-            0xc1 | 0xc4..=0xc9 | 0xd4..=0xd8 => {
-                return Err(error(self.lua, "Bad data format in input."));
-            }
-        };
-        Ok(Item::Value(value))
+            0xdc | 0xdd => Item::Array(self.number(2 << (marker - 0xdc))? as usize),
+            0xde | 0xdf => Item::Map(self.number(2 << (marker - 0xde))? as usize),
+            0xe0..=0xff => Item::Number((marker as i8).into()),
+            0xc1 | 0xc4..=0xc9 | 0xd4..=0xd8 => return Err("Bad data format in input."),
+        })
     }
 }

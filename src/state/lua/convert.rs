@@ -4,7 +4,7 @@ use bytes::Bytes;
 use mlua::{Error, Lua, LuaString, Result, Table, Value};
 use resp::Reply;
 
-use super::interpreter::{Interpreter, VALUE_COST, pay};
+use super::interpreter::{Interpreter, Packed, Packer, Unpacker, VALUE_COST, pay};
 use super::numbers::to_i64;
 use super::print_number;
 
@@ -18,7 +18,12 @@ const ELEMENT_BYTES: usize = 64;
 /// by one. Scripts can observe the capacity, because it affects the length of a table with nil
 /// elements.
 pub fn new_array(lua: &Lua, length: usize) -> Result<Table> {
-    lua.create_table_with_capacity(if length == 0 { 0 } else { length.next_power_of_two() }, 0)
+    lua.create_table_with_capacity(array_capacity(length), 0)
+}
+
+/// Returns the capacity of [`new_array`].
+pub fn array_capacity(length: usize) -> usize {
+    if length == 0 { 0 } else { length.next_power_of_two() }
 }
 
 /// Converts a command's reply to a Lua value. `resp3` is the protocol that the script selected.
@@ -96,6 +101,34 @@ pub fn to_lua(lua: &Lua, reply: Reply, resp3: bool) -> Result<Value> {
     }
 }
 
+/// Works like [`to_lua`] for RESP2, with the same charges. Returns `None` for a reply that is rare or
+/// does not fit.
+pub fn pack_reply(packer: &mut Packer, reply: &Reply, depth: usize) -> Option<()> {
+    packer.pay(VALUE_COST);
+    match reply {
+        _ if depth > Packer::DEPTH_MAX => None,
+        Reply::Integer(number) => packer.number(*number as f64),
+        Reply::Bulk(bytes) => packer.string(bytes),
+        Reply::Simple(text) => {
+            packer.map(1, 1)?;
+            packer.string(b"ok")?;
+            packer.string(text.as_bytes())
+        }
+        Reply::Null | Reply::NullArray => packer.boolean(false),
+        Reply::Array(replies) | Reply::Set(replies) => {
+            packer.list(replies.len())?;
+            replies.iter().try_for_each(|reply| pack_reply(packer, reply, depth + 1))
+        }
+        Reply::Map(pairs) | Reply::Pairs(pairs) => {
+            packer.list(2 * pairs.len())?;
+            let mut replies = pairs.iter().flat_map(|(one, other)| [one, other]);
+            replies.try_for_each(|reply| pack_reply(packer, reply, depth + 1))
+        }
+        Reply::Double(number) => packer.string(print_number(*number).as_bytes()),
+        _ => None,
+    }
+}
+
 /// A limit on the bytes copied out of Lua. Lua's own memory limit does not bound them, because a
 /// string or table that is stored once can be referenced, and so copied, many times.
 pub struct MemoryBudget {
@@ -123,8 +156,35 @@ impl MemoryBudget {
 /// Converts a script's return value to a reply. Booleans stay booleans only if the script selected
 /// RESP3.
 pub fn from_lua(interpreter: &Interpreter, value: Value, resp3: bool) -> Result<Reply> {
+    let mut cost = 0;
+    if let Value::Table(table) = &value
+        && !resp3
+        && interpreter.pack_result(table)?
+    {
+        let reply = interpreter.unpack(|mut values| unpack_reply(&mut values, &mut cost));
+        return interpreter.pay(cost).map(|()| reply);
+    }
     ReplyBuilder { interpreter, resp3, budget: MemoryBudget { bytes: interpreter.memory_bytes() } }
         .value(value, 0)
+}
+
+/// Works like [`ReplyBuilder::value`] for RESP2, and adds the same charges to `cost`. A packed result is
+/// too small to reach the memory limit.
+fn unpack_reply(values: &mut Unpacker, cost: &mut usize) -> Reply {
+    /// What the interpreter charges for the names of the fields that [`ReplyBuilder::table`] looks up.
+    const FIELD_NAMES_COST: usize = 2;
+    *cost += VALUE_COST;
+    match values.value() {
+        Packed::String(string) => Reply::Bulk(Bytes::copy_from_slice(string)),
+        Packed::Number(number) => Reply::Integer(to_i64(number)),
+        Packed::Integer(number) => Reply::Integer(number),
+        Packed::Boolean(true) => Reply::Integer(1),
+        Packed::Boolean(false) => Reply::Null,
+        Packed::List(length) => {
+            *cost += FIELD_NAMES_COST;
+            Reply::Array((0..length).map(|_| unpack_reply(values, cost)).collect())
+        }
+    }
 }
 
 struct ReplyBuilder<'a> {

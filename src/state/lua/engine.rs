@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use mlua::chunk::ChunkMode;
 use mlua::{Lua, Table};
 use resp::Reply;
 
 use super::globals::{self, Settings};
-use super::interpreter::{Interpreter, RunContext, Usage, message_of, to_lua_result};
+use super::interpreter::{Interpreter, Packer, RunContext, Usage, message_of, to_lua_result};
 use super::libraries::{Chunk, Loaded, Loader, Registered};
 use super::{Dialect, Host, Limits, Program, Stop, convert, name_of, redis};
 use crate::planted::{Bug, Tally, noise};
@@ -240,7 +240,7 @@ impl Engine {
         host: &mut dyn Host,
     ) -> mlua::Result<(mlua::Result<Reply>, Usage)> {
         let Engine { lua, interpreter, settings: Settings { resp3, .. }, .. } = self;
-        let given = (self.list(keys)?, self.list(arguments)?);
+        let given = self.lists(keys, arguments, limits)?;
         let globals = matches!(program, Program::Script { .. }).then(|| given.clone());
         let killed = host.kill_check();
         let finish = |value| convert::from_lua(interpreter, value, resp3.get());
@@ -258,12 +258,32 @@ impl Engine {
             }
         };
         lua.scope(|scope| {
-            let command = |lua: &Lua, values| {
-                to_lua_result(lua, redis::command(lua, host, resp3.get(), values))
+            let mut chunk = BytesMut::new();
+            let command = move |lua: &Lua, values| {
+                let result =
+                    redis::command(lua, interpreter, host, resp3.get(), values, &mut chunk);
+                to_lua_result(lua, result)
             };
             let command = Some(scope.create_function_mut(command)?);
             Ok(interpreter.metered(lua, limits, RunContext { globals, command, killed }, run))
         })
+    }
+
+    /// Creates KEYS and ARGV.
+    fn lists(
+        &self,
+        keys: &[Bytes],
+        arguments: &[Bytes],
+        limits: Limits,
+    ) -> mlua::Result<(Table, Table)> {
+        let pack = |packer: &mut Packer| {
+            [keys, arguments].into_iter().try_for_each(|strings| {
+                packer.list(strings.len())?;
+                strings.iter().try_for_each(|string| packer.string(string))
+            })
+        };
+        let packed = limits.permits_packing().then(|| self.interpreter.create_packed(pack));
+        packed.flatten().unwrap_or_else(|| Ok((self.list(keys)?, self.list(arguments)?)))
     }
 
     fn list(&self, strings: &[Bytes]) -> mlua::Result<Table> {

@@ -1,5 +1,11 @@
 //! The resource limits of a script.
 
+/// More than mlua's stack of references needs for the 9,900 arguments of a call, at 16 bytes each and
+/// with its doubling.
+const REFERENCES_BYTES_MAX: usize = 512 << 10;
+/// Below this limit, [`REFERENCES_BYTES_MAX`] would make many scripts run twice.
+const PACKING_MEMORY_BYTES_MIN: usize = 16 << 20;
+
 /// The reason why a script was aborted without a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
@@ -18,6 +24,8 @@ pub struct Limits {
     pub(super) memory_bytes: usize,
     pub(super) is_conservative: bool,
     pub(super) is_trial: bool,
+    /// Whether the script must reach the memory limit at the same point as on all other nodes.
+    pub(super) is_exact: bool,
 }
 
 impl Limits {
@@ -25,14 +33,30 @@ impl Limits {
     /// memory limit at the same point on all nodes, because memory use includes uncollected
     /// garbage.
     pub const fn new(instructions: u64, memory_bytes: usize) -> Limits {
-        Limits { instructions, memory_bytes, is_conservative: false, is_trial: false }
+        Limits {
+            instructions,
+            memory_bytes,
+            is_conservative: false,
+            is_trial: false,
+            is_exact: true,
+        }
     }
 
     /// Returns stricter limits for reusing a Lua interpreter that has already run other scripts. A
     /// script then either ends exactly as it would in a new interpreter, or stops with
     /// [`Stop::Memory`] and must be rerun in a new one.
     pub const fn conservative(self) -> Limits {
-        Limits { is_conservative: true, ..self }
+        Limits { is_conservative: true, is_exact: false, ..self }
+    }
+
+    /// Returns limits for a run in a reused interpreter that no other node repeats.
+    pub(crate) const fn local(self) -> Limits {
+        Limits { is_exact: false, ..self }
+    }
+
+    /// Returns whether the run may pass values through a packed buffer; see `interpreter/packed.rs`.
+    pub(super) fn permits_packing(self) -> bool {
+        !self.is_exact && self.memory_bytes >= PACKING_MEMORY_BYTES_MIN
     }
 
     /// Returns limits for a trial run, which the caller can repeat with higher limits if it is
@@ -49,9 +73,12 @@ impl Limits {
     /// script would hold at most what it allocates in the reused state plus what already exists
     /// there (strings, stack, buffers). That amount can double where buffers grow from a different
     /// initial size, and double again because space for a string of up to that size is reserved in
-    /// advance.
+    /// advance. A run with packed values also leaves room for the references that mlua would hold.
     pub(super) fn allocated_bytes_max(self, used_bytes: usize) -> usize {
         match self.is_conservative {
+            true if self.permits_packing() => {
+                (self.memory_bytes / 4).saturating_sub(used_bytes + REFERENCES_BYTES_MAX)
+            }
             true => (self.memory_bytes / 4).saturating_sub(used_bytes),
             false => self.memory_bytes,
         }

@@ -1,14 +1,15 @@
 //! The `redis` library, through which scripts call commands.
 
 use std::cell::Cell;
+use std::io::Write;
 use std::rc::Rc;
 
-use bytes::Bytes;
-use mlua::{Error, Lua, LuaString, MultiValue, Result, Table, Value};
+use bytes::{Bytes, BytesMut};
+use mlua::{Error, IntoLuaMulti, Lua, LuaString, MultiValue, Result, Table, Value};
 use resp::Reply;
 
-use super::convert::{MemoryBudget, to_lua};
-use super::interpreter::{ErrorReply, Interpreter, function, pay};
+use super::convert::{MemoryBudget, pack_reply, to_lua};
+use super::interpreter::{ErrorReply, Interpreter, Packed, Unpacker, function, pay};
 use super::numbers::to_i32;
 use super::{Dialect, Host, Stop, Stopped, name_of, print_number};
 
@@ -27,6 +28,12 @@ const PCALL: i64 = 1;
 const ACL_CHECK_CMD: i64 = 2;
 /// `calls.c` adds this to the code if the call is a statement, whose result is discarded.
 const STATEMENT: i64 = 4;
+/// Short arguments share allocations of this size. It is small, because a recorded key keeps one alive.
+const CHUNK_BYTES: usize = 256;
+const NO_ARGUMENTS: &str = "ERR Please specify at least one argument for this redis lib call";
+
+/// The arguments of a command, or the text of the error reply if they are invalid.
+type CommandArguments = std::result::Result<Vec<Bytes>, &'static str>;
 
 /// Creates the part of the `redis` table that is also available while a function library is
 /// loading.
@@ -77,18 +84,22 @@ pub fn refuse(text: &str) -> Error {
 }
 
 /// Implements `redis.call`, `redis.pcall` and `redis.acl_check_cmd`. The last element of `values`
-/// says which of them the script called.
+/// says which of them the script called. If there are none, they are packed, and `chunk` is the memory for
+/// short ones.
 pub fn command(
     lua: &Lua,
+    interpreter: &Interpreter,
     host: &mut dyn Host,
     resp3: bool,
     mut values: MultiValue,
-) -> Result<Value> {
-    let interpreter = Interpreter::of(lua);
-    let code = values.pop_back().and_then(|code| code.as_integer());
-    let which = code.map(|code| code & !STATEMENT);
+    chunk: &mut BytesMut,
+) -> Result<MultiValue> {
     let mut budget = MemoryBudget { bytes: interpreter.memory_bytes() };
-    let args = arguments_of(values, &mut budget)?;
+    let (code, args) = match values.pop_back() {
+        Some(code) => (code.as_integer(), arguments_of(values, &mut budget)?),
+        None => interpreter.unpack(|values| unpack_arguments(values, &mut budget, chunk))?,
+    };
+    let which = code.map(|code| code & !STATEMENT);
     let cost = COMMAND_COST + (interpreter.memory_bytes() - budget.bytes) / BYTES_PER_INSTRUCTION;
     interpreter.pay(host.after_credit(cost))?;
     let reply = match args {
@@ -103,7 +114,7 @@ pub fn command(
             let verdict = host.permits(&args).map_err(|Stopped| interpreter.stop(Stop::Host))?;
             interpreter.pay(host.take_instructions())?;
             match verdict {
-                Ok(permits) => return Ok(Value::Boolean(permits)),
+                Ok(permits) => return permits.into_lua_multi(lua),
                 Err(error) => error,
             }
         }
@@ -118,18 +129,17 @@ pub fn command(
     };
     match reply {
         Reply::Error(text) if which != Some(PCALL) => Err(Error::external(ErrorReply(text.into()))),
-        reply => to_lua(lua, reply, resp3),
+        reply if !resp3 && interpreter.return_packed(|packer| pack_reply(packer, &reply, 0)) => {
+            Ok(MultiValue::new())
+        }
+        reply => to_lua(lua, reply, resp3)?.into_lua_multi(lua),
     }
 }
 
-/// Converts the Lua strings and numbers passed to `redis.call` into command arguments. For invalid
-/// arguments, returns `Ok(Err(text))`, where `text` is the error reply.
-fn arguments_of(
-    values: MultiValue,
-    budget: &mut MemoryBudget,
-) -> Result<std::result::Result<Vec<Bytes>, &'static str>> {
+/// Converts the Lua strings and numbers passed to `redis.call` into command arguments.
+fn arguments_of(values: MultiValue, budget: &mut MemoryBudget) -> Result<CommandArguments> {
     if values.is_empty() {
-        return Ok(Err("ERR Please specify at least one argument for this redis lib call"));
+        return Ok(Err(NO_ARGUMENTS));
     }
     let mut args = Vec::with_capacity(values.len());
     for value in values {
@@ -143,6 +153,41 @@ fn arguments_of(
         });
     }
     Ok(Ok(args))
+}
+
+/// Works like [`arguments_of`] for packed values, and also returns the code that follows them.
+fn unpack_arguments(
+    mut values: Unpacker,
+    budget: &mut MemoryBudget,
+    chunk: &mut BytesMut,
+) -> Result<(Option<i64>, CommandArguments)> {
+    let mut share = |bytes: &[u8]| {
+        if bytes.len() > CHUNK_BYTES / 2 {
+            return Bytes::copy_from_slice(bytes);
+        }
+        if chunk.capacity() < bytes.len() {
+            *chunk = BytesMut::with_capacity(CHUNK_BYTES);
+        }
+        chunk.extend_from_slice(bytes);
+        chunk.split().freeze()
+    };
+    let count = values.count() - 1;
+    let mut args = Vec::with_capacity(count);
+    for _ in 0..count {
+        budget.take_element()?;
+        args.push(match values.value() {
+            Packed::String(string) => budget.take(string.len()).map(|()| share(string))?,
+            Packed::Integer(number) => {
+                let mut digits = std::io::Cursor::new([0; 20]);
+                write!(digits, "{number}").expect("an integer has at most 20 characters");
+                share(&digits.get_ref()[..digits.position() as usize])
+            }
+            Packed::Number(number) => Bytes::from(print_number(number + 0.0)),
+            _ => unreachable!("only strings and numbers are packed as arguments"),
+        });
+    }
+    let Packed::Integer(code) = values.value() else { unreachable!("the code is an integer") };
+    Ok((Some(code), if args.is_empty() { Err(NO_ARGUMENTS) } else { Ok(args) }))
 }
 
 fn single_argument(mut values: MultiValue, otherwise: &str) -> Result<Value> {

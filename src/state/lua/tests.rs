@@ -4,6 +4,7 @@ mod functions;
 mod isolation;
 mod libraries;
 mod limits;
+mod packed;
 
 /// A host with a few canned replies, which echoes any other command.
 struct Echo;

@@ -120,7 +120,7 @@ fn run_keeping_writes(context: &mut WriteContext, job: &Job) -> Outcome {
     scripts.seed.set(Some(seed.wrapping_add(1)));
     let first_step = prepare_meter(context.meter(), job, limits);
     // A speculation has no second attempt, and need not agree with other nodes.
-    let reused = if context.is_speculative() { whole } else { whole.conservative() };
+    let reused = if context.is_speculative() { whole.local() } else { whole.conservative() };
     // As in Redis, a script keeps what it wrote before it raised an error.
     let mut attempt = |engine: &mut Engine, lua_limits| {
         context.attempt(|keyspace| {
@@ -206,7 +206,7 @@ pub(super) fn run_on_view(context: &ReadContext, job: &Job) -> Result<Option<Rep
     let (allowed, disabled) = context.script_settings()?;
     let limits = Limits::new(instructions.min(allowed.instructions), allowed.memory_bytes as usize);
     let is_brief = instructions < allowed.instructions;
-    let limits = if is_brief { limits.trial() } else { limits };
+    let limits = if is_brief { limits.trial() } else { limits }.local();
     let mut host = OnView::new(context, job, allowed.written_bytes, disabled);
     let _dialect = context.scripts().rules.map(use_dialect_of);
     let (ended, used) = with_engine(|engine| {

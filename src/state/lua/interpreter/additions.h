@@ -34,6 +34,8 @@ struct Meter {
     /* LIBRARY_MARK while the top-level code of a library runs, and otherwise 0. */
     int birth_mark;
     int has_changed_library;
+    /* The buffer for packed values, or NULL if this run must not use it. */
+    unsigned char *packed;
 };
 
 extern _Thread_local struct Meter meter __attribute__((tls_model("initial-exec")));
@@ -102,6 +104,12 @@ double remainder_of(double dividend, double divisor);
 unsigned hash_bytes(const char *bytes, size_t length);
 int compare_bytes(const char *one, size_t one_length, const char *other, size_t other_length);
 const char *find_bytes(lua_State *L, const char *text, size_t text_length, const char *wanted, size_t length);
+
+/* packed.c */
+
+int pack_arguments(lua_State *L, int count);
+int pack_result(lua_State *L, unsigned char *buffer);
+int push_packed(lua_State *L, unsigned char *buffer);
 
 /* calls.c */
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 
 const HERE: &str = "lua/interpreter";
-const ADDITIONS: [&str; 3] = ["calls.c", "meter.c", "values.c"];
+const ADDITIONS: [&str; 4] = ["calls.c", "meter.c", "packed.c", "values.c"];
 /// Compiler flags that pin down behaviour which C leaves to the compiler and the CPU: signed
 /// overflow, the signedness of `char`, and fused multiply-add.
 const FLAGS: [&str; 3] = ["-fwrapv", "-fsigned-char", "-ffp-contract=off"];

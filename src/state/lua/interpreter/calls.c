@@ -76,16 +76,25 @@ int is_killed(lua_State *L) {
 }
 
 /* Calls the Rust function on top of the stack with all other values as arguments. It returns true and its results, or
- * false and an error. An error raised by mlua itself is a panic, which scripts must not be able to catch. */
-static int call_rust(lua_State *L) {
+ * false and an error. An error raised by mlua itself is a panic, which scripts must not be able to catch. The results,
+ * and the arguments of a command, may be in the buffer of packed.c instead. */
+static int call_rust(lua_State *L, int is_command) {
     int count = lua_gettop(L) - 1;
     if (overflow(L)) return luaL_error(L, "%s", overflow(L));
     if (count > RUST_ARGUMENTS_MAX) return luaL_error(L, "stack overflow (too many arguments)");
     pay_and_check(L, RUST_CALL_COST + 2 * count);
-    lua_insert(L, 1);
+    if (is_command && meter.packed && pack_arguments(L, count)) {
+        lua_replace(L, 1);
+        lua_settop(L, 1);
+        count = 0;
+    } else {
+        lua_insert(L, 1);
+    }
     if (lua_pcall(L, count, LUA_MULTRET, 0) != 0) {
         lua_setfield(L, LUA_REGISTRYINDEX, PANIC);
         meter_stop(STOP_PANIC);
+    } else if (meter.packed) {
+        push_packed(L, meter.packed);
     }
     pay_and_check(L, 2 * lua_gettop(L));
     return lua_toboolean(L, 1) ? lua_gettop(L) - 1 : lua_error(L);
@@ -94,10 +103,10 @@ static int call_rust(lua_State *L) {
 /* The upvalue is either a Rust function, or the last argument for the current run's `command`. */
 static int wrapped(lua_State *L) {
     lua_pushvalue(L, lua_upvalueindex(1));
-    if (lua_isfunction(L, -1)) return call_rust(L);
+    if (lua_isfunction(L, -1)) return call_rust(L, 0);
     if (L->ci->nresults == 0) setnvalue(L->top - 1, nvalue(L->top - 1) + STATEMENT);
     lua_getfield(L, LUA_REGISTRYINDEX, COMMAND);
-    return call_rust(L);
+    return call_rust(L, 1);
 }
 
 static int wrap(lua_State *L) {
@@ -180,12 +189,15 @@ static void force_global(lua_State *L, const char *name, int value) {
     lua_pop(L, 1);
 }
 
-/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command): starts one script execution. */
+/* (instructions, bytes, credits_freed, is_killable, KEYS, ARGV, command[, buffer]): starts one script execution. */
 static int begin(lua_State *L) {
+    unsigned char *packed = lua_touserdata(L, 8);
+    lua_settop(L, 7);
     lua_setfield(L, LUA_REGISTRYINDEX, COMMAND);
     force_global(L, "KEYS", 5);
     force_global(L, "ARGV", 6);
     meter_begin(lua_tointeger(L, 1), lua_tointeger(L, 2), lua_toboolean(L, 3), lua_toboolean(L, 4));
+    meter.packed = packed;
     return 0;
 }
 
@@ -285,6 +297,12 @@ static int spend(lua_State *L) {
         lua_pushcfunction(L, skip_load);
         lua_pushcfunction(L, has_changed_library);
         return 4;
+    }
+    /* With the buffer of packed.c, it unpacks that, or packs the second argument. */
+    if (lua_islightuserdata(L, 1)) {
+        if (lua_gettop(L) == 1) return push_packed(L, lua_touserdata(L, 1));
+        lua_pushboolean(L, pack_result(L, lua_touserdata(L, 1)));
+        return 1;
     }
     pay(lua_tointeger(L, 1));
     if (is_spent()) meter_stop(STOP_INSTRUCTIONS);

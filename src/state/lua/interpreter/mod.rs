@@ -6,6 +6,7 @@
 //! aborted, so it must be the same on all nodes.
 
 mod loads;
+mod packed;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -18,6 +19,7 @@ use mlua::{
 
 use self::loads::LoadCalls;
 pub use self::loads::LoadCost;
+pub use self::packed::{Packed, Packer, Unpacker};
 use super::KillCheck;
 use super::limits::{Limits, Stop};
 
@@ -45,6 +47,10 @@ pub struct Interpreter {
     spend: Function,
     wrap: Function,
     load_calls: OnceCell<LoadCalls>,
+    /// The buffer of `packed.rs`. C keeps its address, so it is never resized.
+    buffer: OnceCell<RefCell<Vec<u8>>>,
+    /// Whether the running script may use that buffer.
+    is_packing: Cell<bool>,
     unpaid: Cell<usize>,
     memory_bytes: Cell<usize>,
     killed: RefCell<Option<KillCheck>>,
@@ -89,6 +95,8 @@ impl Interpreter {
             spend: functions.get("spend")?,
             wrap: functions.get("wrap")?,
             load_calls: OnceCell::new(),
+            buffer: OnceCell::new(),
+            is_packing: Cell::new(false),
             unpaid: Cell::new(0),
             memory_bytes: Cell::new(0),
             killed: RefCell::new(None),
@@ -141,9 +149,32 @@ impl Interpreter {
         self.memory_bytes.set(limits.memory_bytes);
         self.killed.replace(killed);
         let (keys, arguments) = globals.unzip();
-        let given =
-            (instructions, bytes, !limits.is_conservative, is_killable, keys, arguments, command);
-        self.begin.call::<()>(given).expect("the meter can be started");
+        let credits_freed = !limits.is_conservative;
+        self.is_packing.set(limits.permits_packing());
+        let begun: Result<()> = if limits.permits_packing() {
+            let buffer = self.buffer_address();
+            self.begin.call((
+                instructions,
+                bytes,
+                credits_freed,
+                is_killable,
+                keys,
+                arguments,
+                command,
+                buffer,
+            ))
+        } else {
+            self.begin.call((
+                instructions,
+                bytes,
+                credits_freed,
+                is_killable,
+                keys,
+                arguments,
+                command,
+            ))
+        };
+        begun.expect("the meter can be started");
         // Stop counting instructions and memory even if `run` panics, because the counters are
         // thread-local and outlive the script.
         let result = catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|panic| {
