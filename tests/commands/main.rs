@@ -15,6 +15,7 @@ mod key_use;
 mod large_scripts;
 mod lifetimes;
 mod limits;
+mod list_searches;
 mod log_entries;
 mod logins;
 mod long_strings;

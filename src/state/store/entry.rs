@@ -22,7 +22,7 @@ use super::merge::{Range, values_only};
 use super::neighbours::Neighbours;
 use super::portion::{Part, Portion, VisitPortion};
 use super::prefix_demand::Lookup;
-use super::row_cache::CACHED_VALUE_BYTES_MAX;
+use super::row_cache::{CACHED_VALUE_BYTES_MAX, cached_bytes};
 use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::{Shared, Store};
 use super::unlocked::Unlocked;
@@ -70,7 +70,7 @@ struct Fetched {
     values: HashMap<Bytes, Bytes>,
     bytes: usize,
     neighbours: Neighbours,
-    /// The size of the rows that `neighbours` has returned.
+    /// The room in the row cache for the rows that `neighbours` has returned.
     walked_bytes: u64,
 }
 
@@ -144,10 +144,8 @@ impl EntryRows {
         if let Some(value) = fetched.values.get(row) {
             return Ok(Some(Portion::whole(value.clone())));
         }
-        if part == Part::Whole
-            && let Some(node) = fetched.neighbours.get(&self.shared, row)
-        {
-            fetched.walked_bytes += node.length as u64;
+        if let Some(node) = fetched.neighbours.get(&self.shared, row, part) {
+            fetched.walked_bytes += cached_bytes(row, part, Some(&node));
             if fetched.walked_bytes <= self.shared.options.cache_bytes / WALKED_DIVISOR {
                 self.shared.cache_row(&self.memtables(), row, part, Some(&node));
             }

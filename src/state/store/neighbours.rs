@@ -5,7 +5,7 @@
 //! block for each node. The last four bytes of a node's row are the low bits of its number.
 
 use super::engine::checksum::verify_portion;
-use super::memtable::bulk::{is_bulk, is_key};
+use super::memtable::bulk::is_node;
 use super::merge::Range;
 use super::portion::{Part, Portion};
 use super::shared::Shared;
@@ -35,11 +35,10 @@ pub(super) struct Neighbours {
 }
 
 impl Neighbours {
-    /// Returns a row that the caller has just found in no memtable, if it is part of a walk. Otherwise, and
+    /// Returns `part` of a row that the caller has just found in no memtable, if it is part of a walk. Otherwise, and
     /// after any error, the caller must look it up.
-    pub fn get(&mut self, shared: &Shared, row: &[u8]) -> Option<Portion> {
-        let is_node = is_bulk(row) && !is_key(row);
-        let (collection, number) = row.split_last_chunk().filter(|_| is_node)?;
+    pub fn get(&mut self, shared: &Shared, row: &[u8], part: Part) -> Option<Portion> {
+        let (collection, number) = row.split_last_chunk().filter(|_| is_node(row))?;
         let is_walking = self.step_to(collection, u32::from_be_bytes(*number));
         if !is_walking && self.nodes.is_empty() {
             return None;
@@ -49,15 +48,15 @@ impl Neighbours {
         if flushed != std::mem::replace(&mut self.flushed, flushed) {
             self.nodes.clear();
         }
-        if is_walking && self.current().is_none() && shared.loads_ahead() {
-            self.scan(shared);
+        if is_walking && self.current(part).is_none() && shared.loads_ahead() {
+            self.scan(shared, part);
         }
-        verify_portion(row, self.current()?).ok()
+        verify_portion(row, self.current(part)?).ok()
     }
 
-    fn current(&self) -> Option<&Portion> {
+    fn current(&self, part: Part) -> Option<&Portion> {
         let at = self.nodes.binary_search_by_key(&self.number, |(number, _)| *number).ok()?;
-        Some(&self.nodes[at].1)
+        Some(&self.nodes[at].1).filter(|node| node.has(part))
     }
 
     /// Returns whether the step continues a streak. A jump, as to a branch, only weakens that.
@@ -77,9 +76,11 @@ impl Neighbours {
         self.streak.unsigned_abs() >= STREAK_MIN && self.streak.signum() == direction
     }
 
-    fn scan(&mut self, shared: &Shared) {
-        let node_bytes =
-            self.nodes.last().map_or(shared.engine_reads.recent_value_bytes(), |it| it.1.length);
+    fn scan(&mut self, shared: &Shared, part: Part) {
+        let node_bytes = self
+            .nodes
+            .last()
+            .map_or(shared.engine_reads.recent_value_bytes(), |it| it.1.bytes.len());
         let count = (NODES_PER_STREAK * self.streak.unsigned_abs())
             .min((BYTES_MAX / node_bytes.max(1)) as u32);
         let reverse = self.streak < 0;
@@ -91,9 +92,9 @@ impl Neighbours {
         let (range, mut bytes) = (Range { first: &first, end: &end, reverse }, 0);
         self.nodes.clear();
         // The nodes before an error are valid, and a lookup meets the error again.
-        let _ = shared.scan_engine(range, Part::Whole, &|| Ok(()), &mut |row, value| {
+        let _ = shared.scan_engine(range, part, &|| Ok(()), &mut |row, value| {
             let number = row.strip_prefix(&self.collection[..]).and_then(|it| it.try_into().ok());
-            bytes += value.as_ref().map_or(0, |value| value.length);
+            bytes += value.as_ref().map_or(0, |value| value.bytes.len());
             self.nodes.extend(number.map(u32::from_be_bytes).zip(value));
             bytes < BYTES_MAX
         });

@@ -20,7 +20,7 @@ use bytes::Bytes;
 use hashbrown::HashTable;
 use parking_lot::{Mutex, RwLock};
 
-use super::memtable::bulk::is_key;
+use super::memtable::bulk::{is_key, is_node};
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey, prefetch_value};
 use super::portion::{Part, Portion};
 use super::prefix_demand::{Lookup, PrefixDemand, TRUNCATED_BYTES_MIN, VALUE_PREFIX_BYTES};
@@ -69,6 +69,20 @@ pub(super) fn large_row_bytes_max(bytes_max: usize) -> usize {
 
 fn may_truncate(row: &[u8], value: &[u8]) -> bool {
     (TRUNCATED_BYTES_MIN..=CACHED_VALUE_BYTES_MAX).contains(&value.len()) && is_key(row)
+}
+
+/// Returns whether only the prefix is cached of a value of which a reader has asked for `part`. A command that
+/// needs no more of one node usually goes on to many others.
+pub(super) fn caches_prefix(row: &[u8], part: Part, value: &Portion) -> bool {
+    !value.has(Part::Whole)
+        || part == Part::Prefix && is_node(row) && value.length >= TRUNCATED_BYTES_MIN
+}
+
+/// Returns the room that a row takes in the cache after a reader has asked for `part`.
+pub(super) fn cached_bytes(row: &[u8], part: Part, value: Option<&Portion>) -> u64 {
+    let bytes =
+        |it: &Portion| if caches_prefix(row, part, it) { VALUE_PREFIX_BYTES } else { it.length };
+    (OVERHEAD_BYTES + row.len() + value.map_or(0, bytes)) as u64
 }
 
 /// A cached row.
@@ -399,7 +413,7 @@ impl RowCache {
         self.replace(key, Some(Slot { data, ..slot }));
     }
 
-    /// Caches the prefix of a large value that has not been read.
+    /// Caches the prefix of a value, unless the cache has the row.
     pub fn insert_prefix(&self, key: HashedKey, prefix: &Portion) {
         if is_short(key) && !self.has(key, Part::Prefix) {
             self.replace(key, Some(Slot::new(key, None).with_prefix(&prefix.bytes, prefix.length)));

@@ -25,7 +25,7 @@ use super::options::StoreOptions;
 use super::portion::{Part, Portion};
 use super::prefix_demand::{Lookup, VALUE_PREFIX_BYTES};
 use super::range_sizes::RangeSizes;
-use super::row_cache::RowCache;
+use super::row_cache::{RowCache, caches_prefix};
 use super::rows::{RowList, StoreError};
 use super::small_file::{SmallFile, is_full_disk};
 
@@ -194,7 +194,9 @@ impl Shared {
             return;
         };
         match value {
-            Some(prefix) if !prefix.has(Part::Whole) => return cache.insert_prefix(key, prefix),
+            Some(prefix) if caches_prefix(row, part, prefix) => {
+                return cache.insert_prefix(key, prefix);
+            }
             Some(value) if part == Part::Prefix => {
                 cache.note_miss(row, &value.bytes, Lookup::Overwrite)
             }

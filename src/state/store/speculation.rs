@@ -11,7 +11,7 @@ use super::memtable::entry_changes::{EntryChanges, Written};
 use super::merge::{Range, values_only};
 use super::neighbours::Neighbours;
 use super::portion::{LARGE_VALUE_BYTES, Part, Portion, VisitPortion};
-use super::row_cache::large_row_bytes_max;
+use super::row_cache::{cached_bytes, large_row_bytes_max};
 use super::rows::{RowList, Rows, RowsMut, StoreError};
 use super::shared::{Shared, Store};
 use super::unlocked::Unlocked;
@@ -76,6 +76,17 @@ impl<'a> Speculation<'a> {
         Speculation { is_small, ..self }
     }
 
+    /// Counts the [bytes](Speculation::loaded_bytes) that earlier attempts at the same work have loaded, so that
+    /// this one does not displace them.
+    pub fn after_loading(self, bytes: u64) -> Speculation<'a> {
+        Speculation { loaded_bytes: Cell::new(bytes), ..self }
+    }
+
+    /// Returns the room that its rows take in the row cache.
+    pub fn loaded_bytes(&self) -> u64 {
+        self.loaded_bytes.get()
+    }
+
     /// Returns the overflow that has stopped it, if any.
     pub fn overflow(&self) -> Option<Overflow> {
         self.overflow.get()
@@ -116,14 +127,13 @@ impl<'a> Speculation<'a> {
     }
 
     fn load(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
-        let walk = || self.neighbours.borrow_mut().get(self.shared, row);
-        let (_turn, read) = match (part == Part::Whole).then(walk).flatten() {
+        let walked = self.neighbours.borrow_mut().get(self.shared, row, part);
+        let (_turn, read) = match walked {
             Some(node) => (None, Some(Ok(Some(node)))),
             None => self.shared.read_in_turn(row, part, &|| true),
         };
         let value = self.rows.keep(row, part, read.ok_or(StoreError::WouldWait)?)?;
-        let bytes = row.len() + value.as_ref().map_or(0, |value| value.bytes.len());
-        self.loaded_bytes.update(|loaded| loaded + bytes as u64);
+        self.loaded_bytes.update(|loaded| loaded + cached_bytes(row, part, value.as_ref()));
         self.admit(value, part)
     }
 

@@ -101,8 +101,8 @@ impl Job {
 pub(super) enum Turn {
     /// Some tasks of a job. Several threads can have a turn of the same job.
     Small(Arc<Job>),
-    /// A task that has exceeded the limits of a small one.
-    Retry(Arc<Job>, Box<Task>, Size),
+    /// A task that has exceeded the limits of a small one, with the bytes that it has loaded so far.
+    Retry(Arc<Job>, Box<Task>, u64, Size),
     /// The scan for the keys that eviction chooses from.
     Refill,
 }

@@ -58,8 +58,8 @@ impl LoadAhead {
             if let Some(turn) = queue.pop() {
                 let size = turn.size();
                 MutexGuard::unlocked(&mut queue, || match turn {
-                    Turn::Small(job) => self.work(&job, job.take_task(), size),
-                    Turn::Retry(job, task, _) => self.work(&job, Some(*task), size),
+                    Turn::Small(job) => self.work(&job, job.take_task(), 0, size),
+                    Turn::Retry(job, task, loaded, _) => self.work(&job, Some(*task), loaded, size),
                     Turn::Refill => self.refill(),
                 });
                 queue.finish(size);
@@ -71,13 +71,14 @@ impl LoadAhead {
         }
     }
 
-    fn work(&self, job: &Arc<Job>, task: Option<Task>, size: Size) {
+    fn work(&self, job: &Arc<Job>, task: Option<Task>, mut loaded_bytes: u64, size: Size) {
         if let Some(mut task) = task.filter(|_| !job.has_ended()) {
             let (before, began) = (DiskWaits::of_thread(), processor_time());
-            let tried = self.execute(job, &mut task, size);
+            let tried = self.execute(job, &mut task, &mut loaded_bytes, size);
             let computed = processor_time().saturating_sub(began) + HANDOVER;
             self.payoff.note(job.kind, computed, before.since().time, boot_us());
-            let retry = |size| self.push(Turn::Retry(job.clone(), Box::new(task), size));
+            let retry =
+                |size| self.push(Turn::Retry(job.clone(), Box::new(task), loaded_bytes, size));
             match (size, tried) {
                 (Size::Small, Tried::Interrupted | Tried::TooLarge) => retry(Size::Medium),
                 (Size::Medium, Tried::Interrupted)
@@ -99,7 +100,13 @@ impl LoadAhead {
     }
 
     /// Executes `task`, and further ones of a small turn. It leaves the last in `task`, unfinished.
-    fn execute(&self, job: &Arc<Job>, task: &mut Task, size: Size) -> Tried {
+    fn execute(
+        &self,
+        job: &Arc<Job>,
+        task: &mut Task,
+        loaded_bytes: &mut u64,
+        size: Size,
+    ) -> Tried {
         let bytes = SMALL.bytes.max(self.store.options().loaded_bytes_max as u64);
         let quota = if size == Size::Small { SMALL } else { Quota { steps: LARGE_STEPS, bytes } };
         let turn = DiskWaits::of_thread();
@@ -115,8 +122,10 @@ impl LoadAhead {
         };
         for _ in 0..RESTARTS_MAX {
             let attempt = DiskWaits::of_thread();
-            let mut rows = Speculation::new(&self.store, &after_wait).small(size == Size::Small);
+            let rows = Speculation::new(&self.store, &after_wait).small(size == Size::Small);
+            let mut rows = rows.after_loading(*loaded_bytes);
             let tried = contain(|| speculate(&job.batch, &mut rows, quota, task, next));
+            *loaded_bytes = rows.loaded_bytes();
             match (tried.unwrap_or(Tried::Done), rows.overflow()) {
                 (_, Some(Overflow::Caches)) => return Tried::Done,
                 (_, Some(Overflow::LargeValue)) => return Tried::TooLarge,

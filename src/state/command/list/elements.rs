@@ -194,10 +194,10 @@ fn linsert(keyspace: &mut Keyspace, (args, after): (&[Bytes], bool)) -> Outcome 
         return Ok(Reply::Integer(0));
     }
     let (mut rank, mut found) = (0, false);
-    list.search(0, false, &mut |element| {
-        found = element.name == args[3];
+    list.compare_each(&args[3], false, &mut |is_equal| {
+        found = is_equal;
         rank += u64::from(!found);
-        Ok(!found)
+        !found
     })?;
     if !found {
         return Ok(Reply::Integer(-1));
@@ -232,13 +232,13 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
     // Find the index range that contains the matches to remove. `span` runs from the first match to
     // the last. Its positions count from the head, or from the tail if `count` is negative.
     let (mut span, mut distance, mut matches) = (0..0, 0, 0);
-    list.search(0, count < 0, &mut |found| {
-        if found.name == element {
+    list.compare_each(element, count < 0, &mut |is_equal| {
+        if is_equal {
             span = if matches == 0 { distance } else { span.start }..distance + 1;
             matches += 1;
         }
         distance += 1;
-        Ok(matches < count.unsigned_abs())
+        matches < count.unsigned_abs()
     })?;
     let ranks = if count < 0 { length - span.end..length - span.start } else { span };
     if matches == 1 {

@@ -12,7 +12,9 @@ use bytes::Bytes;
 use super::editing::Collection;
 use super::layouts::{HASHED_PAIRS, SEQUENCE, SORTED_NAMES};
 use super::measuring::Tally;
-use crate::keyspace::tree::{Action, Keep, Layout, NodeList, Seek, hash_order};
+use crate::keyspace::tree::{
+    Action, Delta, FilteredNodes, Keep, Layout, LeafFilter, NodeList, Reader, Seek, hash_order,
+};
 use crate::planted::{Bug, clear_if_planted};
 use crate::store::StoreError;
 
@@ -87,6 +89,14 @@ impl Collection<'_, '_> {
         let bytes_max = rows.meter.left().bytes;
         let changed =
             self.trees[tree].retain(layout, ranks, keep, rows, &mut self.cache, bytes_max);
+        self.count_removed(tree, changed)
+    }
+
+    fn count_removed(
+        &mut self,
+        tree: usize,
+        changed: Result<Delta, StoreError>,
+    ) -> Result<u64, StoreError> {
         // `retain` stops early if it uses too much memory. In that case, reserving even zero bytes
         // fails, which reports that the command exceeded its memory limit.
         self.reserve(0)?;
@@ -110,7 +120,27 @@ impl Collection<'_, '_> {
     /// Removes the list elements that equal `element` and whose positions are in `ranks`. Returns
     /// how many were removed.
     pub fn remove_equal(&mut self, ranks: Range<u64>, element: &[u8]) -> Result<u64, StoreError> {
-        self.retain(0, SEQUENCE, ranks, &mut |found, _| found != element)
+        let (rows, cache) = (&self.keyspace.rows, &mut self.cache);
+        let (filter, bytes_max) = (LeafFilter::new(rows, element), rows.meter.left().bytes);
+        let keep = &mut |found: &[u8], _: &[u8]| found != element;
+        let changed =
+            self.trees[0].retain_filtered(SEQUENCE, ranks, keep, &filter, cache, bytes_max);
+        self.count_removed(0, changed)
+    }
+
+    /// Tells `visit` for each element of a list whether it equals `element`, until that returns false.
+    pub(crate) fn compare_each(
+        &self,
+        element: &[u8],
+        reverse: bool,
+        visit: &mut dyn FnMut(bool) -> bool,
+    ) -> Result<(), StoreError> {
+        self.reader(0, SEQUENCE, |Reader { nodes, layout, level, root }| {
+            let nodes =
+                &FilteredNodes { nodes, filter: LeafFilter::new(&self.keyspace.rows, element) };
+            let reader = Reader { nodes, layout, level, root };
+            reader.scan(0, reverse, &mut |found| Ok(visit(found.name == element)))
+        })
     }
 
     /// Removes the members at these ranks of a sorted set. The range must not be empty.

@@ -222,6 +222,12 @@ impl<'a> MeteredRows<'a> {
         self.meter.check().map(|()| found.map(|(header, _)| header))
     }
 
+    /// Charges for a value of this length like [`Rows::get`].
+    pub fn charge_read(&self, value_bytes: usize) -> Result<(), StoreError> {
+        self.count(value_bytes);
+        self.meter.check()
+    }
+
     fn count(&self, value_bytes: usize) {
         if self.is_flat.get() {
             self.meter.exempt(1, 0);
@@ -274,8 +280,7 @@ impl<'a> MeteredRows<'a> {
 impl Rows for MeteredRows<'_> {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let value = self.unmetered.get(row)?;
-        self.count(value.as_ref().map_or(0, Bytes::len));
-        self.meter.check().map(|()| value)
+        self.charge_read(value.as_ref().map_or(0, Bytes::len)).map(|()| value)
     }
 
     fn peek_prefix(

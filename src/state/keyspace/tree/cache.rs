@@ -85,6 +85,11 @@ impl Cache {
         self.next_node
     }
 
+    /// Returns whether the cache has a node, or its deletion.
+    pub(super) fn has(&self, node: u64) -> bool {
+        self.nodes.contains_key(&node)
+    }
+
     pub(super) fn take(&mut self, rows: &dyn Rows, node: u64) -> Result<Data, StoreError> {
         let old = self.nodes.remove(&node);
         match self.release(old) {

@@ -8,6 +8,7 @@ use super::cache::Cache;
 use super::content::Root;
 use super::edit::Delta;
 use super::leaf::entry_at;
+use super::leaf_filter::LeafFilter;
 use super::node::Data;
 use super::order::Layout;
 use super::{MERGED_NODE_BYTES_MAX, damaged};
@@ -29,25 +30,42 @@ impl Root {
         cache: &mut Cache,
         cached_bytes_max: u64,
     ) -> Result<Delta, StoreError> {
-        let mut pass =
-            Pass { layout, keep, rows, cache, cached_bytes_max, delta: Delta::default() };
+        let (filter, delta) = (None, Delta::default());
+        self.run_pass(Pass { layout, keep, filter, rows, cache, cached_bytes_max, delta }, ranks)
+    }
+
+    /// Like [`Root::retain`], but keeps the leaves that `filter` rules out without loading them.
+    pub(in crate::keyspace) fn retain_filtered(
+        &mut self,
+        layout: Layout,
+        ranks: Range<u64>,
+        keep: &mut Keep,
+        filter: &LeafFilter,
+        cache: &mut Cache,
+        cached_bytes_max: u64,
+    ) -> Result<Delta, StoreError> {
+        let (rows, filter, delta) = (filter.rows, Some(filter), Delta::default());
+        self.run_pass(Pass { layout, keep, filter, rows, cache, cached_bytes_max, delta }, ranks)
+    }
+
+    fn run_pass(&mut self, mut pass: Pass, ranks: Range<u64>) -> Result<Delta, StoreError> {
         self.node = pass.node(self.level, std::mem::take(&mut self.node), ranks)?;
-        let delta = pass.delta;
-        self.shrink(cache, rows)?;
-        Ok(delta)
+        self.shrink(pass.cache, pass.rows)?;
+        Ok(pass.delta)
     }
 }
 
-struct Pass<'p, 'f> {
+struct Pass<'p, 'f, 'a> {
     layout: Layout,
     keep: &'p mut Keep<'f>,
+    filter: Option<&'p LeafFilter<'p, 'a>>,
     rows: &'p dyn Rows,
     cache: &'p mut Cache,
     cached_bytes_max: u64,
     delta: Delta,
 }
 
-impl Pass<'_, '_> {
+impl Pass<'_, '_, '_> {
     /// Filters the elements of a subtree and returns the subtree's root. The root is unchanged if
     /// no element was removed, and empty if all were removed.
     fn node(&mut self, level: u8, node: Data, ranks: Range<u64>) -> Result<Data, StoreError> {
@@ -94,6 +112,14 @@ impl Pass<'_, '_> {
             }
             if self.cache.bytes() as u64 > self.cached_bytes_max {
                 return Err(StoreError::OverBudget);
+            }
+            // A leaf behind one that has shrunk may be merged into it.
+            if let Some(filter) = self.filter
+                && (level, child.count, shrunk_bytes) == (1, 1, None)
+                && filter.rules_out(self.cache, child.node)?
+            {
+                kept.push(child);
+                continue;
             }
             let (node, before) = (self.cache.take(self.rows, child.node)?, self.delta.elements);
             let node = self.node(level - 1, node, within.start - start..within.end - start)?;

@@ -24,6 +24,11 @@ pub(in crate::store) fn is_bulk(row: &[u8]) -> bool {
     matches!(row.get(TAG_AT), Some(&(BULK_TAG | UNSCANNED_TAG)))
 }
 
+/// Returns whether `row` holds a node of a collection, or a page of a string.
+pub(in crate::store) fn is_node(row: &[u8]) -> bool {
+    row.get(TAG_AT) == Some(&UNSCANNED_TAG)
+}
+
 /// Returns whether `row` holds a user key.
 pub(in crate::store) fn is_key(row: &[u8]) -> bool {
     row.get(TAG_AT) == Some(&BULK_TAG)

@@ -206,6 +206,26 @@ fn a_command_on_more_rows_than_the_cache_holds_reads_them_once() {
 }
 
 #[test]
+fn the_prefixes_of_more_nodes_than_the_cache_holds_are_loaded_ahead() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 1 << 20, &[1500; 2000]);
+    let peek_all = |rows: &dyn Rows| {
+        (0..2000).try_for_each(|number| {
+            rows.peek_prefix(&node(number), &mut |prefix, length| {
+                assert_eq!((prefix[0], length), (number as u8, 1500));
+            })
+        })
+    };
+    let again = Speculation::new(&store, &|| true).after_loading(1 << 20);
+    assert!(peek_all(&again).is_err() && again.overflow() == Some(Overflow::Caches));
+    peek_all(&Speculation::new(&store, &|| true)).expect("reads");
+    let entry = store.entry();
+    let bytes = bytes_read_by(|| peek_all(&entry).expect("reads"));
+    assert!(bytes < 1500, "{bytes}");
+    assert!(entry.get(&node(7)).expect("reads").expect("exists") == vec![7; 1500]);
+}
+
+#[test]
 fn a_walk_over_neighbouring_nodes_takes_few_reads_and_sees_every_change() {
     let directory = tempfile::tempdir().expect("a directory");
     let store = with_cold_nodes(directory.path(), 0, &[1500; 2000]);
