@@ -145,6 +145,8 @@ pub enum Bug {
     DeletedCollectionLeaks,
     /// A long string that replaces a longer one leaves that one's further pages behind.
     OverwrittenPageLeaks,
+    /// A value that has its own row because of its TTL keeps that row when it is overwritten or deleted.
+    DetachedValueLeaks,
     /// A block of a Bloom filter that grows for a new bit loses the bits that it had.
     GrownBlockCleared,
     /// A node that leads again takes the slots of scripts to be as it left them.

@@ -87,6 +87,7 @@ pub const BUGS: &[Bug] = &[
     Bug::ScoreInOneTree,
     Bug::DeletedCollectionLeaks,
     Bug::OverwrittenPageLeaks,
+    Bug::DetachedValueLeaks,
     Bug::GrownBlockCleared,
     Bug::ScriptSlotsOutliveLeadership,
     Bug::ScriptUsesLocalTime,
@@ -420,7 +421,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::OldCollectionStaysCounted
         | Bug::UnnamedKeyEvicted
         | Bug::RemovedSizeEstimated => crate::eviction::plan(seed),
-        Bug::OverwrittenPageLeaks => crate::mixed::plan_with(seed, &[Feature::LongStrings]),
+        Bug::OverwrittenPageLeaks | Bug::DetachedValueLeaks => {
+            crate::mixed::plan_with(seed, &[Feature::LongStrings])
+        }
         Bug::GrownBlockCleared => crate::mixed::plan_with(seed, &[Feature::Filters]),
         Bug::ScriptSlotsOutliveLeadership => {
             (plan.clients, plan.think_us, plan.faults_us) = (8, 3_000, 10_000_000);

@@ -1,4 +1,4 @@
-//! The model of a string that is often long enough to have pages.
+//! The model of a string that is often long enough to have pages, or a row apart from its header.
 
 use fastrand::Rng;
 use resp::Reply;
@@ -10,6 +10,11 @@ use crate::sizes::Sizes;
 
 /// Offsets at which a page ends, or above which a string gets pages.
 const BOUNDARIES: [usize; 6] = [8 << 10, 16 << 10, 24 << 10, 64 << 10, 128 << 10, 136 << 10];
+
+/// Lengths above which a string with a TTL is detached from its header, or gets pages when that is renewed.
+const DETACHED_BOUNDARIES: [usize; 3] = [3 << 10, 8 << 10, 16 << 10];
+/// No run lasts this long, whatever happens to its clocks.
+const TTL_SECONDS: u32 = 1_000_000_000;
 
 /// An empty string stands for a missing key.
 #[derive(Clone, Default, PartialEq)]
@@ -63,6 +68,21 @@ impl Model for LongString {
                 format!("SETBIT {key} {} {}", 8 * offset + bit, u8::from(is_set))
             }
         })
+    }
+
+    fn edit_lifetime(&mut self, key: &str, rng: &mut Rng) -> Option<Request> {
+        let ttl = TTL_SECONDS + rng.u32(..1000);
+        Some(words(&match rng.u8(..16) {
+            0..3 => {
+                let length = DETACHED_BOUNDARIES[rng.usize(..DETACHED_BOUNDARIES.len())];
+                let text = rng.alphanumeric().to_string().repeat(length - 4 + rng.usize(..16));
+                self.0 = text.clone().into_bytes();
+                format!("SET {key} {text} EX {ttl}")
+            }
+            3 | 4 => format!("EXPIRE {key} {ttl}"),
+            5 => format!("PERSIST {key}"),
+            _ => return None,
+        }))
     }
 
     fn read(key: &str) -> Request {

@@ -53,6 +53,11 @@ pub trait Model: Clone + Debug + Default + PartialEq + 'static {
     /// Makes a random change, and returns the command that does the same.
     fn edit(&mut self, key: &str, sizes: &Sizes, rng: &mut Rng) -> Request;
 
+    /// Works like [`Model::edit`] for the changes that set or remove a TTL, or returns `None` to leave it to that.
+    fn edit_lifetime(&mut self, _key: &str, _: &mut Rng) -> Option<Request> {
+        None
+    }
+
     /// Returns the command that reads the whole value.
     fn read(key: &str) -> Request;
 
@@ -166,9 +171,14 @@ impl<M: Model> Client<M> {
             let deletion = self.obsolete.take().map(|key| words(&format!("DEL {key}")));
             return deletion.into_iter().chain([M::read(key)]).collect();
         }
+        // A key with a TTL could be evicted.
+        let may_have_ttl = !world.plan.has(Feature::Eviction);
         let (sizes, rng, mut after) = (&world.plan.sizes, &mut world.rng, self.model.clone());
         let (form, id) = (rng.u8(..12), rng.u64(..));
-        let mut edit = || after.edit(&self.key, sizes, rng);
+        let mut edit = || {
+            let lifetime = may_have_ttl.then(|| after.edit_lifetime(&self.key, rng)).flatten();
+            lifetime.unwrap_or_else(|| after.edit(&self.key, sizes, rng))
+        };
         let eval = |script: &str, keys: &str, call: Request| {
             [vec!["EVAL".to_owned(), script.to_owned()], words(keys), call].concat()
         };
