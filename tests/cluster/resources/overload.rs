@@ -125,6 +125,27 @@ fn reads_from_a_slow_disk_run_in_parallel_and_delay_no_other_client() {
     assert_eq!(wire.ask("DBSIZE"), count, "the write found its keys");
 }
 
+/// Each read of a cold key takes two seconds, so a dry run for each write would take 16 s in all.
+#[test]
+fn a_pipeline_of_cold_writes_that_change_nothing_reads_in_parallel() {
+    run_alone();
+    let mut cluster = Cluster::single_node();
+    let pairs: String = (0..9).map(|number| format!(" {number}-cold old")).collect();
+    assert_eq!(Wire::to_master(&cluster).ask(&format!("MSET{pairs}")), Reply::OK);
+    cluster.stop_all();
+    cluster.plant("ARAKOON_PLANTED_SLOW_READ", "-cold");
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut wire = Wire::to_master(&cluster);
+    // This read shows the node that its disk is slow.
+    assert_eq!(wire.ask("GET 8-cold"), Reply::bulk("old"));
+    let began = Instant::now();
+    let writes: Vec<String> = (0..8).map(|it| format!("SET {it}-cold new NX GET")).collect();
+    wire.send(&writes.join("; "));
+    (0..8).for_each(|_| assert_eq!(wire.reply(), Reply::bulk("old")));
+    assert!((2..14).contains(&began.elapsed().as_secs()), "{:?}", began.elapsed());
+}
+
 /// Each read of a cold key takes two seconds.
 #[test]
 fn a_cold_script_is_loaded_ahead_and_delays_no_other_write() {
