@@ -1,5 +1,6 @@
 //! A write that changes nothing stays out of the log, and has the reply that the log would give it.
 
+use arakoon::keyspace::V4;
 use resp::Reply;
 
 use crate::support::client::{Client, is_error, request};
@@ -10,7 +11,7 @@ const DATA: &str = "SET s v;SET t v EX 1000;HSET h f v;SADD set m;ZADD z 1 m;RPU
 const NO_OPS: &str = "SET s w NX;SET s w NX PX 1000;SET s w NX GET;SET h w NX;SET h w NX GET;SET no w XX;\
     SET no w XX GET;SET s w IFEQ other;SET s w IFNE v GET;SET no w IFEQ v;SET h w IFEQ v;SETNX s w;\
     SET s w NX EX 9223372036854775;MSETNX no w s w;GETEX s;GETEX s PERSIST;GETEX no EX 5;GETEX h;\
-    EXPIRE no 5;EXPIRE t 5 NX;PEXPIRE s 5 XX;EXPIREAT no 5;PEXPIREAT no 5;PERSIST s;PERSIST no;\
+    EXPIRE no 5;EXPIRE t 5 NX;PEXPIRE s 5 XX;EXPIREAT no 5000000;PEXPIREAT no 5000000000;PERSIST s;PERSIST no;\
     RENAME no other;RENAMENX no s;RENAMENX s t;RENAMENX s s;HSETNX h f w;HSETNX s f w;HDEL h no;HDEL no f;\
     HDEL s f;SADD set m m;SADD s m;SREM set no;SMOVE no s m;ZADD z 1 m;ZADD z NX 2 m;ZADD z XX CH 2 no;\
     ZADD z GT 0 m;ZADD no XX 1 m;ZREM z no;ZREMRANGEBYSCORE z 5 6;ZREMRANGEBYRANK z 1 5;\
@@ -66,10 +67,47 @@ fn a_reply_from_a_view_equals_that_from_the_log() {
     }
 }
 
+/// Returns whether each of three calls enters the log. A script gets a new text, so that it is no recent writer.
+fn thrice(client: &mut Client, lines: &str) -> [bool; 3] {
+    [(); 3].map(|()| {
+        let number = client.node.0.lock().views;
+        send(client, &lines.replace("--_", &format!("--{number}_"))).0
+    })
+}
+
 #[test]
-fn the_deletion_of_a_missing_key_is_logged_for_an_undo() {
-    for line in ["DEL no", "UNLINK no other"] {
-        assert_eq!(forms(line).map(|form| send(&mut client(), &form).0), [true; 3]);
+fn a_connection_logs_the_deletion_of_a_missing_key_again_only_once_that_has_existed() {
+    const ONCE: [bool; 3] = [true, false, false];
+    let crowd: String = (0..2000).map(|number| format!(" {number} v")).collect();
+    for form in ["DEL no", "UNLINK other no", "GETDEL no"].into_iter().flat_map(forms) {
+        let mut client = client();
+        let mut other = client.another();
+        assert_eq!(thrice(&mut client, &form), ONCE, "{form}");
+        assert_eq!(thrice(&mut other, &form), ONCE, "{form}");
+        for (between, expected) in [
+            ("SET unrelated v;SELECT 1;SET no v;SELECT 0", [false; 3]),
+            ("SET no v;DEL no", ONCE),
+            ("RENAME s no;FLUSHDB", ONCE),
+            ("SWAPDB 0 1;DEL no", ONCE),
+            (&format!("SET no v;DEL no;MSET{crowd}"), ONCE),
+            ("SET no v", [true, true, false]),
+        ] {
+            send(&mut other, between);
+            assert_eq!(thrice(&mut client, &form), expected, "{form} after {between:.40}");
+        }
+        send(&mut client, "SELECT 2");
+        assert_eq!(thrice(&mut client, &form), ONCE, "{form} in another database");
+    }
+}
+
+#[test]
+fn a_deletion_that_the_log_may_lack_is_logged_again() {
+    let mut old = Client::at_version(V4);
+    assert_eq!(thrice(&mut old, "DEL no"), [true; 3], "there is no journal");
+    for lines in ["MULTI;DEL no;AK.ASSERT no PRESENT;EXEC", "EXPIRE no 0", "PEXPIRE no -1"] {
+        let mut client = client();
+        assert_eq!(thrice(&mut client, lines), [true; 3], "{lines}");
+        assert_eq!(thrice(&mut client, "DEL no"), [true, false, false], "after {lines}");
     }
 }
 

@@ -144,6 +144,7 @@ pub use keys::mean_ttl::mean_ttl_ms;
 pub use keys::meta::{Database, Meta, ReplicatedClock};
 pub use keys::range::{KeyRange, after_prefix, next_key};
 pub use keys::range_deletion::Removed;
+pub use keys::watching::created_since;
 pub use legacy::charges::OldCharges;
 pub use legacy::streams::OldLag;
 pub use limits::meter::{Limit, Meter, Quota, ROW_BYTES_MAX, ReadError};

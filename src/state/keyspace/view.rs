@@ -39,6 +39,8 @@ type VisitPlainRow<'a> = dyn FnMut(&[u8], &Bytes) -> Result<bool, ReadError> + '
 pub struct View<'a> {
     pub(super) rows: &'a dyn Rows,
     pub(super) database: Database,
+    /// The number of that database, unless the view belongs to a log entry.
+    pub(super) number: Option<u8>,
     clock_ms: u64,
     /// The offset by which the replicated clock is ahead of real time.
     ahead_ms: i64,
@@ -79,12 +81,13 @@ impl<'a> View<'a> {
         now_ms: u64,
         seed: u64,
     ) -> Result<View<'a>, StoreError> {
+        let number = Some(database);
         let ViewMeta { clock, is_importing, is_configured, database, deletions } =
             Meta::read_for_view(rows, database)?;
         let deletions = RangeDeletion::read_all(rows, deletions)?;
         let mut view = View::of(rows, database, clock, now_ms, seed, &deletions);
         (view.is_importing, view.is_configured) = (is_importing, is_configured);
-        view.meter.pace = rows.pace();
+        (view.number, view.meter.pace) = (number, rows.pace());
         Ok(view)
     }
 
@@ -111,6 +114,7 @@ impl<'a> View<'a> {
             entry: None,
             rows,
             database,
+            number: None,
             clock_ms,
             ahead_ms,
             now_ms,

@@ -7,6 +7,7 @@ use resp::Reply;
 
 use super::context::{Context, Wait};
 use super::data::legacy::PredictedCounts;
+use super::data::missed_deletions::MissedDeletions;
 use super::data::questions::{Asking, Inquiry, is_about_subscribers};
 use super::data::write_streaks::WriteStreaks;
 use super::order::Arrivals;
@@ -94,6 +95,7 @@ pub struct Pipeline {
     pub may_be_audited: bool,
     pub arrivals: Arrivals,
     pub streaks: WriteStreaks,
+    pub deletions: MissedDeletions,
     pub rewind: Rewind,
     pub round: CurrentRound,
     pub counts: PredictedCounts,

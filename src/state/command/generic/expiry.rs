@@ -284,6 +284,10 @@ fn change_deadline(
 
 fn keeps_deadline(view: &View, call: ExpireCall) -> Result<Option<Reply>, Failure> {
     let deadline_ms = call.time.deadline_ms(view.clock(), call.name)?;
+    // An undo must learn of such a deletion even if the key is missing.
+    if deadline_ms <= view.clock().now_ms {
+        return Ok(None);
+    }
     // GT and LT are left to the log, whose timestamp decides them.
     let conditions = Conditions { greater: false, less: false, ..call.conditions };
     let header = view.find_header(call.key)?;

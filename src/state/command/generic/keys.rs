@@ -4,7 +4,9 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::audit;
-use crate::command::outcome::Outcome;
+use crate::command::collection::deletes_no_key;
+use crate::command::context::ReadContext;
+use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
 use crate::command::spec::access::{INSPECT, REMOVE};
 use crate::command::spec::{
@@ -26,7 +28,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key ...",
         summary: "Deletes keys atomically, and returns how many existed.",
         complexity: "O(N) for N keys",
-        more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
+        more: More {
+            dry_run: Some(deletes_nothing),
+            tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum],
+            ..More::NONE
+        },
     },
     Spec {
         name: "unlink",
@@ -40,7 +46,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key ...",
         summary: "Deletes keys in the same way as DEL.",
         complexity: "O(N) for N keys",
-        more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum], ..More::NONE },
+        more: More {
+            dry_run: Some(deletes_nothing),
+            tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum],
+            ..More::NONE
+        },
     },
     Spec {
         name: "exists",
@@ -170,7 +180,6 @@ fn all_keys(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     Ok(&args[1..])
 }
 
-/// This has no dry run, because an undo must learn that a client has deleted a key which was missing.
 fn delete(keyspace: &mut Keyspace, keys: &[Bytes]) -> Outcome {
     let mut deleted = 0;
     keyspace.change_many(
@@ -185,6 +194,10 @@ fn delete(keyspace: &mut Keyspace, keys: &[Bytes]) -> Outcome {
         },
     )?;
     Ok(Reply::Integer(deleted))
+}
+
+fn deletes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    deletes_no_key(view, &args[1..], Reply::Integer(0))
 }
 
 fn exists(view: &View, args: &[Bytes]) -> Outcome {

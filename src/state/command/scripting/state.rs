@@ -38,12 +38,16 @@ pub struct ScriptState {
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
     used_keys: RefCell<Collector>,
+    /// See [`ScriptState::note_missed_deletion`].
+    missed_deletions: RefCell<Vec<u64>>,
     /// The calls of the latest logged script that the audit trail records.
     audited: RefCell<Vec<ScriptCall>>,
 }
 
 /// The most calls of one script that the audit trail records.
 const AUDITED_MAX: usize = 128;
+/// A request that deletes more missing keys always enters the log.
+const MISSED_DELETIONS_MAX: usize = 64;
 
 impl ScriptState {
     /// Returns the state for scripts on a view, at `time_us` on the replicated clock. `rules` are those
@@ -116,6 +120,21 @@ impl ScriptState {
     /// view is not stale.
     pub fn tried_write(&self) -> bool {
         self.tried_write.get()
+    }
+
+    /// Records that a dry run has deleted a missing key with this hash. Returns false if the request must enter
+    /// the log instead.
+    pub(in crate::command) fn note_missed_deletion(&self, hash: u64) -> bool {
+        let mut missed = self.missed_deletions.borrow_mut();
+        missed.push(hash);
+        missed.len() <= MISSED_DELETIONS_MAX
+    }
+
+    /// Takes the hashes of the missing keys that the request has deleted in its dry run. An undo must learn of
+    /// those deletions, so the request may stay out of the log only if that has them already.
+    #[doc(hidden)]
+    pub fn take_missed_deletions(&self) -> Vec<u64> {
+        self.missed_deletions.take()
     }
 
     /// Buffers a message from a script on a view, until it is certain that the script will not be

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::collection::deletes_no_key;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
@@ -45,7 +46,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key",
         summary: "Deletes a string key, and returns its value.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More {
+            dry_run: Some(|view, args| deletes_no_key(view, &args[1..], Reply::Null)),
+            ..More::NONE
+        },
     },
     Spec {
         name: "getex",

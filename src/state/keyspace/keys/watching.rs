@@ -65,6 +65,26 @@ fn missing_since(watched: Version) -> Option<u64> {
 /// The end of the journal: the number of full pages, and the encoded events behind them.
 type Tail<'t> = (u64, &'t [u8]);
 
+/// Returns the journal's length, and the hashes of the keys that were created since it had the length `since`.
+/// They are `None` if databases were swapped, or if the events fill more than `pages_max` pages.
+pub fn created_since(
+    rows: &dyn Rows,
+    since: u64,
+    pages_max: u64,
+) -> Result<(u64, Option<Vec<u64>>), StoreError> {
+    let (pages, tail) = read_counted(rows, &HEAD_ROW)?;
+    let (length, first) =
+        (pages * PAGE_EVENTS as u64 + tail.len() as u64 / 8, since / PAGE_EVENTS as u64);
+    if since > length || pages - first > pages_max.min(PAGES_MAX) {
+        return Ok((length, None));
+    }
+    let pages = (first..pages).map(|page| rows.get(&page_row(page))?.ok_or_else(damaged));
+    let events = pages.chain([Ok(tail)]).collect::<Result<Vec<_>, _>>()?.concat();
+    let events = events.as_chunks::<8>().0.iter().skip(since as usize % PAGE_EVENTS);
+    let hash = |event: &[u8; 8]| (event[0] != 0).then(|| u64::from_be_bytes(*event));
+    Ok((length, events.map(hash).collect()))
+}
+
 /// The events that a log entry adds. They are written once, at its end.
 #[derive(Default)]
 pub(in crate::keyspace) struct Journal {
@@ -139,6 +159,11 @@ impl Keyspace<'_> {
 }
 
 impl View<'_> {
+    /// Returns the hash by which [`created_since`] names a key, unless the view belongs to a log entry.
+    pub(crate) fn hash_in_journal(&self, key: &[u8]) -> Option<u64> {
+        self.number.map(|db| creation(db, key))
+    }
+
     /// Returns what WATCH remembers about a key of this view, which shows the database `db`. Below
     /// cluster version 5, that is the key's version.
     pub fn watch(&self, db: u8, key: &[u8]) -> Result<Version, ReadError> {

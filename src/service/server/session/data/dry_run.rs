@@ -74,12 +74,18 @@ fn run(
             let _running = scripts::register_running(cx, call, &scripts, budget);
             let outcome = on_view(call, &ReadContext::new(&view, caller.as_ref(), &scripts));
             denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
-            let reply = outcome
+            let mut reply = outcome
                 .map(settle)
                 .transpose()?
                 .filter(|_| !scripts.must_log_messages() || cx.lacks_disk_space())
                 // The write's own entry expires the key, so it needs no clock entry before it.
                 .filter(|_| !view.saw_due_key() || is_script || call.spec().more.waits.is_some());
+            let (deletions, first) = (&mut data.pipeline.deletions, &mut data.first_deletion);
+            if let Some(tried) = &reply
+                && deletions.need_log(rows, &scripts, || tried.clone(), first)?
+            {
+                reply = None;
+            }
             script_reads.iter().for_each(|reads| reads.track(&scripts, rows, budget));
             // A script that has run out of its budget runs again, and may then ask about these keys.
             if reply.is_some() && Observed::of(&view).exceeded.is_none() {

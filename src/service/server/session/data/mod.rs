@@ -8,6 +8,7 @@ mod ahead;
 pub mod dry_run;
 pub mod legacy;
 pub mod long_read;
+pub mod missed_deletions;
 mod paging;
 pub mod questions;
 pub mod read;
@@ -33,6 +34,8 @@ pub struct DataContext<'a> {
     pub tracking: &'a mut ClientTracking,
     /// How the request gets its answers if it enters the log.
     pub asking: questions::Asking,
+    /// It is set if the request enters the log only because it deletes missing keys.
+    pub first_deletion: Option<Box<missed_deletions::FirstDeletion>>,
 }
 
 /// Sorts the memtables so that they can be scanned, unless they are already sorted. This can take a

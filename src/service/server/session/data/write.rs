@@ -115,6 +115,7 @@ fn run_marked(
     data.pipeline.mark_returnable(cx, data.asking, seed, data.tracking.caching());
     data.tracking.track_in_log(data.pipeline.count());
     data.pipeline.push_command(cx, call, data.asking, seed, once, estimate);
+    data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
     // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.
     let is_last = spec.does(Behaviour::RepliesLater) || spec.does(Behaviour::FlushesScripts);
     Ok(Response::Batched { is_last })

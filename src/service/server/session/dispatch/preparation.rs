@@ -93,7 +93,14 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
     let SessionState { pipeline, reader, tracking, .. } = state;
     pipeline.join_phase(None)?;
     match write::run(
-        &mut DataContext { cx, pipeline, reader, tracking, asking: Asking::No },
+        &mut DataContext {
+            cx,
+            pipeline,
+            reader,
+            tracking,
+            asking: Asking::No,
+            first_deletion: None,
+        },
         logged,
         check,
     )? {

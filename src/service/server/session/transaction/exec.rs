@@ -102,6 +102,7 @@ fn push_whole(
         Layout::of_batched(data.cx, &mut data.pipeline.waits, transaction.calls());
     data.tracking.track_in_log(data.pipeline.count());
     data.pipeline.push_transaction(data.cx, exec, item, calls.into_iter(), layout);
+    data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
 }
 
 /// Returns whether no command reads data, or must run in the session.
@@ -257,6 +258,7 @@ fn run_queued(
             let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
             data.tracking.track_in_log(data.pipeline.count());
             data.pipeline.push_transaction(cx, exec, item, calls, layout);
+            data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
             data.pipeline.change_on_success(settings);
             Response::Batched { is_last: true }
         }

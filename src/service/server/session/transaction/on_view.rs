@@ -104,7 +104,17 @@ pub(super) fn run(
             opened: BTreeMap::new(),
             observed: Observed::default(),
         };
-        let viewed = job.run(&mut views);
+        let viewed = job.run(&mut views).and_then(|viewed| {
+            let (deletions, first) = (&mut data.pipeline.deletions, &mut data.first_deletion);
+            let Viewed::Parts(parts) = &viewed else { return Ok(viewed) };
+            let reply = || Reply::Array(parts.iter().filter_map(|it| it.reply.clone()).collect());
+            if let Some(write) = transaction.calls().find(|call| call.spec().is_write())
+                && deletions.need_log(rows, &views.scripts, reply, first)?
+            {
+                return Ok(Viewed::Writes(write));
+            }
+            Ok(viewed)
+        });
         denials = caller.as_ref().map(Caller::take_denials).unwrap_or_default();
         spooled = spooling.finish();
         views.observed.reply_bytes += spooled.bytes();

@@ -134,6 +134,22 @@ fn a_deleted_key_does_not_return_with_its_group() {
 }
 
 #[test]
+fn a_repeated_deletion_counts_after_the_mistake_and_a_removal_of_no_element_does_not() {
+    let cluster = Cluster::single_node();
+    let mut poller = cluster.connect(0).expect("connect");
+    let mut poll = || (0..3).for_each(|_| drop(poller.call(&["DEL", "polled"]).expect("a reply")));
+    poll();
+    run(&cluster, "MSET polled 1 expired 1; SADD set a b");
+    let undo = undo_after(&cluster, "DEL polled expired; SREM set a");
+    poll();
+    run(&cluster, "EXPIRE expired 0");
+    // Behind another write, this removal enters the log.
+    run(&cluster, "SET other 1; SREM set a");
+    arakoon(&cluster, &undo).fails_with(&["2 keys: deleted", "Restored 1 key."]);
+    assert_eq!(shown(&cluster, "EXISTS polled expired; SCARD set"), ":0 :2");
+}
+
+#[test]
 fn a_retry_of_the_mistake_is_no_second_deletion() {
     let cluster = Cluster::single_node();
     run(&cluster, "SET a 1");

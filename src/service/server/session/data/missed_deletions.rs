@@ -1,0 +1,88 @@
+//! Decides whether the deletion of a missing key enters the log.
+//!
+//! An undo must not restore a key that a client has deleted after the mistake had removed it. One such deletion in
+//! the log tells it that. So a connection logs the first, and no repeat until the key has existed again, which the
+//! journal of WATCH shows. Other connections log their own, because an undo may select only the writes of this one.
+
+use std::collections::BTreeSet;
+
+use resp::Reply;
+
+use crate::command::apply::{Ending, ItemOutcome};
+use crate::command::scripting::state::ScriptState;
+use crate::keyspace::{ClusterRecord, Rules, created_since};
+use crate::store::{Rows, StoreError};
+
+/// A connection forgets its keys once it has more.
+const KEYS_MAX: usize = 256;
+/// It also does so if the journal has grown by more pages, whose search would cost about as much as a log entry.
+const JOURNAL_PAGES_MAX: u64 = 16;
+/// A request with a larger reply always enters the log.
+const REPLY_BYTES_MAX: usize = 16 << 10;
+
+/// A request that enters the log only for its deletions, with the reply of its dry run.
+pub struct FirstDeletion {
+    keys: Vec<u64>,
+    reply: Reply,
+}
+
+/// The missing keys whose deletion a connection has logged, by their hashes in the journal.
+#[derive(Default)]
+pub struct MissedDeletions {
+    logged: BTreeSet<u64>,
+    /// The length of the journal up to which its creations have been removed from `logged`.
+    journal_length: u64,
+    /// The first item of the current batch.
+    in_batch: Option<Box<FirstDeletion>>,
+}
+
+impl MissedDeletions {
+    /// Returns whether a request whose dry run on `rows` has changed nothing must enter the log nevertheless.
+    /// `first` then gets what [`MissedDeletions::expect`] needs.
+    pub fn need_log(
+        &mut self,
+        rows: &dyn Rows,
+        scripts: &ScriptState,
+        reply: impl FnOnce() -> Reply,
+        first: &mut Option<Box<FirstDeletion>>,
+    ) -> Result<bool, StoreError> {
+        let keys = scripts.take_missed_deletions();
+        if keys.is_empty() || !Rules::of(ClusterRecord::read_version(rows)?).journals_creations {
+            return Ok(!keys.is_empty());
+        }
+        let pages_max = if self.logged.is_empty() { 0 } else { JOURNAL_PAGES_MAX };
+        let (length, created) = created_since(rows, self.journal_length, pages_max)?;
+        self.journal_length = length;
+        match created {
+            Some(created) => created.iter().for_each(|key| _ = self.logged.remove(key)),
+            None => self.logged.clear(),
+        }
+        if keys.iter().all(|key| self.logged.contains(key)) {
+            return Ok(false);
+        }
+        let reply = Some(reply()).filter(|it| it.memory_bytes() <= REPLY_BYTES_MAX);
+        *first = reply.map(|reply| Box::new(FirstDeletion { keys, reply }));
+        Ok(true)
+    }
+
+    /// Records the request that has just joined the batch, which now has `count` items.
+    pub fn expect(&mut self, first: Option<Box<FirstDeletion>>, count: u32) {
+        if count == 1 {
+            self.in_batch = first;
+        }
+    }
+
+    /// Takes the outcome of the batch's first item. A script that replies otherwise than in its dry run may not
+    /// have reached its deletions.
+    pub fn settle(&mut self, outcome: Option<&ItemOutcome>) {
+        let Some(first) = self.in_batch.take() else { return };
+        if outcome
+            .is_some_and(|it| matches!(&it.ending, Ending::Applied(reply) if *reply == first.reply))
+        {
+            if self.logged.len() + first.keys.len() > KEYS_MAX {
+                self.logged.clear();
+            }
+            self.logged.extend(first.keys);
+        }
+    }
+}
