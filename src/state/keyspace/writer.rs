@@ -94,7 +94,10 @@ impl<'a> Keyspace<'a> {
             meta.item_time_us = 0;
         }
         let version = Version { index, position: 0 };
-        let deletions = RangeDeletion::read_all(&*rows, Meta::read_deletions(&*rows)?)?;
+        let deletions = match meta.deletions {
+            0 => Vec::new(),
+            _ => RangeDeletion::read_all(&*rows, Meta::read_deletions(&*rows)?)?,
+        };
         let (database, changes, savepoints, bounded) = (0, 0, Vec::new(), false);
         let (rules, buffer, collections) = (Rules::of(0), BytesMut::new(), 0);
         let garbage_before = meta.garbage;

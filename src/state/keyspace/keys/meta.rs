@@ -4,7 +4,7 @@
 //! These values share one row because every log entry rewrites it anyway to advance the clock.
 //! Reading a key then takes only this row and the key's own row. `meta_row.rs` has its format.
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{BufMut, Bytes};
 
 use super::databases::{DATABASES_MIN, Databases};
 use super::deletion_record::{RangeDeletion, STEP_EVERY_MS};
@@ -56,22 +56,29 @@ impl Database {
         }
     }
 
-    pub(super) fn decode(mut bytes: &[u8], expiring_hashes: u64) -> Database {
+    /// Decodes the record at the start of `bytes`. Each entry does that for all databases, so the size is
+    /// checked only once.
+    #[inline]
+    pub(super) fn decode(bytes: &[u8], expiring_hashes: u64) -> Database {
+        let record = &bytes[..DATABASE_BYTES];
+        let number = |at: usize| u64::from_be_bytes(std::array::from_fn(|byte| record[at + byte]));
         Database {
-            space: bytes.get_u32(),
-            keys: bytes.get_u64(),
-            keys_with_deadline: bytes.get_u64(),
-            earliest_ms: bytes.get_u64(),
+            space: u32::from_be_bytes(std::array::from_fn(|byte| record[byte])),
+            keys: number(4),
+            keys_with_deadline: number(12),
+            earliest_ms: number(20),
             expiring_hashes,
             bytes: 0,
         }
     }
 
-    pub(super) fn encode(&self, out: &mut impl BufMut) {
-        out.put_u32(self.space);
-        out.put_u64(self.keys);
-        out.put_u64(self.keys_with_deadline);
-        out.put_u64(self.earliest_ms);
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
+        let mut record = [0; DATABASE_BYTES];
+        record[..4].copy_from_slice(&self.space.to_be_bytes());
+        record[4..12].copy_from_slice(&self.keys.to_be_bytes());
+        record[12..20].copy_from_slice(&self.keys_with_deadline.to_be_bytes());
+        record[20..].copy_from_slice(&self.earliest_ms.to_be_bytes());
+        out.extend_from_slice(&record);
     }
 }
 

@@ -182,6 +182,7 @@ impl<'a> MetaRow<'a> {
     }
 
     /// Returns a database whose number is below [`DATABASES_MIN`].
+    #[inline]
     pub fn database(&self, number: usize) -> Database {
         let hashes = self.fields.expiring_hashes.get(number * 8..number * 8 + 8);
         let record = &self.fixed[DATABASES_AT + number * DATABASE_BYTES..];
