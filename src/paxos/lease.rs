@@ -162,7 +162,7 @@ impl Replica {
     /// long this one is silent.
     #[doc(hidden)]
     pub fn leads_alone(&self) -> bool {
-        self.is_leader() && self.members.quorums.lease(NodeSet::from_iter([self.settings.node]))
+        self.is_leader() && self.members.quorums.is_only_voter(self.settings.node)
     }
 
     fn lease_ends(&self) -> LeaseEnds {

@@ -77,6 +77,8 @@ impl FromIterator<NodeId> for NodeSet {
 #[derive(Clone, Debug)]
 pub struct Quorums {
     voters: NodeSet,
+    /// The number of voters that a majority exceeds.
+    half: usize,
     /// The voters with data in each required zone. The list is empty if there are no zones.
     zones: Vec<NodeSet>,
 }
@@ -88,6 +90,7 @@ impl Quorums {
         let required = list.data_zones().into_iter().filter(|zone| !list.is_suspended(zone));
         Quorums {
             voters: list.voters(),
+            half: list.voters().len() / 2,
             zones: required.map(|zone| list.holders_in(zone)).collect(),
         }
     }
@@ -110,12 +113,17 @@ impl Quorums {
         self.majority(set)
     }
 
+    /// Returns whether `node` is a quorum by itself.
+    pub(super) fn is_only_voter(&self, node: NodeId) -> bool {
+        self.half == 0 && self.voters.contains(node)
+    }
+
     fn majority(&self, set: NodeSet) -> bool {
         let counted = match plants(Bug::LearnerCounts) {
             true => set.len(),
-            false => self.voters.len() - self.voters.without(set).len(),
+            false => set.without(set.without(self.voters)).len(),
         };
-        counted > self.voters.len() / 2
+        counted > self.half
     }
 }
 
@@ -156,6 +164,8 @@ mod tests {
             let quorums = Quorums::new(&list(member_count, &[]));
             let nodes: Vec<u8> = (0..member_count as u8).collect();
             assert!(quorums.prepare(set(&nodes[..least])), "{least} of {member_count}");
+            assert_eq!(quorums.is_only_voter(NodeId(0)), member_count == 1);
+            assert!(!quorums.is_only_voter(NodeId(9)));
             assert!(!quorums.prepare(set(&nodes[..least - 1])), "{} of {member_count}", least - 1);
         }
     }

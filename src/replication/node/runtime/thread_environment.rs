@@ -52,6 +52,7 @@ pub(super) struct ThreadEnvironment {
     pub(super) master: Option<NodeId>,
     pub(super) pause_detector: PauseDetector,
     pub(super) disruptions: DisruptionMarker,
+    /// A time of [`clock::uptime_us`].
     pub(super) next_pause_check_us: u64,
     /// The time at which an entry with client writes was last proposed.
     pub(super) proposed_at_us: Cell<u64>,
@@ -276,11 +277,12 @@ impl Environment for ThreadEnvironment {
     }
 
     fn was_paused(&mut self) -> bool {
-        let (boot_us, wall_us) = clock::boot_and_wall_us();
-        if boot_us < self.next_pause_check_us {
+        let uptime_us = clock::uptime_us();
+        if uptime_us < self.next_pause_check_us {
             return false;
         }
-        self.next_pause_check_us = boot_us + PAUSE_CHECK_INTERVAL_US;
+        self.next_pause_check_us = uptime_us + PAUSE_CHECK_INTERVAL_US;
+        let (boot_us, wall_us) = clock::boot_and_wall_us();
         // Use `|` instead of `||`, so that both checks for a pause of this process run. A skipped
         // check would report the same pause again later.
         self.pause_detector.check(boot_us, wall_us) | self.disruptions.has_changed()
