@@ -297,7 +297,8 @@ impl Handle {
         self.inbox.enqueue_quietly(Input::Submission(submission));
     }
 
-    /// Wakes the consensus loop if any input is queued for it.
+    /// Wakes the consensus loop if any input is queued for it. On the only voter, the loop's next step
+    /// may run within this call, and so may the callbacks of the writes that it refuses.
     pub fn wake_driver(&self) {
         self.inbox.wake();
     }

@@ -51,9 +51,7 @@ fn a_killed_master_is_replaced_long_before_its_lease_ends() {
     }
 }
 
-/// With many clients, a node's event loop delegates disk writes to the log thread. With few, it
-/// does the writes itself. The test starts with many clients and then stops most of them, so it
-/// covers both modes.
+/// The test starts with many clients and then stops most of them, so it covers large and small entries.
 #[test]
 fn acknowledged_writes_of_very_many_clients_survive_kills_of_the_master() {
     run_alone();

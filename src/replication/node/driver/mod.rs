@@ -1,5 +1,5 @@
 //! The driver: the state machine that connects Paxos, the log, the store and the clients. It is
-//! synchronous code over [`Environment`]. A real node runs it on one thread, and the simulator runs
+//! synchronous code over [`Environment`]. A real node runs one step at a time, and the simulator runs
 //! a whole cluster of drivers in one thread.
 //!
 //! The driver keeps these orders:

@@ -25,12 +25,21 @@ impl<T> Default for JobQueue<T> {
 impl<T> JobQueue<T> {
     /// Queues a job. After [`JobQueue::close`] the job is dropped.
     pub fn push(&self, job: T) {
+        self.push_quietly(job);
+        self.wake();
+    }
+
+    /// Queues a job without waking the worker.
+    pub fn push_quietly(&self, job: T) {
         let mut state = self.state.lock();
         if !state.closed {
             state.queue.push(job);
-            drop(state);
-            self.arrived.notify_one();
         }
+    }
+
+    /// Makes the worker look at the queue.
+    pub fn wake(&self) {
+        self.arrived.notify_one();
     }
 
     /// Replaces the queued jobs of the same variant with `job`.
@@ -52,6 +61,19 @@ impl<T> JobQueue<T> {
         self.arrived.wait_while(&mut state, |state| state.queue.is_empty() && !state.closed);
         std::mem::swap(&mut state.queue, into);
         !state.closed || !into.is_empty()
+    }
+
+    /// Waits for a job without taking it. Returns false once the queue is closed and empty.
+    pub fn wait(&self) -> bool {
+        let mut state = self.state.lock();
+        self.arrived.wait_while(&mut state, |state| state.queue.is_empty() && !state.closed);
+        !state.queue.is_empty()
+    }
+
+    /// Takes the queued jobs without waiting, unless one of them fails `is_wanted`.
+    pub fn take_if_all(&self, is_wanted: impl Fn(&T) -> bool) -> Option<Vec<T>> {
+        let queue = &mut self.state.lock().queue;
+        queue.iter().all(is_wanted).then(|| std::mem::take(queue))
     }
 
     /// Rejects further jobs. Queued jobs can still be taken.

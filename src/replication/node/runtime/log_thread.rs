@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::job_queue::JobQueue;
 use super::report::{Fatal, measured, timed};
 use crate::node::environment::Input;
-use crate::node::inbox::Inbox;
+use crate::node::inbox::{Inbox, Producer};
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::timings::Timings;
 use crate::paxos::{Index, Save};
@@ -24,7 +24,7 @@ use crate::transaction_log::{LogError, Reader, SPARES_MAX, TransactionLog};
 /// delete them first.
 const UNDELETED_BYTES_MAX: u64 = 256 << 20;
 
-/// Called on the log thread with the duration of each sync.
+/// Called with the duration of each sync, on the thread that has waited for it.
 pub type SyncListener = Arc<dyn Fn(Duration) + Send + Sync>;
 
 enum Job {
@@ -36,7 +36,7 @@ enum Job {
 
 /// The transaction log of a running node, and its job queue.
 pub(super) struct LogWriter {
-    /// The lock is uncontended: while the log thread runs, no other thread uses the log.
+    /// Jobs are taken and run under this lock, which keeps their order.
     log: Mutex<TransactionLog>,
     jobs: JobQueue<Job>,
     inbox: Arc<Inbox>,
@@ -182,10 +182,11 @@ impl LogWriter {
 
     /// Runs the jobs until the queue is closed. A witness has no store.
     pub fn run(&self, store: Option<&Store>) {
-        let mut jobs = Vec::new();
-        while self.jobs.take(&mut jobs) {
-            if let Err(error) = self.work(jobs.drain(..), store) {
-                return (self.fatal)(&format!("the transaction log failed: {error}"));
+        while self.jobs.wait() {
+            let log = self.log.lock();
+            let jobs = self.jobs.take_if_all(|_| true).unwrap_or_default();
+            if !self.work_or_fail(log, jobs, store) {
+                return;
             }
         }
         if let Err(error) = self.log.lock().record_end() {
@@ -193,7 +194,23 @@ impl LogWriter {
         }
     }
 
-    fn work(&self, jobs: impl Iterator<Item = Job>, store: Option<&Store>) -> Result<(), LogError> {
+    /// Returns false after a fatal error.
+    fn work_or_fail(
+        &self,
+        log: MutexGuard<TransactionLog>,
+        jobs: Vec<Job>,
+        store: Option<&Store>,
+    ) -> bool {
+        let report = |error: &_| (self.fatal)(&format!("the transaction log failed: {error}"));
+        self.work(log, jobs, store).inspect_err(report).is_ok()
+    }
+
+    fn work(
+        &self,
+        mut log: MutexGuard<TransactionLog>,
+        jobs: impl IntoIterator<Item = Job>,
+        store: Option<&Store>,
+    ) -> Result<(), LogError> {
         let mut saves = Vec::new();
         let (mut compact, mut damaged) = (None, None);
         let mut cluster_version = 0;
@@ -205,9 +222,19 @@ impl LogWriter {
                 Job::Mark(version) => cluster_version = version,
             }
         }
-        let mut log = self.log.lock();
         log.require_cluster_version(cluster_version)?;
-        self.append(&mut log, saves, store.map(DiskBudget::of))?;
+        if let Some(last) = saves.last().map(|save| save.id) {
+            self.append(&mut log, saves, store.map(DiskBudget::of))?;
+            if self.inbox.enqueue_for_step(Input::Saved(last)) {
+                if damaged.is_none() && compact.is_none() {
+                    // The step may give the next save to another thread.
+                    drop(log);
+                    self.inbox.step_or_wake(Producer::Log);
+                    return Ok(());
+                }
+                self.inbox.interrupt();
+            }
+        }
         if let Some(below) = damaged {
             log.leave_damaged_segment()?;
             log.compact(below)?;
@@ -222,19 +249,15 @@ impl LogWriter {
         mut saves: Vec<Save>,
         budget: Option<&DiskBudget>,
     ) -> Result<(), LogError> {
-        let Some(last) = saves.last().map(|save| save.id) else { return Ok(()) };
         planted::hang_disk_if_planted();
         saves.retain(|save| !save.is_probe());
         if saves.is_empty() {
-            timed("slow log sync", || log.probe())?;
-            self.inbox.enqueue(Input::Saved(last));
-            return Ok(());
+            return timed("slow log sync", || log.probe());
         }
         let (written, writing) = measured("slow log write", || log.append_all(&saves));
         written?;
         let (synced, took) = measured("slow log sync", || log.sync());
         synced?;
-        self.inbox.enqueue(Input::Saved(last));
         (self.on_sync)(took);
         budget.iter().for_each(|budget| budget.note_log_sync(writing + took));
         self.timings.sync.add((writing + took).as_micros() as u64);
@@ -313,6 +336,12 @@ mod tests {
         log_of(ENTRIES)
     }
 
+    fn save(index: u64) -> Save {
+        let value = Value::Batch(Bytes::from(vec![1; 1 << 10]));
+        let entries = vec![Entry { index: Index(index), ballot: Ballot::ZERO, value }];
+        Save { id: SaveId(index), entries, ..Save::default() }
+    }
+
     fn log_of(entries: u64) -> TransactionLog {
         let disk = Arc::new(SimulatedDisk::new(1));
         let incarnation = Incarnation(1);
@@ -321,9 +350,7 @@ mod tests {
         let options = Options::with_segment_bytes(16 << 10);
         let mut log = TransactionLog::create(disk, Path::new("log"), &options, identity).unwrap();
         for index in 1..=entries {
-            let value = Value::Batch(Bytes::from(vec![1; 1 << 10]));
-            let entries = vec![Entry { index: Index(index), ballot: Ballot::ZERO, value }];
-            log.append_all(&[Save { id: SaveId(index), entries, ..Save::default() }]).unwrap();
+            log.append_all(&[save(index)]).unwrap();
         }
         log.sync().unwrap();
         log
@@ -365,7 +392,7 @@ mod tests {
         let mut bases = Vec::new();
         while jobs.iter().any(|job| matches!(job, Job::Compact(_))) {
             writer.save(Vec::new());
-            writer.work(jobs.drain(..), None).unwrap();
+            writer.work(writer.log.lock(), jobs.drain(..), None).unwrap();
             bases.push(writer.log.lock().base().index.0);
             writer.jobs.take(&mut jobs);
         }
@@ -382,7 +409,7 @@ mod tests {
         writer.compact(Index(290));
         while !writer.jobs.is_empty() {
             writer.jobs.take(&mut jobs);
-            writer.work(jobs.drain(..), None).unwrap();
+            writer.work(writer.log.lock(), jobs.drain(..), None).unwrap();
             assert!(preparer.spare_bytes_beyond(SPARES_MAX) <= 16 << 10);
             preparer.remove_spare_beyond(SPARES_MAX).unwrap();
             writer.resume_compaction();
@@ -416,7 +443,7 @@ mod tests {
         let writer = LogWriter::new(log(), Arc::default(), fatal, Arc::new(drop), 0)
             .behind(Some(snapshots.clone()));
         let base = || {
-            writer.work([Job::Compact(Index(81))].into_iter(), None).unwrap();
+            writer.work(writer.log.lock(), [Job::Compact(Index(81))], None).unwrap();
             writer.log.lock().base().index.0
         };
         snapshots.write(&frozen, |_| Ok(())).unwrap();
@@ -439,7 +466,7 @@ mod tests {
             log_writer.save(Vec::new());
             let mut jobs = Vec::new();
             log_writer.jobs.take(&mut jobs);
-            log_writer.work(jobs.into_iter(), Some(&store)).unwrap();
+            log_writer.work(log_writer.log.lock(), jobs, Some(&store)).unwrap();
             log_writer.log.lock().base().index.0
         };
         log_writer.retry_compaction();

@@ -14,6 +14,8 @@
 //! | check | searches the files for damage | a timer | `SnapshotDamaged`, `WriteOwnSnapshot`, `Compacted` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
+//! Other threads run some of the driver's steps; see `driver_loop.rs`.
+//!
 //! Background work yields to the log by the one rule of the [`DiskBudget`].
 //!
 //! A disk failure ends the process immediately ([`Fatal`]) and is never retried.
@@ -21,6 +23,7 @@
 mod apply_thread;
 mod backup_hold;
 mod check_thread;
+mod driver_loop;
 mod engine_watch;
 mod entry_loads;
 mod flush;
@@ -40,17 +43,13 @@ mod thread_environment;
 mod undo_hold;
 
 use std::cell::Cell;
-use std::future::poll_fn;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
-use std::time::Duration;
 
 use tokio::runtime::Handle as Runtime;
 use tokio::task::JoinHandle as Task;
-use tokio::time::MissedTickBehavior;
 
 use self::engine_watch::EngineWatch;
 use self::housekeeping::Housekeeper;
@@ -71,7 +70,6 @@ use crate::node::event::EventListener;
 use crate::node::handle::Handle;
 use crate::node::inbox::Inbox;
 use crate::node::load_ahead::{self, LoadAhead};
-use crate::node::refusal::Refusal;
 use crate::node::startup::OpenedNode;
 use crate::paxos::{Incarnation, Index, Membership, NodeId};
 use crate::store::DiskBudget;
@@ -251,7 +249,7 @@ impl Node {
         if promised.round > 0 && promised.node == start.settings.node {
             (dependencies.close_clients)();
         }
-        let mut environment = ThreadEnvironment {
+        let environment = ThreadEnvironment {
             context: context.clone(),
             handle: handle.clone(),
             on_node_event: dependencies.on_node_event,
@@ -270,7 +268,7 @@ impl Node {
             jobs_load: None,
         };
         let driver = runtime.spawn(async move {
-            run_driver(Driver::new(start).with_debtors(debtors), &mut environment).await
+            driver_loop::run(Driver::new(start).with_debtors(debtors), environment).await
         });
         Ok(Node { handle, context, driver, workers, engine_watch })
     }
@@ -320,84 +318,4 @@ impl Node {
         }
         self.engine_watch.end();
     }
-}
-
-async fn run_driver(driver: Driver, environment: &mut ThreadEnvironment) -> Ended {
-    let mut inputs = Vec::new();
-    let ended = drive(driver, &mut inputs, environment).await;
-    environment.context.load_ahead.close();
-    // Refuse the client writes that are still in the inbox, which is safe because they were never
-    // proposed. The closed inbox drops any that arrive later.
-    environment.context.inbox.close();
-    inputs.clear();
-    environment.context.inbox.dequeue_all(&mut inputs);
-    for input in inputs {
-        if let Input::Submission(submission) | Input::Deferred(submission) = input {
-            (submission.respond)(Err(Refusal::TryAgain("the master is shutting down")));
-        }
-    }
-    ended
-}
-
-async fn drive(
-    mut driver: Driver,
-    inputs: &mut Vec<Input>,
-    environment: &mut ThreadEnvironment,
-) -> Ended {
-    let mut tick = tokio::time::interval(Duration::from_micros(driver.tick_every_us()));
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut soon = tokio::time::interval(Duration::from_micros(driver.tick_soon_us()));
-    soon.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let inbox = environment.context.inbox.clone();
-    loop {
-        let now_us = clock::boot_us();
-        driver.advance(now_us, inputs.drain(..), environment);
-        environment.context.load_ahead.release_overdue(now_us, driver.takes_writes());
-        environment.context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);
-        if let Some(above) = driver.outlived() {
-            return Ended::Superseded(above);
-        }
-        if driver.is_removed() {
-            return Ended::Removed;
-        }
-        if driver.stopped() {
-            return Ended::Stopped;
-        }
-        let (is_waiting, idle_votes) = (driver.is_waiting(), driver.idle_votes());
-        after_other_tasks(async {
-            tokio::select! {
-                biased;
-                () = inbox.wait(idle_votes) => {}
-                _ = tick.tick() => {}
-                _ = soon.tick(), if is_waiting => {}
-            }
-        })
-        .await;
-        inbox.dequeue_all(inputs);
-    }
-}
-
-/// Waits for `event`, and lets the peer connections, which share this thread, run at least once meanwhile.
-/// A yield polls all sockets, so it is skipped if the task sleeps anyway.
-async fn after_other_tasks(event: impl Future<Output = ()>) {
-    let (mut event, mut has_slept) = (pin!(event), false);
-    poll_fn(|context| {
-        let poll = event.as_mut().poll(context);
-        has_slept |= poll.is_pending();
-        poll
-    })
-    .await;
-    if !has_slept {
-        tokio::task::yield_now().await;
-    }
-}
-
-#[cfg(test)]
-#[tokio::test]
-async fn a_loop_whose_events_are_always_ready_lets_other_tasks_run() {
-    let other = tokio::spawn(async {});
-    for _ in 0..3 {
-        after_other_tasks(async {}).await;
-    }
-    assert!(other.is_finished());
 }
