@@ -4,6 +4,7 @@ mod backlogs;
 mod budgets;
 mod client_memory;
 mod eviction;
+mod handovers;
 pub mod idle_cpu;
 mod large_values;
 pub mod limits;

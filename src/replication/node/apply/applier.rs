@@ -530,6 +530,7 @@ impl Applier {
             cluster,
             ..self.applied
         };
+        self.counts.index.store(entry.index.0, Ordering::Relaxed);
         self.counts.expired_keys.store(self.applied.expired_keys, Ordering::Relaxed);
         self.counts.expired_fields.store(self.applied.expired_fields, Ordering::Relaxed);
         self.counts.changes.store(self.applied.changes, Ordering::Relaxed);

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use crate::keyspace::{ChannelMessage, EventClasses};
 use crate::node::eviction::Eviction;
+use crate::paxos::Index;
 
 type CountReceivers = dyn Fn(&ChannelMessage) -> Option<u64> + Send + Sync;
 
@@ -23,6 +24,7 @@ impl std::fmt::Debug for ReceiverCounter {
 /// replies.
 #[derive(Debug, Default)]
 pub struct AppliedCounts {
+    pub(super) index: AtomicU64,
     pub(super) expired_keys: AtomicU64,
     pub(super) expired_fields: AtomicU64,
     pub(super) evicted_keys: AtomicU64,
@@ -42,6 +44,11 @@ impl AppliedCounts {
         count: impl Fn(&ChannelMessage) -> Option<u64> + Send + Sync + 'static,
     ) {
         self.receivers.get_or_init(|| ReceiverCounter(Box::new(count)));
+    }
+
+    /// Returns the index of the last entry that this process has applied, or 0.
+    pub(in crate::node) fn index(&self) -> Index {
+        Index(self.index.load(Ordering::Relaxed))
     }
 
     /// Returns the number of keys that were deleted because they had expired.

@@ -23,6 +23,10 @@ pub(super) fn run(mut applier: Applier, context: &ThreadContext) {
                 StoreJob::Apply(job, queued) => {
                     apply(&mut applier, job, queued, rest.as_slice(), &mut loads, context)
                 }
+                StoreJob::SyncLog => {
+                    context.log_writer.sync_for_apply(applier.applied().index, &context.store);
+                    Ok(())
+                }
                 StoreJob::Install(name) => install(&mut applier, name, context),
                 StoreJob::Freeze(position) => {
                     match applier.freeze(position) {

@@ -47,7 +47,8 @@ impl SharedDriver {
         environment.context.inbox.dequeue_all(inputs);
         let now_us = clock::boot_us();
         driver.advance(now_us, inputs.drain(..), environment);
-        self.leads_alone.store(driver.replica().leads_alone(), Ordering::Relaxed);
+        environment.leads_alone = driver.replica().leads_alone();
+        self.leads_alone.store(environment.leads_alone, Ordering::Relaxed);
         let context = &environment.context;
         context.load_ahead.release_overdue(now_us, driver.takes_writes());
         context.applied_is_awaited.store(driver.awaits_applied(), Ordering::SeqCst);

@@ -141,6 +141,24 @@ impl LogWriter {
         self.jobs.push(Job::Save(saves));
     }
 
+    /// Works like [`LogWriter::save`], but the caller must have [`LogWriter::sync_for_apply`] called.
+    pub fn save_quietly(&self, saves: Vec<Save>) {
+        self.jobs.push_quietly(Job::Save(saves));
+    }
+
+    /// Lets the only voter's apply thread write and sync the queued saves, which spares the handover
+    /// from the log thread. It does so only if it has applied the whole log. Then nothing can be chosen
+    /// before this sync ends, so a slow disk delays no reply that it would not delay anyway.
+    pub fn sync_for_apply(&self, applied: Index, store: &Store) {
+        if let Some(log) = self.log.try_lock().filter(|log| log.last().index == applied)
+            && let Some(jobs) = self.jobs.take_if_all(|job| matches!(job, Job::Save(_)))
+        {
+            self.work_or_fail(log, jobs, Some(store));
+        } else {
+            self.jobs.wake();
+        }
+    }
+
     /// Queues a compaction of the log entries before index `below`. A tail of the log is kept for
     /// lagging followers.
     pub fn compact(&self, below: Index) {
@@ -354,6 +372,27 @@ mod tests {
         }
         log.sync().unwrap();
         log
+    }
+
+    #[test]
+    fn the_apply_thread_syncs_only_saves_and_only_with_nothing_left_to_apply() {
+        let (store, _) = Store::open(StoreOptions::default(), StoreLocation::in_memory()).unwrap();
+        let fatal: Fatal = Arc::new(|error: &str| panic!("{error}"));
+        let writer = LogWriter::new(log_of(1), Arc::default(), fatal, Arc::new(drop), 0);
+        let last_after_sync = |applied| {
+            writer.sync_for_apply(Index(applied), &store);
+            writer.last().0
+        };
+        writer.save_quietly(vec![save(2)]);
+        assert_eq!([0, 1].map(last_after_sync), [1, 2]);
+        writer.compact(Index(1));
+        writer.save_quietly(vec![save(3)]);
+        assert_eq!(last_after_sync(2), 2);
+        writer.close();
+        writer.run(Some(&store));
+        let mut inputs = Vec::new();
+        writer.inbox.dequeue_all(&mut inputs);
+        assert!(matches!(inputs[..], [Input::Saved(SaveId(2)), Input::Saved(SaveId(3))]));
     }
 
     #[test]

@@ -14,7 +14,9 @@
 //! | check | searches the files for damage | a timer | `SnapshotDamaged`, `WriteOwnSnapshot`, `Compacted` |
 //! | engine watch | checks the health of the store's engine | a timer | |
 //!
-//! Other threads run some of the driver's steps; see `driver_loop.rs`.
+//! Two shortcuts save a write its waits for sleeping threads. Other threads run some of the driver's
+//! steps (`driver_loop.rs`), and the only voter's idle apply thread syncs the entry that it will apply
+//! ([`LogWriter::sync_for_apply`]).
 //!
 //! Background work yields to the log by the one rule of the [`DiskBudget`].
 //!
@@ -266,6 +268,7 @@ impl Node {
             membership: start.membership.clone(),
             members_changed: dependencies.members_changed,
             jobs_load: None,
+            leads_alone: false,
         };
         let driver = runtime.spawn(async move {
             driver_loop::run(Driver::new(start).with_debtors(debtors), environment).await

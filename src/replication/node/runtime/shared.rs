@@ -27,6 +27,8 @@ pub(super) const IDLE_SLEEP: Duration = Duration::from_millis(20);
 pub(super) enum StoreJob {
     /// Entries, and when they were queued.
     Apply(ApplyJob, Instant),
+    /// See [`LogWriter::sync_for_apply`].
+    SyncLog,
     Install(SnapshotId),
     Freeze(Position),
 }

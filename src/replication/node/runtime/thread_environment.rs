@@ -64,6 +64,8 @@ pub(super) struct ThreadEnvironment {
     pub(super) members_changed: MembersListener,
     /// Whether the load for the next clock entry has ended, if there is one.
     pub(super) jobs_load: Option<Arc<AtomicBool>>,
+    /// Whether this node led as the only voter after the driver's last step.
+    pub(super) leads_alone: bool,
 }
 
 impl ThreadEnvironment {
@@ -89,6 +91,16 @@ impl ThreadEnvironment {
 
 impl Environment for ThreadEnvironment {
     fn save(&mut self, saves: Vec<Save>) {
+        let next = self.handle.counts().index().next();
+        let is_next = |save: &Save| save.entries.first().is_some_and(|entry| entry.index == next);
+        // With full memtables the apply thread may be waiting for memory.
+        if self.leads_alone
+            && saves.first().is_some_and(is_next)
+            && !self.context.memtable_pressure().is_full()
+        {
+            self.context.log_writer.save_quietly(saves);
+            return self.context.store_jobs.push(StoreJob::SyncLog);
+        }
         self.context.log_writer.save(saves);
     }
 

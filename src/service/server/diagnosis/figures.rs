@@ -167,6 +167,13 @@ impl Figures {
         self.sum(|it| it.threads.get(thread).map_or(0, |it| it.ready_us))
     }
 
+    /// Returns how long the threads that sync the log have waited for a processor.
+    pub fn sync_ready_us(&self) -> u64 {
+        // A single node's apply thread syncs too.
+        let is_single = self.is_master && self.peers.is_empty();
+        self.ready_us("log") + if is_single { self.ready_us("apply") } else { 0 }
+    }
+
     /// Returns the recent rate of a figure, per second.
     pub fn rate(&self, figure: impl Fn(&Second) -> u64) -> u64 {
         let recent = || self.seconds.iter().take(THREAD_SECONDS);

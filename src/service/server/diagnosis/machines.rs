@@ -54,7 +54,7 @@ pub fn examine(figures: &Figures, waits: &Waits, load: &[Found]) -> Vec<Finding>
     }
     let mut found = Vec::new();
     let syncs = figures.syncs;
-    let ready_us = figures.ready_us("log") / syncs.count.max(1);
+    let ready_us = figures.sync_ready_us() / syncs.count.max(1);
     if syncs.count >= SAMPLES_MIN && syncs.median_us >= SLOW_US + ready_us && !explains_disks {
         let (time, count) = (duration_text(syncs.median_us), syncs.count);
         let evidence = format!("A sync of its log takes {time}, the median of the last {count}.");
@@ -137,7 +137,7 @@ fn stalls(figures: &Figures, waits: &Waits) -> Option<Finding> {
     let processor_us =
         late_us.max(if 4 * ready_us >= figures.sum(|it| it.us) { ready_us } else { 0 });
     let disk_us =
-        figures.sum(|it| it.sync.long_us).saturating_sub(figures.ready_us("log") + late_us);
+        figures.sum(|it| it.sync.long_us).saturating_sub(figures.sync_ready_us() + late_us);
     let time = duration_text(disk_us.max(processor_us));
     if waits.writes.is_some() && disk_us >= needed_us.max(processor_us) {
         let evidence = format!("Slow syncs of its log took {time} of the last ten seconds.");

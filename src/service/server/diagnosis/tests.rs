@@ -428,7 +428,9 @@ fn a_machine_is_blamed_only_if_the_load_explains_nothing() {
         .syncs(40)
         .peer(80, 160, 0)
         .says("waiting_requests busy_processor");
-    writes().thread("log", 2, 95, 0).syncs(40).says("waiting_requests busy_processor");
+    for name in ["log", "apply"] {
+        writes().thread(name, 2, 95, 0).syncs(40).says("waiting_requests busy_processor");
+    }
     let with_peer = |peer: Peer| master().with(|it| it.peers.extend([("n2".to_owned(), peer)]));
     let entry = Recent { mean_us: 140_000, ..steady(2) };
     let stalling = || with_peer(Peer { heartbeat: steady(1), entry, distance_us: 0 });
