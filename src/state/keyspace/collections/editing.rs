@@ -12,7 +12,7 @@ use crate::keyspace::keys::header::is_past;
 use crate::keyspace::limits::meter::STEP_BYTES;
 use crate::keyspace::tree::{
     Action, Allocation, Cache, CachedNodes, Content, Found, Layout, Location, Node, ORDER_NODE,
-    Reader, Root, Seek, StaleMembers, entry_bytes,
+    OldElement, Reader, Root, Seek, StaleMembers, entry_bytes,
 };
 use crate::keyspace::{Candidate, EventClass, Header, Keyspace, Metering, Rules, Stored, Type};
 use crate::planted::{Bug, plants};
@@ -119,19 +119,34 @@ impl<'k, 'a> Collection<'k, 'a> {
         self.changed = true;
     }
 
+    /// Edits one element of a tree, and returns whether it existed.
     pub(in crate::keyspace) fn change(
         &mut self,
         tree: usize,
         layout: Layout,
         seek: Seek,
         action: Action,
-    ) -> Result<Option<Found>, StoreError> {
+    ) -> Result<bool, StoreError> {
+        let mut existed = false;
+        self.edit(tree, layout, seek, action, &mut |_| existed = true)?;
+        Ok(existed)
+    }
+
+    /// Like [`Collection::change`], and passes the element to `look` first if it exists.
+    pub(in crate::keyspace) fn edit(
+        &mut self,
+        tree: usize,
+        layout: Layout,
+        seek: Seek,
+        action: Action,
+        look: &mut dyn FnMut(OldElement),
+    ) -> Result<(), StoreError> {
         let is_ordered = tree == 0 && matches!(self.kind, Type::Hash | Type::Set);
         self.cache.keeps_order =
             (is_ordered && self.rules().orders_small_collections).then_some(self.count);
         let rows = self.keyspace.rows.node_reader(self.has_order());
         let is_flat = self.rules().has_flat_nodes(self.kind);
-        let change = || self.trees[tree].change(layout, seek, action, rows, &mut self.cache);
+        let change = || self.trees[tree].edit(layout, (seek, action), rows, &mut self.cache, look);
         let changed = self.keyspace.rows.read_flat(is_flat, change)?;
         if self.keyspace.rules().charges_element_work {
             self.keyspace.meter().spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);
@@ -146,15 +161,18 @@ impl<'k, 'a> Collection<'k, 'a> {
         if tree == 0 && self.has_order() && changed.any() {
             self.update_order(seek, action, &changed)?;
         }
-        Ok(changed.old)
+        Ok(())
     }
 
-    pub(super) fn change_first(
-        &mut self,
-        seek: Seek,
-        action: Action,
-    ) -> Result<Option<Found>, StoreError> {
+    pub(super) fn change_first(&mut self, seek: Seek, action: Action) -> Result<bool, StoreError> {
         self.change(0, layout_of(self.kind), seek, action)
+    }
+
+    /// Removes an element from the first tree, and returns it if it existed.
+    fn take_from_first(&mut self, seek: Seek) -> Result<Option<Found>, StoreError> {
+        let mut old = None;
+        self.edit(0, layout_of(self.kind), seek, Action::Remove, &mut |it| old = Some(it.found()))?;
+        Ok(old)
     }
 
     pub(in crate::keyspace) fn reader<R>(
@@ -247,8 +265,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             self.remove_stored(name)?;
         }
         self.put_deadline(name, 0)?;
-        let old = self.change_first(Seek::Name(name), Action::Set(value))?;
-        Ok(old.is_none())
+        Ok(!self.change_first(Seek::Name(name), Action::Set(value))?)
     }
 
     /// Removes a hash field or set member, and returns its value if it existed.
@@ -264,7 +281,7 @@ impl<'k, 'a> Collection<'k, 'a> {
         name: &[u8],
     ) -> Result<Option<Candidate<Bytes>>, StoreError> {
         self.put_deadline(name, 0)?;
-        let old = self.change_first(Seek::Name(name), Action::Remove)?;
+        let old = self.take_from_first(Seek::Name(name))?;
         Ok(old.map(|old| old.value.into()))
     }
 
@@ -290,7 +307,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             None => None,
         };
         let seek = named.as_ref().map_or(Seek::Rank(rank), |found| Seek::Name(&found.name));
-        let old = self.change_first(seek, Action::Remove)?;
+        let old = self.take_from_first(seek)?;
         Ok(old.expect("the rank is within the collection").into())
     }
 
@@ -321,9 +338,9 @@ impl<'k, 'a> Collection<'k, 'a> {
             let old = self.score(member)?;
             return self.replace_score(member, old, score).map(|()| old);
         }
-        let old =
-            self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&score_bytes(score)))?;
-        let old = old.and_then(|old| score_of(&old.value));
+        let (new, mut old) = (score_bytes(score), None);
+        let look = &mut |it: OldElement| old = score_of(it.value());
+        self.edit(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&new), look)?;
         if old != Some(score) {
             self.move_in_score_tree(member, old, score)?;
         }
@@ -380,8 +397,9 @@ impl<'k, 'a> Collection<'k, 'a> {
         }
         if has_member_index {
             let value = score_bytes(score);
-            let replaced = self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
-            if old.is_none() && replaced.is_some() {
+            let has_replaced =
+                self.change(1, HASHED_PAIRS, Seek::Name(member), Action::Set(&value))?;
+            if old.is_none() && has_replaced {
                 // The replaced entry of the member-to-score index was left over from a removed
                 // member. The collection's size did not include it, so add the new entry's
                 // size.

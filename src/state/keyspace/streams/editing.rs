@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::records::{CONSUMER, GROUP, OLDEST, PENDING, PENDING_OF, after_all, damaged};
 use super::{Consumer, GROUPS, Pending, ReadStream, STATE, StreamGroup, StreamId, StreamState};
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
-use crate::keyspace::tree::{Action, Element, Root, Seek, put_string};
+use crate::keyspace::tree::{Action, Element, OldElement, Root, Seek, put_string};
 use crate::keyspace::{Collection, next_key};
 use crate::planted::{Bug, clear_if_planted};
 use crate::store::StoreError;
@@ -36,9 +36,10 @@ impl Collection<'_, '_> {
         while self.trees.len() <= tree {
             self.trees.push(Root::default());
         }
-        let old = self.change(tree, SORTED_PAIRS, Seek::Name(name), Action::Set(value))?;
-        let is_new = old.is_none();
-        if old.is_none_or(|old| old.value != value) {
+        let (mut is_new, mut is_same) = (true, false);
+        let look = &mut |old: OldElement| (is_new, is_same) = (false, old.value() == value);
+        self.edit(tree, SORTED_PAIRS, Seek::Name(name), Action::Set(value), look)?;
+        if !is_same {
             self.touch();
         }
         Ok(is_new)
@@ -48,7 +49,7 @@ impl Collection<'_, '_> {
         if self.trees.len() <= GROUPS {
             return Ok(false);
         }
-        Ok(self.change(GROUPS, SORTED_PAIRS, Seek::Name(name), Action::Remove)?.is_some())
+        self.change(GROUPS, SORTED_PAIRS, Seek::Name(name), Action::Remove)
     }
 
     fn ranks_of(&self, prefix: &[u8]) -> Result<Range<u64>, StoreError> {
@@ -118,7 +119,7 @@ impl Collection<'_, '_> {
 
     /// Deletes an entry, and returns whether it existed.
     pub fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
-        Ok(self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)?.is_some())
+        self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)
     }
 
     /// Removes the first `count` entries.

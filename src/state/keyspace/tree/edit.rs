@@ -62,6 +62,24 @@ impl Delta {
     }
 }
 
+/// The element that an edit has found, while it is still unchanged in its leaf.
+pub struct OldElement<'a> {
+    leaf: &'a Data,
+    entry: &'a Entry,
+}
+
+impl OldElement<'_> {
+    /// Borrows the element's value.
+    pub fn value(&self) -> &[u8] {
+        &self.leaf[self.entry.value.clone()]
+    }
+
+    /// Copies the element.
+    pub fn found(&self) -> Found {
+        Found::new(&self.leaf.as_node(), self.entry)
+    }
+}
+
 impl Root {
     /// Applies `action` to the element that `seek` selects. If `seek` is a rank, that rank must
     /// exist in the tree.
@@ -73,6 +91,22 @@ impl Root {
         rows: &dyn Rows,
         cache: &mut Cache,
     ) -> Result<Delta, StoreError> {
+        let mut old = None;
+        let look = &mut |element: OldElement| old = Some(element.found());
+        let delta = self.edit(layout, (seek, action), rows, cache, look)?;
+        Ok(Delta { old, ..delta })
+    }
+
+    /// Like [`Root::change`], but passes an element that exists to `look` instead of copying it into
+    /// [`Delta::old`].
+    pub(in crate::keyspace) fn edit(
+        &mut self,
+        layout: Layout,
+        (seek, action): (Seek, Action),
+        rows: &dyn Rows,
+        cache: &mut Cache,
+        look: &mut dyn FnMut(OldElement),
+    ) -> Result<Delta, StoreError> {
         let (name, value): (&[u8], &[u8]) = match (seek, action) {
             (Seek::Name(name), Action::Set(value)) => (name, value),
             (Seek::Name(name), _) => (name, &[]),
@@ -83,7 +117,8 @@ impl Root {
         let key = SortKey::new(layout.order, name);
         let delta = Delta::default();
         let keeps_order = cache.keeps_order.filter(|_| self.level == 0);
-        let mut edit = Edit { layout, key, name, value, action, rows, cache, delta, keeps_order };
+        let mut edit =
+            Edit { layout, key, name, value, action, rows, cache, look, delta, keeps_order };
         let rank = match seek {
             Seek::Rank(rank) => Some(rank),
             Seek::Name(_) => None,
@@ -185,6 +220,7 @@ struct Edit<'e> {
     action: Action<'e>,
     rows: &'e dyn Rows,
     cache: &'e mut Cache,
+    look: &'e mut dyn FnMut(OldElement),
     delta: Delta,
     /// The number of elements, if the tree is one leaf that may exceed the size of a node to keep its order.
     keeps_order: Option<u64>,
@@ -320,8 +356,7 @@ impl Edit<'_> {
     fn leaf(&mut self, mut leaf: Data, rank: Option<u64>, edge: Edge) -> Result<Parts, StoreError> {
         let (at, found) = self.seek(&leaf, rank)?;
         if let Some(entry) = &found {
-            let name = leaf.slice(entry.name.clone());
-            self.delta.old = Some(Found { name, value: leaf.slice(entry.value.clone()) });
+            (self.look)(OldElement { leaf: &leaf, entry });
         }
         let (range, adds) = match (found, self.action) {
             (None, Action::Remove) => return Ok(Parts::One(leaf)),
