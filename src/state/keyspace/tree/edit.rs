@@ -382,9 +382,7 @@ impl Edit<'_> {
         if is_too_large && range.len() < leaf.len() && !self.stays_whole(&leaf, adds as u64)? {
             return self.split_leaf(leaf, range, edge);
         }
-        let mut entry = Vec::with_capacity(bytes);
-        put(&mut entry, self.name, self.value, self.layout);
-        leaf.splice(range, &entry);
+        leaf.splice_with(range, bytes, |out| put(out, self.name, self.value, self.layout));
         Ok(Parts::One(leaf))
     }
 

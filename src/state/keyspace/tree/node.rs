@@ -36,13 +36,7 @@ impl Data {
     /// Replaces the bytes in `range` with `new`.
     pub fn splice(&mut self, range: Range<usize>, new: &[u8]) {
         match self {
-            Data::Shared(old) => {
-                let mut bytes = Vec::with_capacity(old.len() - range.len() + new.len());
-                bytes.extend_from_slice(&old[..range.start]);
-                bytes.extend_from_slice(new);
-                bytes.extend_from_slice(&old[range.end..]);
-                *self = Data::Owned(bytes);
-            }
+            Data::Shared(_) => self.splice_with(range, new.len(), |out| out.extend_from_slice(new)),
             Data::Owned(bytes) => {
                 let (before, after) = (bytes.len(), range.start + new.len());
                 if new.len() > range.len() {
@@ -51,6 +45,34 @@ impl Data {
                 bytes.copy_within(range.end..before, after);
                 bytes.truncate(before - range.len() + new.len());
                 bytes[range.start..after].copy_from_slice(new);
+            }
+        }
+    }
+
+    /// Like [`Data::splice`], for the `length` bytes that `append` adds to a buffer.
+    pub(super) fn splice_with(
+        &mut self,
+        range: Range<usize>,
+        length: usize,
+        append: impl FnOnce(&mut Vec<u8>),
+    ) {
+        match self {
+            Data::Shared(old) => {
+                let mut bytes = Vec::with_capacity(old.len() - range.len() + length);
+                bytes.extend_from_slice(&old[..range.start]);
+                append(&mut bytes);
+                bytes.extend_from_slice(&old[range.end..]);
+                *self = Data::Owned(bytes);
+            }
+            Data::Owned(bytes) if range.end == bytes.len() => {
+                bytes.truncate(range.start);
+                bytes.reserve(length);
+                append(bytes);
+            }
+            Data::Owned(_) => {
+                let mut new = Vec::with_capacity(length);
+                append(&mut new);
+                self.splice(range, &new);
             }
         }
     }
