@@ -1,10 +1,11 @@
 //! Caches tree nodes while a collection is edited, so that each node is read and written once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 
 use super::node::{Data, Node, Nodes};
+use super::node_map::NodeMap;
 use super::{Location, NODE_BYTES_MAX, damaged};
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -21,7 +22,7 @@ pub struct Cache {
     /// array.
     pub(in crate::keyspace) keeps_order: Option<u64>,
     /// The cached B-tree nodes, by node number. `None` marks a deleted node.
-    nodes: BTreeMap<u64, Option<Data>>,
+    nodes: NodeMap<Option<Data>>,
     /// The total size in bytes of the cached nodes.
     bytes: usize,
     /// Whether the nodes that are edited now are overhead (`limits/meter.rs`), and those that were.
@@ -33,7 +34,7 @@ impl Cache {
     /// Creates an empty cache. `next_node` must be higher than the number of every existing B-tree
     /// node.
     pub fn new(location: Location, next_node: u64, truncates_separators: bool) -> Cache {
-        let (first_new, nodes, keeps_order) = (next_node, BTreeMap::new(), None);
+        let (first_new, nodes, keeps_order) = (next_node, NodeMap::new(), None);
         Cache {
             location,
             next_node,
@@ -57,7 +58,7 @@ impl Cache {
     /// Writes the changed nodes that are overhead, and removes them from the cache.
     pub(in crate::keyspace) fn write_overhead(&mut self, rows: &mut dyn RowsMut) {
         while let Some(node) = self.overhead.pop_first() {
-            let old = self.nodes.remove(&node);
+            let old = self.nodes.remove(node);
             if let Some(data) = self.release(old) {
                 write_node(rows, self.location, node, data);
             }
@@ -91,7 +92,7 @@ impl Cache {
     }
 
     pub(super) fn take(&mut self, rows: &dyn Rows, node: u64) -> Result<Data, StoreError> {
-        let old = self.nodes.remove(&node);
+        let old = self.nodes.remove(node);
         match self.release(old) {
             Some(found) => found.ok_or_else(|| damaged("a branch refers to a deleted node")),
             None => read(rows, self.location, node).map(Data::Shared),
@@ -122,16 +123,14 @@ impl Cache {
         self.overhead.extend(self.is_overhead.then_some(node));
         let old = match node < self.first_new {
             true => self.nodes.insert(node, None),
-            false => self.nodes.remove(&node),
+            false => self.nodes.remove(node),
         };
         self.release(old);
     }
 
     /// Writes the modified B-tree nodes to the store, and removes the rows of deleted nodes.
     pub fn write(self, rows: &mut dyn RowsMut) {
-        for (node, data) in self.nodes {
-            write_node(rows, self.location, node, data);
-        }
+        self.nodes.take_in_order(|node, data| write_node(rows, self.location, node, data));
     }
 }
 
@@ -171,7 +170,7 @@ impl Nodes for CachedNodes<'_> {
     type Error = StoreError;
 
     fn node(&self, node: u64) -> Result<Node<'_>, StoreError> {
-        match self.cache.nodes.get(&node) {
+        match self.cache.nodes.get(node) {
             Some(Some(data)) => Ok(data.as_node()),
             Some(None) => Err(damaged("a branch refers to a deleted node")),
             None => read(self.rows, self.cache.location, node).map(Node::Shared),

@@ -53,6 +53,7 @@ mod leaf;
 mod leaf_filter;
 mod merge;
 mod node;
+mod node_map;
 mod order;
 mod read;
 mod retain;
