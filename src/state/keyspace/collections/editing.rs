@@ -146,7 +146,9 @@ impl<'k, 'a> Collection<'k, 'a> {
             (is_ordered && self.rules().orders_small_collections).then_some(self.count);
         let rows = self.keyspace.rows.node_reader(self.has_order());
         let is_flat = self.rules().has_flat_nodes(self.kind);
-        let change = || self.trees[tree].edit(layout, (seek, action), rows, &mut self.cache, look);
+        let count = (self.kind == Type::List).then_some(self.count);
+        let change =
+            || self.trees[tree].edit(layout, (seek, action), count, rows, &mut self.cache, look);
         let changed = self.keyspace.rows.read_flat(is_flat, change)?;
         if self.keyspace.rules().charges_element_work {
             self.keyspace.meter().spend(1 + changed.bytes.unsigned_abs() / STEP_BYTES as u64);

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use super::leaf::{entries, length_bytes, put_string, string_at};
 use super::node::Nodes;
-use super::order::{Layout, SortKey};
+use super::order::{Layout, Order, SortKey};
 use super::{SEPARATOR_BYTES_MAX, STRIDE, U48_BYTES, damaged, read_u48, u48};
 use crate::store::StoreError;
 
@@ -157,8 +157,18 @@ impl<N: Nodes> Search<'_, N> {
 /// Returns the child that holds the element at `rank`, and the element's rank within that child. If
 /// `after` is true, a rank on the boundary between two children selects the end of the earlier
 /// child.
-pub fn by_rank(branch: &[u8], rank: u64, after: bool) -> Result<(Child, u64), StoreError> {
-    let (mut at, mut left) = skip_without_separator(branch, rank);
+///
+/// `list_count` is the number of elements below the branch, if that is known and the tree is ordered by
+/// position. The search then starts at the nearer end.
+pub fn by_rank(
+    branch: &[u8],
+    rank: u64,
+    after: bool,
+    list_count: Option<u64>,
+) -> Result<(Child, u64), StoreError> {
+    let from_end = list_count.filter(|count| rank > count / 2);
+    let from_end = from_end.and_then(|count| skip_from_end(branch, rank, count));
+    let (mut at, mut left) = from_end.unwrap_or_else(|| skip_without_separator(branch, rank));
     let mut number = at / LIST_CHILD_BYTES;
     while let Some(child) = child_at(branch, at, number)? {
         if left < child.count || after && left == child.count {
@@ -191,10 +201,28 @@ pub fn skip_without_separator(branch: &[u8], mut rank: u64) -> (usize, u64) {
     (at, rank)
 }
 
+/// Returns the same as [`skip_without_separator`] for a list's branch with `count` elements, by passing
+/// over the last children. Returns `None` if it meets a contradiction.
+fn skip_from_end(branch: &[u8], rank: u64, mut count: u64) -> Option<(usize, u64)> {
+    let (children, []) = branch.as_chunks::<LIST_CHILD_BYTES>() else { return None };
+    for (number, child) in children.iter().enumerate().rev() {
+        count = count.checked_sub(read_u48(&child[U48_BYTES..])?)?;
+        if count < rank {
+            return Some((number * LIST_CHILD_BYTES, rank - count));
+        }
+    }
+    None
+}
+
 /// Returns the child with this number and the next one, if there is one.
-pub fn pair_of_children(branch: &[u8], number: usize) -> Result<Option<[Child; 2]>, StoreError> {
-    let mut at = 0;
-    for _ in 0..number {
+pub fn pair_of_children(
+    branch: &[u8],
+    order: Order,
+    number: usize,
+) -> Result<Option<[Child; 2]>, StoreError> {
+    let skipped = if order == Order::Position { number } else { 0 };
+    let mut at = skipped * LIST_CHILD_BYTES;
+    for _ in skipped..number {
         at = string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("malformed branch"))?.end;
     }
     let Some(first) = child_at(branch, at, number)? else { return Ok(None) };
@@ -283,4 +311,18 @@ pub fn concatenate(
     more.first_mut().ok_or_else(|| damaged("branch without children"))?.separator = separator;
     all.append(&mut more);
     Ok(encode(&all))
+}
+
+#[test]
+fn both_ends_of_a_list_branch_lead_to_the_same_child() {
+    let counts = [3, 1, 1, 4, 2, 1];
+    let child = |(node, count)| OwnedChild { node, count, separator: Separator::default() };
+    let branch = encode(&(0..).zip(counts).map(child).collect::<Vec<_>>());
+    let count = counts.iter().sum();
+    for rank in 1..=count {
+        assert_eq!(
+            skip_from_end(&branch, rank, count),
+            Some(skip_without_separator(&branch, rank))
+        );
+    }
 }

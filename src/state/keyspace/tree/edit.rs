@@ -93,16 +93,17 @@ impl Root {
     ) -> Result<Delta, StoreError> {
         let mut old = None;
         let look = &mut |element: OldElement| old = Some(element.found());
-        let delta = self.edit(layout, (seek, action), rows, cache, look)?;
+        let delta = self.edit(layout, (seek, action), None, rows, cache, look)?;
         Ok(Delta { old, ..delta })
     }
 
     /// Like [`Root::change`], but passes an element that exists to `look` instead of copying it into
-    /// [`Delta::old`].
+    /// [`Delta::old`]. `count` is the number of elements in the tree, if that is known.
     pub(in crate::keyspace) fn edit(
         &mut self,
         layout: Layout,
         (seek, action): (Seek, Action),
+        count: Option<u64>,
         rows: &dyn Rows,
         cache: &mut Cache,
         look: &mut dyn FnMut(OldElement),
@@ -128,7 +129,7 @@ impl Root {
         let ordered = layout.order != Order::Hash;
         let edge = Edge { first: ordered, last: ordered };
         let before = std::mem::take(&mut self.node);
-        let parts = edit.node(self.level, before, rank, edge)?;
+        let parts = edit.node(self.level, before, count, rank, edge)?;
         match parts {
             // The root is stored inline in the key's row. This element is too large for that, so
             // it moves below a new root.
@@ -227,21 +228,28 @@ struct Edit<'e> {
 }
 
 impl Edit<'_> {
-    /// Edits a subtree. `rank` is the element's rank within it, or `None` for a search by name.
+    /// Edits a subtree of `count` elements. `rank` is the element's rank within it, or `None` for a
+    /// search by name.
     fn node(
         &mut self,
         level: u8,
         node: Data,
+        count: Option<u64>,
         rank: Option<u64>,
         edge: Edge,
     ) -> Result<Parts, StoreError> {
-        if level == 0 { self.leaf(node, rank, edge) } else { self.branch(level, node, rank, edge) }
+        if level == 0 {
+            self.leaf(node, rank, edge)
+        } else {
+            self.branch(level, node, count, rank, edge)
+        }
     }
 
     fn branch(
         &mut self,
         level: u8,
         mut branch: Data,
+        count: Option<u64>,
         rank: Option<u64>,
         edge: Edge,
     ) -> Result<Parts, StoreError> {
@@ -253,7 +261,8 @@ impl Edit<'_> {
             }
             Some(rank) => {
                 let after = matches!(self.action, Action::Insert(_));
-                let (child, rank) = by_rank(&branch, rank, after)?;
+                let list_count = count.filter(|_| self.layout.order == Order::Position);
+                let (child, rank) = by_rank(&branch, rank, after, list_count)?;
                 (child, Some(rank))
             }
         };
@@ -262,7 +271,7 @@ impl Edit<'_> {
             last: edge.last && child.separator.end == branch.len(),
         };
         let node = self.cache.take(self.rows, child.node)?;
-        match self.node(level - 1, node, rank, edge)? {
+        match self.node(level - 1, node, Some(child.count), rank, edge)? {
             Parts::One(node) if node.is_empty() => {
                 self.cache.delete(child.node);
                 remove_child(&mut branch, &child)?;
@@ -331,7 +340,9 @@ impl Edit<'_> {
         short: usize,
     ) -> Result<Parts, StoreError> {
         let left = short.saturating_sub(1);
-        let Some(pair) = pair_of_children(&branch, left)? else { return Ok(Parts::One(branch)) };
+        let Some(pair) = pair_of_children(&branch, self.layout.order, left)? else {
+            return Ok(Parts::One(branch));
+        };
         let [one, other] = pair.map(|child| child.node);
         let (first, second) =
             (self.cache.take(self.rows, one)?, self.cache.take(self.rows, other)?);

@@ -114,7 +114,7 @@ impl InsertionOrder {
         let Some(rank) = self.0.get(skip as usize) else { return Ok(None) };
         let (mut node, mut rank) = (tree.root.clone(), u64::from(*rank));
         for _ in 0..tree.level {
-            let (child, within) = by_rank(&node, rank, false)?;
+            let (child, within) = by_rank(&node, rank, false, None)?;
             (node, rank) = (tree.nodes.node(child.node)?, within);
         }
         let entries = entries(&node, tree.layout)?;
