@@ -75,7 +75,9 @@ fn last_id(argument: &[u8]) -> Result<StreamId, Reply> {
 }
 
 fn id_reply(id: StreamId) -> Reply {
-    Reply::bulk(id.to_string())
+    // `Display` gives the same text, but more slowly.
+    let (mut ms, mut sequence) = (itoa::Buffer::new(), itoa::Buffer::new());
+    Reply::bulk([ms.format(id.ms), "-", sequence.format(id.sequence)].concat())
 }
 
 fn entry_reply((id, fields): Entry) -> Reply {

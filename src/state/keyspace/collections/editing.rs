@@ -50,7 +50,7 @@ impl<'a> Keyspace<'a> {
         stored: Option<&Stored>,
     ) -> Result<Collection<'k, 'a>, StoreError> {
         let content = match stored {
-            Some(stored) => Content::decode(&stored.content())?,
+            Some(stored) => Content::decode(&stored.content)?,
             None => Content { trees: vec![Root::default()], ..Content::default() },
         };
         let space = self.meta.databases[self.database].space;
@@ -364,10 +364,12 @@ impl<'k, 'a> Collection<'k, 'a> {
         score: f64,
     ) -> Result<(), StoreError> {
         assert!(!score.is_nan(), "a score must not be NaN");
-        if let Some(old) = old {
-            self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
+        let mut element = scored(old.unwrap_or(score), member);
+        if old.is_some() {
+            self.change_first(Seek::Name(&element), Action::Remove)?;
+            element[..SCORE_BYTES].copy_from_slice(&score_bytes(score));
         }
-        self.change_first(Seek::Name(&scored(score, member)), Action::Set(&[])).map(drop)
+        self.change_first(Seek::Name(&element), Action::Set(&[])).map(drop)
     }
 
     /// Works like [`Collection::set_score`] for a member whose current score, `old`, the caller has
@@ -486,7 +488,9 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Adds a keyspace event that [`Collection::finish`] emits if the collection has changed.
     pub fn note(&mut self, event: &'static str) {
-        self.events.push(event);
+        if self.keyspace.notifies(self.kind.event_class()) {
+            self.events.push(event);
+        }
     }
 
     /// Writes the changes like [`Collection::finish`], after adding the keyspace notification

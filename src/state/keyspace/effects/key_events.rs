@@ -194,7 +194,7 @@ pub enum Published {
 
 impl Type {
     /// Returns the event class of the commands for this type.
-    pub(super) fn event_class(self) -> EventClass {
+    pub(in crate::keyspace) fn event_class(self) -> EventClass {
         match self {
             Type::String => Strings,
             Type::List => List,

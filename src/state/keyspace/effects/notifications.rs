@@ -86,9 +86,15 @@ impl Keyspace<'_> {
         }
     }
 
-    fn notify_in(&mut self, database: usize, class: EventClass, event: &'static str, key: &[u8]) {
+    /// Returns whether events of this class are published.
+    pub(in crate::keyspace) fn notifies(&self, class: EventClass) -> bool {
         let classes = self.effects.event_classes;
-        if classes.has(class) && (classes.has(ByKey) || classes.has(ByEvent)) {
+        classes.has(class) && (classes.has(ByKey) || classes.has(ByEvent))
+    }
+
+    fn notify_in(&mut self, database: usize, class: EventClass, event: &'static str, key: &[u8]) {
+        if self.notifies(class) {
+            let classes = self.effects.event_classes;
             let (db, key) = (database as u8, Bytes::copy_from_slice(key));
             self.effects.published.push(Published::Event(KeyEvent { db, event, key, classes }));
         }

@@ -124,11 +124,14 @@ pub(super) fn damaged() -> StoreError {
 }
 
 impl StreamState {
-    pub(super) fn encode(self) -> Vec<u8> {
-        let mut out = [self.last.bytes(), self.deleted.bytes()].concat();
+    pub(super) fn encode(self) -> [u8; 2 * ID_BYTES + 8 + 4] {
+        let mut bytes = [0; _];
+        let mut out = &mut bytes[..];
+        out.put_u128(self.last.number());
+        out.put_u128(self.deleted.number());
         out.put_u64(self.added);
         out.put_u32(self.next_group);
-        out
+        bytes
     }
 
     pub(super) fn decode(mut bytes: &[u8]) -> Result<StreamState, StoreError> {
