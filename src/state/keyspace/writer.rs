@@ -71,6 +71,8 @@ pub struct Keyspace<'a> {
     pub(super) round: Option<OpenRound>,
     pub(super) evicting: Evicting,
     pub(super) journal: Journal,
+    /// The buffer in which the roots of a collection are encoded.
+    pub(super) content_buffer: Vec<u8>,
     pub(super) deleted_names: DeletedNames,
     /// The versions that created the keys which the running transaction or script has deleted, by the
     /// hash of the key. No client can see such a key missing if the item writes it again, so SCAN must
@@ -128,6 +130,7 @@ impl<'a> Keyspace<'a> {
             round: None,
             evicting: Evicting::default(),
             journal: Journal::default(),
+            content_buffer: Vec::new(),
             deleted_names: DeletedNames::default(),
             deleted_in_item: foldhash::HashMap::default(),
         })

@@ -561,10 +561,12 @@ impl<'k, 'a> Collection<'k, 'a> {
         {
             header.keep_watched_version(&old);
         }
+        let content = content.encode_into(std::mem::take(&mut keyspace.content_buffer));
         match replaces {
-            true => keyspace.put(key, header, &content.encode(), old.as_ref())?,
-            false => keyspace.put_row(key, header, &content.encode(), old.as_ref())?,
+            true => keyspace.put(key, header, &content, old.as_ref())?,
+            false => keyspace.put_row(key, header, &content, old.as_ref())?,
         }
+        keyspace.content_buffer = content;
         keyspace.notify_all(kind, &events, key);
         Ok(())
     }

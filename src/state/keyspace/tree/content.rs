@@ -183,13 +183,22 @@ impl Content {
 
     /// Encodes the collection's content for storage in its key's row.
     pub fn encode(&self) -> Vec<u8> {
+        self.encode_into(Vec::new())
+    }
+
+    /// Like [`Content::encode`], and reuses the memory of `out`.
+    pub(in crate::keyspace) fn encode_into(&self, mut out: Vec<u8>) -> Vec<u8> {
+        out.clear();
         if let ([Root { level: 0, node }], None) = (&self.trees[..], self.allocation) {
-            return [&[SMALL], &node[..]].concat();
+            out.reserve(1 + node.len());
+            out.push(SMALL);
+            out.extend_from_slice(node);
+            return out;
         }
         let Allocation { id, next_node } =
             self.allocation.unwrap_or(Allocation { id: Id::default(), next_node: 0 });
         let nodes_bytes: usize = self.trees.iter().map(|root| root.node.len() + 8).sum();
-        let mut out = Vec::with_capacity(LARGE_BYTES + nodes_bytes);
+        out.reserve(LARGE_BYTES + nodes_bytes);
         out.put_u8(if self.stale.is_some() { LARGE_WITH_STALE } else { LARGE });
         out.put_u64(id.index);
         out.put_u32(id.number);
