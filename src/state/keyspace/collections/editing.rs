@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::layouts::{
-    HASHED_PAIRS, SCORE_BYTES, SORTED_NAMES, is_valid, layout_of, score_bytes, score_of, scored,
-    split_scored,
+    HASHED_PAIRS, SCORE_BYTES, SORTED_NAMES, is_valid, layout_of, score_bytes, score_of,
+    score_without_index, scored, split_scored,
 };
 use super::ordering::OrderRow;
 use super::reading::{Visit, VisitScored};
@@ -323,14 +323,7 @@ impl<'k, 'a> Collection<'k, 'a> {
                 .reader(0, SORTED_NAMES, |scores| is_valid(self.stale.as_ref(), &entry, &scores))?;
             return Ok(score_of(&entry.value).filter(|_| valid));
         }
-        let mut score = None;
-        self.walk_first(0, false, &mut |found| {
-            if found.name.get(SCORE_BYTES..) == Some(member) {
-                score = score_of(&found.name);
-            }
-            Ok(score.is_none())
-        })?;
-        Ok(score)
+        self.reader(0, layout_of(self.kind), |scores| score_without_index(&scores, member))
     }
 
     /// Sets the score of a member of a sorted set, adding the member if needed. Returns the old

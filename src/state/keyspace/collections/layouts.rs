@@ -74,6 +74,14 @@ pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> 
     Ok((score, element.slice(SCORE_BYTES..)))
 }
 
+/// Returns the score of a member in a sorted set that is too small for a member-to-score index.
+pub(super) fn score_without_index<N: Nodes>(
+    scores: &Reader<N>,
+    member: &[u8],
+) -> Result<Option<f64>, N::Error> {
+    scores.find_map_name(|name| score_of(name).filter(|_| name[SCORE_BYTES..] == *member))
+}
+
 /// Returns whether an entry of a sorted set's member-to-score index belongs to a current member,
 /// rather than being left over from a removed one. `scores` reads the tree that is ordered by
 /// score.

@@ -5,7 +5,8 @@ use std::cell::Cell;
 use bytes::Bytes;
 
 use super::layouts::{
-    HASHED_PAIRS, SCORE_BYTES, is_valid, layout_of, score_bytes, score_of, scored, split_scored,
+    HASHED_PAIRS, SCORE_BYTES, is_valid, layout_of, score_bytes, score_of, score_without_index,
+    scored, split_scored,
 };
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::limits::metering::ELEMENT_BYTES;
@@ -273,14 +274,7 @@ impl<'v, 'a> Elements<'v, 'a> {
             return Ok(None);
         }
         self.view().spend_on_elements(self.count / ELEMENTS_PER_STEP)?;
-        let mut score = None;
-        self.first().scan(0, false, &mut |found| {
-            if found.name.get(SCORE_BYTES..) == Some(member) {
-                score = score_of(&found.name);
-            }
-            Ok(score.is_none())
-        })?;
-        Ok(score)
+        score_without_index(&self.first(), member)
     }
 
     /// Returns how many members of a sorted set sort before this score and member, which need not

@@ -75,6 +75,7 @@ fn find_unsorted(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entr
         // Names of equal length most often differ in their last bytes.
         if entry.name.len() == name.len()
             && let found = &leaf[entry.name.clone()]
+            && found.last() == name.last()
             && found.last_chunk() == tail
             && found == name
         {

@@ -69,6 +69,9 @@ impl<'a> SortKey<'a> {
     }
 
     fn compare_all(&self, separator: &[u8]) -> Ordering {
+        if self.hash_bytes == 0 {
+            return self.name.cmp(separator);
+        }
         let hash = &self.hash[..self.hash_bytes];
         match separator.split_at_checked(hash.len()) {
             Some((front, back)) => hash.cmp(front).then_with(|| self.name.cmp(back)),

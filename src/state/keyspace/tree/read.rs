@@ -62,12 +62,14 @@ impl<'a, N: Nodes> Reader<'a, N> {
 
     /// Returns the element with this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
-        let (key, mut leaf) = (SortKey::new(self.layout.order, name), self.root.clone());
+        let (mut key, mut below) = (None, None::<Node>);
         for level in (1..=self.level).rev() {
-            let child = self.search(level, &leaf).child(&key)?;
-            leaf = self.below(level, &child)?;
+            let key = key.get_or_insert_with(|| SortKey::new(self.layout.order, name));
+            let child = self.search(level, below.as_deref().unwrap_or(&self.root)).child(key)?;
+            below = Some(self.below(level, &child)?);
         }
-        Ok(find(&leaf, name, self.layout)?.map(|entry| Found::new(&leaf, &entry)))
+        let leaf = below.as_ref().unwrap_or(&self.root);
+        Ok(find(leaf, name, self.layout)?.map(|entry| Found::new(leaf, &entry)))
     }
 
     /// Returns how many elements sort before these bytes. The tree must be in byte order.
@@ -90,7 +92,21 @@ impl<'a, N: Nodes> Reader<'a, N> {
         reverse: bool,
         visit: &mut dyn FnMut(Found) -> Result<bool, N::Error>,
     ) -> Result<(), N::Error> {
+        let visit = &mut |leaf: &Node, entry: &Entry| visit(Found::new(leaf, entry));
         self.walk(&self.root, self.level, &mut skip, reverse, visit).map(drop)
+    }
+
+    /// Passes the names to `look` in order and without copying them, until it returns a result.
+    pub(in crate::keyspace) fn find_map_name<T>(
+        &self,
+        look: impl Fn(&[u8]) -> Option<T>,
+    ) -> Result<Option<T>, N::Error> {
+        let mut result = None;
+        self.walk(&self.root, self.level, &mut 0, false, &mut |leaf, entry| {
+            result = look(&leaf[entry.name.clone()]);
+            Ok(result.is_none())
+        })?;
+        Ok(result)
     }
 
     /// Scans one subtree, and returns whether to continue.
@@ -100,7 +116,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
         level: u8,
         skip: &mut u64,
         reverse: bool,
-        visit: &mut dyn FnMut(Found) -> Result<bool, N::Error>,
+        visit: &mut impl FnMut(&Node, &Entry) -> Result<bool, N::Error>,
     ) -> Result<bool, N::Error> {
         if level == 0 && !reverse {
             let mut at = 0;
@@ -108,7 +124,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
                 at = entry.end();
                 if *skip > 0 {
                     *skip -= 1;
-                } else if !visit(Found::new(node, &entry))? {
+                } else if !visit(node, &entry)? {
                     return Ok(false);
                 }
             }
@@ -118,7 +134,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             for entry in entries(node, self.layout)?.iter().rev() {
                 if *skip > 0 {
                     *skip -= 1;
-                } else if !visit(Found::new(node, entry))? {
+                } else if !visit(node, entry)? {
                     return Ok(false);
                 }
             }
