@@ -16,7 +16,7 @@ use super::memtable::Memtables;
 use super::memtable::bulk::is_key;
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
-use super::memtable::entry_changes::{EntryChanges, Written};
+use super::memtable::entry_changes::{EntryChanges, Undo, Written};
 use super::memtable::inline_key::InlineKey;
 use super::merge::{Range, values_only};
 use super::neighbours::Neighbours;
@@ -38,7 +38,7 @@ pub struct EntryRows {
     savepoints_begun: u32,
     /// The undo log: the state of each row before its first write in an open savepoint. A row is
     /// recorded once per savepoint, because a script may write it a million times.
-    undo_log: Vec<(InlineKey, Option<Written>)>,
+    undo_log: Vec<Undo>,
     fetched: RefCell<Fetched>,
     absent: Option<AbsentRange>,
     empty: EmptyRanges,
@@ -171,9 +171,9 @@ impl EntryRows {
 
     fn set(&mut self, row: &[u8], value: Option<Bytes>) {
         let savepoint = self.savepoints.last().map_or(0, |savepoint| savepoint.number);
-        let before = self.changes.insert(row, Written { value, savepoint });
-        if savepoint > 0 && is_before(&before, savepoint) {
-            self.undo_log.push((InlineKey::new(row), before));
+        let undo = self.changes.insert(row, Written { value, savepoint });
+        if savepoint > 0 && is_before(&undo.before, savepoint) {
+            self.undo_log.push(undo);
         }
     }
 
@@ -183,17 +183,23 @@ impl EntryRows {
         let (first, end) = space_range(space);
         // The rows that were added last leave no tombstone.
         let begin = self.savepoints.last().map_or(0, |savepoint| savepoint.begin);
-        while let Some((row, None)) = self.undo_log[begin..].last()
-            && row.starts_with(&first)
+        while self.undo_log.len() > begin
+            && let Some(undo) = self.undo_log.pop_if(|undo| {
+                undo.before.is_none() && self.changes.row_of(undo).starts_with(&first)
+            })
         {
-            self.changes.remove_last(row);
-            self.undo_log.pop();
+            self.changes.undo(undo);
         }
         let changes = self.changes.range(&first, end.as_ref().map(|end| &end[..]));
         let written = changes.filter(|(_, value)| value.is_some());
         let rows: Vec<_> = written.map(|(row, _)| InlineKey::new(row)).collect();
         rows.iter().for_each(|row| self.set(row, None));
     }
+}
+
+fn assert_not_local(row: &[u8]) {
+    let is_local = row.first_chunk() == Some(&LOCAL_FIRST);
+    assert!(!is_local, "row {} is in the reserved local space", row.escape_ascii());
 }
 
 /// Copies a long value that is a slice of a log entry, because the slice would keep the whole entry
@@ -280,21 +286,13 @@ impl Rows for EntryRows {
 
 impl RowsMut for EntryRows {
     fn put(&mut self, row: &[u8], value: Bytes) {
-        assert!(
-            *row < LOCAL_FIRST[..],
-            "row {} is in the reserved local space",
-            row.escape_ascii()
-        );
+        assert_not_local(row);
         self.empty.check(row);
         self.set(row, Some(owned(value)));
     }
 
     fn delete(&mut self, row: &[u8]) {
-        assert!(
-            *row < LOCAL_FIRST[..],
-            "row {} is in the reserved local space",
-            row.escape_ascii()
-        );
+        assert_not_local(row);
         self.set(row, None);
     }
 
@@ -330,26 +328,18 @@ impl RowsMut for EntryRows {
         let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
             panic!("no savepoint to release")
         };
-        let outer = self.savepoints.last().map(|outer| outer.number);
-        let undo_log = self.undo_log.drain(begin..);
-        // Move the undo records to the enclosing savepoint. Skip the rows that the enclosing
-        // savepoint wrote itself, because it already has older undo records for them.
-        if let Some(outer) = outer {
-            let new: Vec<_> = undo_log.filter(|(_, before)| is_before(before, outer)).collect();
-            self.undo_log.extend(new);
-        }
+        let Some(outer) = self.savepoints.last() else { return self.undo_log.truncate(begin) };
+        // The enclosing savepoint gets the undo records. It does not need those of the rows that it
+        // wrote itself, because it already has older ones.
+        let is_needless = |undo: &mut Undo| !is_before(&undo.before, outer.number);
+        self.undo_log.extract_if(begin.., is_needless).for_each(drop);
     }
 
     fn rollback_savepoint(&mut self) {
         let Some(Savepoint { begin, .. }) = self.savepoints.pop() else {
             panic!("no savepoint to roll back")
         };
-        for (row, before) in self.undo_log.drain(begin..).rev() {
-            match before {
-                Some(written) => drop(self.changes.insert(&row, written)),
-                None => self.changes.remove_last(&row),
-            }
-        }
+        self.undo_log.drain(begin..).rev().for_each(|undo| self.changes.undo(undo));
     }
 }
 

@@ -90,8 +90,13 @@ pub(in crate::store) struct OwnedChange {
 }
 
 impl OwnedChange {
+    #[cfg(test)]
     pub fn new(row: &[u8], value: Option<Bytes>) -> OwnedChange {
-        OwnedChange { hash: hash_of(row), row: InlineKey::new(row), value }
+        OwnedChange::with_key(HashedKey::new(row), value)
+    }
+
+    pub fn with_key(key: HashedKey, value: Option<Bytes>) -> OwnedChange {
+        OwnedChange { hash: key.hash, row: InlineKey::new(key.row), value }
     }
 
     /// Prefetches the key and the value.

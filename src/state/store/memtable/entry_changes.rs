@@ -17,6 +17,14 @@ pub(in crate::store) struct Written {
     pub savepoint: u32,
 }
 
+/// The state of a row before a write.
+pub(in crate::store) struct Undo {
+    /// The row's position among the changes.
+    at: u32,
+    /// The previous write, or `None` if the entry had not written the row.
+    pub before: Option<Written>,
+}
+
 /// The uncommitted changes of one log entry. Few log entries scan rows, so the keys are not sorted
 /// until the first scan, and are kept sorted afterwards.
 #[derive(Default)]
@@ -41,6 +49,14 @@ impl Indexed {
     fn of<'a>(&self, rows: &'a [OwnedChange]) -> &'a OwnedChange {
         &rows[self.at as usize]
     }
+
+    /// Makes `written` the row's latest write, and returns the previous one.
+    fn replace(&mut self, rows: &mut [OwnedChange], written: Written) -> Written {
+        Written {
+            value: std::mem::replace(&mut rows[self.at as usize].value, written.value),
+            savepoint: std::mem::replace(&mut self.savepoint, written.savepoint),
+        }
+    }
 }
 
 impl EntryChanges {
@@ -50,47 +66,48 @@ impl EntryChanges {
         self.index.reserve(rows, |it| it.of(&self.rows).key().known_hash());
     }
 
-    /// Sets a row and returns the previous write to it.
-    pub fn insert(&mut self, row: &[u8], written: Written) -> Option<Written> {
-        let (changed, savepoint) = (OwnedChange::new(row, written.value), written.savepoint);
-        let key = changed.key();
+    /// Sets a row, and returns what is needed to undo that.
+    pub fn insert(&mut self, row: &[u8], written: Written) -> Undo {
+        let key = HashedKey::new(row);
         let rehash = |it: &Indexed| it.of(&self.rows).key().known_hash();
         match self.index.entry(key.known_hash(), |it| key.is(it.of(&self.rows)), rehash) {
-            Entry::Occupied(mut occupied) => {
-                let existing = occupied.get_mut();
-                Some(Written {
-                    value: std::mem::replace(
-                        &mut self.rows[existing.at as usize].value,
-                        changed.value,
-                    ),
-                    savepoint: std::mem::replace(&mut existing.savepoint, savepoint),
-                })
+            Entry::Occupied(occupied) => {
+                let existing = occupied.into_mut();
+                Undo { at: existing.at, before: Some(existing.replace(&mut self.rows, written)) }
             }
             Entry::Vacant(vacant) => {
+                let changed = OwnedChange::with_key(key, written.value);
                 if let Some(order) = self.order.get_mut() {
                     order.insert(SortKey::new(&changed.row));
                 }
                 let at = u32::try_from(self.rows.len()).expect("an entry's changes are bounded");
-                vacant.insert(Indexed { at, savepoint });
+                vacant.insert(Indexed { at, savepoint: written.savepoint });
                 self.rows.push(changed);
-                None
+                Undo { at, before: None }
             }
         }
     }
 
-    /// Removes `row`, which must be the most recently added row. That holds during a savepoint
-    /// rollback, which undoes writes in reverse order.
-    pub fn remove_last(&mut self, row: &[u8]) {
-        let key = HashedKey::new(row);
-        assert!(
-            self.rows.pop().is_some_and(|last| key.is(&last)),
-            "rows must be rolled back in reverse order"
-        );
-        let found = self.index.find_entry(key.known_hash(), |it| it.at as usize == self.rows.len());
-        let Ok(found) = found else { panic!("a changed row is not in the index") };
+    /// Returns the key of the row that `undo` belongs to.
+    pub fn row_of(&self, undo: &Undo) -> &[u8] {
+        &self.rows[undo.at as usize].row
+    }
+
+    /// Undoes a write. If that write added the row, no row that was added later may remain. That holds
+    /// during a savepoint rollback, which undoes writes in reverse order.
+    pub fn undo(&mut self, Undo { at, before }: Undo) {
+        let hash = self.rows[at as usize].key().known_hash();
+        let Ok(mut found) = self.index.find_entry(hash, |it| it.at == at) else {
+            panic!("a changed row is not in the index")
+        };
+        if let Some(before) = before {
+            found.get_mut().replace(&mut self.rows, before);
+            return;
+        }
+        assert!(at as usize + 1 == self.rows.len(), "rows must be rolled back in reverse order");
         found.remove();
-        if let Some(order) = self.order.get_mut() {
-            order.remove(row);
+        if let (Some(last), Some(order)) = (self.rows.pop(), self.order.get_mut()) {
+            order.remove(&last.row[..]);
         }
     }
 
