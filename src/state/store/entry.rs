@@ -13,7 +13,7 @@ use super::absent_range::AbsentRange;
 use super::id_index::SharedIdIndex;
 use super::local_rows::{LOCAL_FIRST, retired, space_range};
 use super::memtable::Memtables;
-use super::memtable::bulk::is_key;
+use super::memtable::bulk::{is_key, is_only_tag};
 use super::memtable::changes::{COPIED_BYTES_MAX, HashedKey};
 use super::memtable::empty_ranges::EmptyRanges;
 use super::memtable::entry_changes::{EntryChanges, Undo, Written};
@@ -152,6 +152,10 @@ impl EntryRows {
             return Ok(Some(node));
         }
         let found = self.shared.record_corruption(self.shared.read_engine(row, part))?;
+        // Many commands read the same few rows, which most clusters never write.
+        if found.is_none() && is_only_tag(row) {
+            self.shared.cache_row(&self.memtables(), row, part, None);
+        }
         let Some(value) = found.as_ref().filter(|value| value.has(Part::Whole)) else {
             return Ok(found);
         };
@@ -417,6 +421,21 @@ mod tests {
             !store.shared.is_missing(&rows.memtables(), row, Part::Whole)
         };
         assert!(is_cached_by_reading(node) && !is_cached_by_reading(key));
+    }
+
+    #[test]
+    fn an_absent_setting_is_read_from_the_engine_once_and_can_be_written() {
+        let (store, _) =
+            Store::open(StoreOptions::default(), StoreLocation::in_memory()).expect("opens");
+        let (setting, value) = (b"\0\0\0\0u", Bytes::from_static(b"value"));
+        let mut rows = store.entry();
+        assert_eq!(rows.get(setting).expect("reads"), None);
+        assert!(!store.shared.is_missing(&rows.memtables(), setting, Part::Whole));
+        rows.put(setting, value.clone());
+        rows.commit(1);
+        store.freeze_for_flush();
+        while store.flush_step(&|| 1).expect("flushes").worked() {}
+        assert_eq!(store.entry().get(setting).expect("reads"), Some(value));
     }
 
     #[test]

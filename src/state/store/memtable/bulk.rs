@@ -34,6 +34,11 @@ pub(in crate::store) fn is_key(row: &[u8]) -> bool {
     row.get(TAG_AT) == Some(&BULK_TAG)
 }
 
+/// Returns whether `row` ends with its tag. Such a row holds a setting or a summary of its space.
+pub(in crate::store) fn is_only_tag(row: &[u8]) -> bool {
+    row.len() == TAG_AT + 1 && !is_bulk(row)
+}
+
 /// Returns whether the range `first <= row < end` can contain a lazily sorted row, that is, a user
 /// key or a collection's B-tree node.
 pub(in crate::store) fn may_be_bulk(first: &[u8], end: Option<&[u8]>) -> bool {
