@@ -107,7 +107,10 @@ impl Shared {
     }
 
     fn prefetch_values(&self, memtables: &Memtables, rows: &RowList, cached_value_bytes: usize) {
-        let left = memtables.touch(rows.iter().map(hash_of).collect());
+        let mut hashes: Vec<u64> = rows.iter().map(hash_of).collect();
+        // The commands of a pipeline often name the same collection.
+        hashes.dedup();
+        let left = memtables.touch(hashes);
         if let Some(cache) = self.cache.as_ref().filter(|_| !left.is_empty()) {
             cache.touch(&left, cached_value_bytes);
         }
