@@ -144,9 +144,9 @@ impl Budget {
         self.ledger.lock().limit
     }
 
-    /// Returns the memory that the clients hold or have reserved.
+    /// Returns the memory that the clients hold or have reserved, with the unread bytes of their streams.
     pub fn bytes(&self) -> usize {
-        self.ledger.lock().bytes()
+        self.ledger.lock().bytes() + self.stream_budget.held_bytes()
     }
 
     /// Returns the number of reservations that are waiting.

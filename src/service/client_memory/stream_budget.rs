@@ -1,6 +1,10 @@
 //! The memory for bytes that are on their way through shared connections.
 //!
 //! Nothing waits for this memory. A connection that gets none moves its bytes in smaller pieces.
+//!
+//! A large window is reserved before it is granted. The smallest one is not, so that idle clients cost
+//! nothing. The bytes that streams really hold are therefore counted too, and once those fill the budget,
+//! the connections are restricted (`proxy/multiplex/window.rs`).
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -14,6 +18,8 @@ const RESERVATION_DIVISOR: usize = 8;
 pub struct StreamBudget {
     limit_bytes: AtomicUsize,
     reserved_bytes: AtomicUsize,
+    /// The size of the buffers with unread bytes, whether or not a reservation covers them.
+    held_bytes: AtomicUsize,
 }
 
 /// A part of a [`StreamBudget`]. Dropping it frees that part.
@@ -21,12 +27,15 @@ pub struct StreamBudget {
 pub struct Reservation {
     stream_budget: Arc<StreamBudget>,
     bytes: usize,
+    /// Its part of [`StreamBudget::held_bytes`].
+    held_bytes: usize,
 }
 
 impl StreamBudget {
     /// Creates a budget of this size.
     pub fn new(limit_bytes: usize) -> Arc<StreamBudget> {
-        Arc::new(StreamBudget { limit_bytes: limit_bytes.into(), reserved_bytes: 0.into() })
+        let (reserved_bytes, held_bytes) = Default::default();
+        Arc::new(StreamBudget { limit_bytes: limit_bytes.into(), reserved_bytes, held_bytes })
     }
 
     pub(super) fn set_limit(&self, bytes: usize) {
@@ -38,8 +47,18 @@ impl StreamBudget {
         self.reserved_bytes.load(Relaxed)
     }
 
+    /// Returns the size of the buffers in which streams hold unread bytes.
+    pub fn held_bytes(&self) -> usize {
+        self.held_bytes.load(Relaxed)
+    }
+
+    /// Returns whether those buffers take more than the budget.
+    pub(crate) fn is_exceeded(&self) -> bool {
+        self.held_bytes() > self.limit_bytes.load(Relaxed)
+    }
+
     pub(crate) fn empty_reservation(self: &Arc<Self>) -> Reservation {
-        Reservation { stream_budget: self.clone(), bytes: 0 }
+        Reservation { stream_budget: self.clone(), bytes: 0, held_bytes: 0 }
     }
 }
 
@@ -53,13 +72,23 @@ impl Reservation {
         self.stream_budget.reserved_bytes() >= self.stream_budget.limit_bytes.load(Relaxed) / 2
     }
 
+    /// Records the size of the owner's buffer with unread bytes.
+    pub fn set_held_bytes(&mut self, bytes: usize) {
+        let change = bytes.wrapping_sub(std::mem::replace(&mut self.held_bytes, bytes));
+        if change != 0 {
+            self.stream_budget.held_bytes.fetch_add(change, Relaxed);
+        }
+    }
+
     /// Shrinks to `wanted_bytes`, or grows towards that size. Returns the new size.
     pub fn resize(&mut self, wanted_bytes: usize) -> usize {
-        let (StreamBudget { limit_bytes, reserved_bytes }, before) =
+        let (StreamBudget { limit_bytes, reserved_bytes, held_bytes }, before) =
             (&*self.stream_budget, self.bytes);
         if wanted_bytes != before {
             let _ = reserved_bytes.fetch_update(Relaxed, Relaxed, |reserved| {
-                let left = limit_bytes.load(Relaxed).saturating_sub(reserved - before);
+                let others =
+                    (reserved - before).max(held_bytes.load(Relaxed).saturating_sub(before));
+                let left = limit_bytes.load(Relaxed).saturating_sub(others);
                 self.bytes = wanted_bytes.min(before.max(left / RESERVATION_DIVISOR));
                 Some(reserved - before + self.bytes)
             });
@@ -71,5 +100,6 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.resize(0);
+        self.set_held_bytes(0);
     }
 }

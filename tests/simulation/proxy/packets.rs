@@ -191,7 +191,7 @@ impl Run {
         }
         let allowances = self.ends.map(|end| end.stream_budget);
         assert!(
-            allowances.iter().all(|it| it.reserved_bytes() == 0),
+            allowances.iter().all(|it| it.reserved_bytes() == 0 && it.held_bytes() == 0),
             "a reservation outlives its stream"
         );
         Ok(())
@@ -244,6 +244,87 @@ fn no_write_passes_one_that_waits_for_a_full_connection() {
     assert!(node.receive(&mut &packets[..]).is_ok_and(|it| it.is_some()));
     proxy.take_output(&mut packets, Waker::noop());
     assert!(writes(&mut later, 1));
+}
+
+/// Two ends whose packets arrive at once.
+struct Pair {
+    proxy: Multiplexer,
+    node: Multiplexer,
+    accepted: Vec<Substream>,
+}
+
+impl Pair {
+    fn new(node_budget: &Arc<StreamBudget>) -> Pair {
+        let proxy = Multiplexer::new(Side::Proxy, StreamBudget::new(0));
+        Pair {
+            proxy,
+            node: Multiplexer::new(Side::Node, node_budget.clone()),
+            accepted: Vec::new(),
+        }
+    }
+
+    /// Passes the packets of the proxy on, and then those of the node.
+    fn exchange(&mut self) {
+        for (from, to) in [(&self.proxy, &self.node), (&self.node, &self.proxy)] {
+            let mut packets = Vec::new();
+            from.take_output(&mut packets, Waker::noop());
+            let mut input = &packets[..];
+            while let Some(stream) = to.receive(&mut input).expect("the packets are valid") {
+                self.accepted.push(stream);
+            }
+        }
+    }
+
+    /// Sends `bytes` on a new stream, of which the node takes `wanted`. Returns the stream, and the number
+    /// of round trips until the node had those.
+    fn upload(&mut self, mut bytes: &[u8], wanted: usize) -> (Substream, usize) {
+        let (mut stream, mut buffer) = (self.proxy.open(false), vec![0; wanted]);
+        let (mut into, mut context) =
+            (ReadBuf::new(&mut buffer), Context::from_waker(Waker::noop()));
+        let (mut trips, mut idle_trips) = (0, 0);
+        while idle_trips < 4 {
+            if !bytes.is_empty()
+                && let Poll::Ready(count) = Pin::new(&mut stream).poll_write(&mut context, bytes)
+            {
+                bytes = &bytes[count.expect("the stream is open")..];
+            }
+            self.exchange();
+            *(if into.remaining() > 0 { &mut trips } else { &mut idle_trips }) += 1;
+            assert!(trips < 1_000, "the upload has stopped after {} bytes", into.filled().len());
+            let mut reader = Pin::new(self.accepted.last_mut().expect("the node has the stream"));
+            while into.remaining() > 0
+                && reader.as_mut().poll_read(&mut context, &mut into).is_ready()
+            {}
+        }
+        (stream, trips)
+    }
+}
+
+#[test]
+fn waiting_uploads_stay_within_the_budget_and_delay_no_other() {
+    let (budget_bytes, large) = (1 << 20, vec![0; 1 << 20]);
+    let budget = StreamBudget::new(budget_bytes);
+    let mut pair = Pair::new(&budget);
+    let _idle = Vec::from_iter((0..2_000).map(|_| pair.upload(&large[..100], 100)));
+    assert_eq!((budget.held_bytes(), budget.reserved_bytes()), (0, 0));
+    // A session takes 16 KiB and the proxy's own messages before it waits for memory.
+    let waiting = Vec::from_iter((0..2_000).map(|_| pair.upload(&large, (16 << 10) + 100)));
+    let held_bytes = budget.held_bytes();
+    assert!((budget_bytes / 2..budget_bytes * 9 / 8).contains(&held_bytes), "{held_bytes}");
+    assert_eq!(pair.upload(&large[..16 << 10], 16 << 10).1, 1);
+    assert!(pair.upload(&large, large.len()).1 <= large.len() / (16 << 10));
+    drop(waiting);
+    pair.accepted.clear();
+    pair.exchange();
+    assert_eq!((budget.held_bytes(), budget.reserved_bytes()), (0, 0));
+    let mut stream = pair.proxy.open(false);
+    let mut context = Context::from_waker(Waker::noop());
+    let mut sent = 0;
+    while let Poll::Ready(Ok(count)) = Pin::new(&mut stream).poll_write(&mut context, &large) {
+        sent += count;
+        pair.exchange();
+    }
+    assert_eq!(sent, WINDOW_BYTES_MIN, "the restriction has not ended");
 }
 
 #[test]

@@ -31,7 +31,7 @@ pub(crate) use self::carrier::Carrier;
 use self::output::Output;
 use self::packet::{Decoder, Header, Kind, Piece, violation};
 pub use self::window::WINDOW_BYTES_MIN;
-use self::window::Window;
+use self::window::{WITHHELD_BYTES, Window};
 pub use crate::client_memory::StreamBudget;
 use crate::planted::{Bug, plants};
 
@@ -126,7 +126,8 @@ impl Multiplexer {
     /// Replaces bytes that have been sent with the next ones. `owner` is woken when there may be more, and
     /// should let the streams run before it calls again.
     pub fn take_output(&self, sent: &mut Vec<u8>, owner: &Waker) {
-        let State { output, streams, .. } = &mut *self.0.lock();
+        let State { output, streams, stream_budget, .. } = &mut *self.0.lock();
+        output.set_restricts(stream_budget.is_exceeded());
         remember(&mut output.owner, owner);
         output.take(sent, |number| {
             if let Some(entry) = streams.get_mut(&number) {
@@ -200,6 +201,11 @@ impl State {
                     }
                     self.add_stream();
                     return Ok(Some(header));
+                }
+                Piece::Header(Header {
+                    kind: kind @ (Kind::Restrict | Kind::Unrestrict), ..
+                }) => {
+                    self.output.is_restricted = kind == Kind::Restrict;
                 }
                 Piece::Header(header) => self.receive_header(header)?,
                 Piece::Bytes(number, bytes) => {
@@ -282,16 +288,25 @@ impl AsyncRead for Substream {
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.with(|entry, output, cause| {
-            match (entry.window.is_empty(), entry.is_closed) {
+            let read = match (entry.window.is_empty(), entry.is_closed) {
                 (true, true) => return Poll::Ready(Err(reset(cause))),
-                (true, false) => return sleep(&mut entry.reader, context),
-                (false, _) => entry.window.read(into),
-            }
-            if !entry.is_closed && !entry.has_sent_close && entry.window.is_grant_due() {
-                let credit = entry.window.grant();
+                (true, false) => sleep(&mut entry.reader, context),
+                (false, _) => {
+                    entry.window.read(into);
+                    Poll::Ready(Ok(()))
+                }
+            };
+            let credit = match read {
+                _ if entry.is_closed || entry.has_sent_close => 0,
+                Poll::Ready(_) => entry.window.grant_after_read(output.restricts()),
+                Poll::Pending => {
+                    entry.window.grant_before_sleep(output.restricts(), into.remaining())
+                }
+            };
+            if credit > 0 {
                 output.push(Header { credit, ..Header::new(Kind::Data, self.number) }, &[]);
             }
-            Poll::Ready(Ok(()))
+            read
         })
     }
 }
@@ -306,7 +321,11 @@ impl AsyncWrite for Substream {
             if entry.is_closed || entry.has_sent_close {
                 return Poll::Ready(Err(reset(cause)));
             }
-            let credit = if plants(Bug::StreamCreditIgnored) { usize::MAX } else { entry.credit };
+            let credit = match output.is_restricted {
+                _ if plants(Bug::StreamCreditIgnored) => usize::MAX,
+                true => entry.credit.saturating_sub(WITHHELD_BYTES),
+                false => entry.credit,
+            };
             if credit == 0 || entry.turn == Turn::Awaited {
                 return sleep(&mut entry.writer, context);
             }
@@ -316,11 +335,11 @@ impl AsyncWrite for Substream {
                 output.await_turn(self.number, allowed);
                 return sleep(&mut entry.writer, context);
             };
-            (entry.turn, entry.credit) = (Turn::None, credit - count);
+            (entry.turn, entry.credit) = (Turn::None, entry.credit.saturating_sub(count));
             let header = Header {
                 length: count as u32,
                 waiting: u32::try_from(bytes.len() - count).unwrap_or(u32::MAX),
-                credit: entry.window.grant(),
+                credit: entry.window.grant_with_bytes(output.restricts()),
                 ..Header::new(Kind::Data, self.number)
             };
             output.push(header, &bytes[..count]);

@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::task::Waker;
 
-use super::packet::Header;
+use super::packet::{Header, Kind};
 use crate::client_memory::Reservation;
 
 /// The size at which the buffer is full without a reservation.
@@ -25,14 +25,30 @@ pub struct Output {
     queue: VecDeque<(u64, usize)>,
     /// Whether a stream needs a turn. It stays set until the last in the queue could use theirs.
     is_congested: bool,
+    /// Whether the other side has restricted this one (`window`).
+    pub is_restricted: bool,
+    /// Whether this side has restricted the other.
+    restricts: bool,
     /// The task that owns the socket, if it has not been woken yet.
     pub owner: Option<Waker>,
 }
 
 impl Output {
     pub fn new(reservation: Reservation) -> Output {
-        let (packets, queue) = Default::default();
-        Output { packets, reservation, queue, is_congested: false, owner: None }
+        let (packets, queue, is_congested, is_restricted, restricts) = Default::default();
+        Output { packets, reservation, queue, is_congested, is_restricted, restricts, owner: None }
+    }
+
+    pub fn restricts(&self) -> bool {
+        self.restricts
+    }
+
+    /// Begins or ends the restriction of the other side.
+    pub fn set_restricts(&mut self, restricts: bool) {
+        if std::mem::replace(&mut self.restricts, restricts) != restricts {
+            let kind = if restricts { Kind::Restrict } else { Kind::Unrestrict };
+            self.push(Header::new(kind, 0), &[]);
+        }
     }
 
     fn full_bytes(&self) -> usize {

@@ -21,6 +21,10 @@ pub enum Kind {
     Close,
     /// Like `Open`, for a client that waits for no reply. The node serves the others first.
     OpenDeferred,
+    /// Asks the other side to leave a part of each stream's credit unused (`window`). It names no stream.
+    Restrict,
+    /// Ends that restriction.
+    Unrestrict,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,9 +55,16 @@ impl Header {
     fn decode(mut bytes: &[u8]) -> io::Result<Header> {
         let (tag, stream) = (bytes.get_u8(), bytes.get_u64());
         let [length, waiting, credit] = [(); 3].map(|()| bytes.get_u32());
-        let kind = [Kind::Open, Kind::Data, Kind::Close, Kind::OpenDeferred]
-            .into_iter()
-            .find(|it| *it as u8 == tag);
+        let kind = [
+            Kind::Open,
+            Kind::Data,
+            Kind::Close,
+            Kind::OpenDeferred,
+            Kind::Restrict,
+            Kind::Unrestrict,
+        ]
+        .into_iter()
+        .find(|it| *it as u8 == tag);
         match kind {
             Some(kind) if kind == Kind::Data || length | waiting | credit == 0 => {
                 Ok(Header { kind, stream, length, waiting, credit })

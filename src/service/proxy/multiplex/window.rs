@@ -3,6 +3,14 @@
 //! The *window* is the sender's credit plus the unread bytes. It has [`WINDOW_BYTES_MIN`] for free, and
 //! a reservation covers the rest. It grows for the bytes that the sender announces. While reservations are not
 //! scarce, it stays large, which spares the next large request or reply a round trip.
+//!
+//! Thousands of free windows could exceed any budget. So while the unread bytes of all streams do, the
+//! receiver *restricts* the connection. The sender then leaves [`WITHHELD_BYTES`] of each credit unused. The
+//! rest is one piece, which an idle reader takes without waiting for memory. The receiver renews that piece
+//! only as far as the reader asks for bytes, so an upload that waits for memory stays with its sender.
+//!
+//! Invariant: a reader sleeps only while its sender has more credit than [`WITHHELD_BYTES`]. So no stream
+//! waits for another, or for the end of a restriction.
 
 use std::collections::VecDeque;
 use std::io;
@@ -10,13 +18,15 @@ use std::io;
 use tokio::io::ReadBuf;
 
 use super::packet::{Header, violation};
-use crate::client_memory::Reservation;
+use crate::client_memory::{PIECE_BYTES, Reservation};
 
 /// The credit with which both sides of a stream begin. It is part of the protocol.
 pub const WINDOW_BYTES_MIN: usize = 32 << 10;
+/// The part of each credit that a restricted sender leaves unused. It is part of the protocol too.
+pub const WITHHELD_BYTES: usize = 16 << 10;
 /// This lets one stream fill a gigabit link with a round trip of 8 ms.
 const WINDOW_BYTES_MAX: usize = 1 << 20;
-/// The largest buffer that is kept while it is empty.
+/// The largest buffer that is kept while it is empty. It is not counted, so small requests share no state.
 const IDLE_BYTES_MAX: usize = 512;
 
 pub struct Window {
@@ -50,6 +60,13 @@ impl Window {
     pub fn receive(&mut self, bytes: &[u8]) {
         self.credit = self.credit.saturating_sub(bytes.len());
         self.waiting = self.waiting.saturating_sub(bytes.len());
+        let needed = self.unread.len() + bytes.len();
+        if needed > self.unread.capacity() {
+            // A buffer is no larger than its window, which is what the budget has allowed.
+            let capacity = (2 * self.unread.capacity()).min(needed + self.credit).max(needed);
+            self.unread.reserve_exact(capacity - self.unread.len());
+            self.count_buffer();
+        }
         self.unread.extend(bytes);
     }
 
@@ -65,35 +82,60 @@ impl Window {
         self.unread.drain(..count);
         if self.unread.capacity() > 4 * self.unread.len() + IDLE_BYTES_MAX {
             self.unread.shrink_to_fit();
+            self.count_buffer();
         }
     }
 
-    /// Returns the credit for a packet that is sent anyway.
-    pub fn grant(&mut self) -> u32 {
-        let bytes = self.resize() - self.used_bytes();
-        self.credit += bytes;
-        bytes as u32
+    fn count_buffer(&mut self) {
+        let bytes = self.unread.capacity();
+        self.reservation.set_held_bytes(if bytes > IDLE_BYTES_MAX { bytes } else { 0 });
     }
 
-    /// Returns whether the sender needs a packet with credit now, and not only with the next bytes for it.
-    pub fn is_grant_due(&mut self) -> bool {
-        let size = self.resize();
+    /// Returns the credit for a packet that is sent anyway.
+    pub fn grant_with_bytes(&mut self, restricts: bool) -> u32 {
+        let is_idle = self.waiting == 0 && self.unread.is_empty();
+        let size =
+            self.resize(if restricts && !is_idle { WITHHELD_BYTES } else { WINDOW_BYTES_MIN });
+        self.grant_up_to(size)
+    }
+
+    /// Returns the credit that the sender needs now, and not only with the next bytes for it.
+    pub fn grant_after_read(&mut self, restricts: bool) -> u32 {
+        let size = self.resize(if restricts { WITHHELD_BYTES } else { WINDOW_BYTES_MIN });
         let needed = if self.waiting > self.credit { WINDOW_BYTES_MIN } else { size };
-        size - self.used_bytes() >= needed / 2
+        if size - self.used_bytes() >= needed / 2 { self.grant_up_to(size) } else { 0 }
+    }
+
+    /// Returns the credit that the sender needs before a reader with room for `room_bytes` may sleep.
+    pub fn grant_before_sleep(&mut self, restricts: bool, room_bytes: usize) -> u32 {
+        if self.credit > WITHHELD_BYTES {
+            return 0;
+        }
+        let size = self.resize(match restricts && self.waiting > 0 {
+            true => WITHHELD_BYTES + room_bytes.clamp(1, PIECE_BYTES),
+            false => WINDOW_BYTES_MIN,
+        });
+        self.grant_up_to(size)
+    }
+
+    fn grant_up_to(&mut self, size: usize) -> u32 {
+        let bytes = size - self.used_bytes();
+        self.credit += bytes;
+        bytes as u32
     }
 
     fn used_bytes(&self) -> usize {
         self.credit + self.unread.len()
     }
 
-    /// Adjusts the reservation, and returns the size of the window.
-    fn resize(&mut self) -> usize {
+    /// Adjusts the reservation, and returns the size of a window that has `free_bytes` besides.
+    fn resize(&mut self, free_bytes: usize) -> usize {
         let is_large = self.preferred_bytes > WINDOW_BYTES_MIN && !self.reservation.is_scarce();
         let wanted = (self.unread.len() + self.waiting).clamp(
             if is_large { self.preferred_bytes } else { WINDOW_BYTES_MIN },
             WINDOW_BYTES_MAX,
         );
         let reserved = self.reservation.resize(wanted.max(self.used_bytes()) - WINDOW_BYTES_MIN);
-        self.used_bytes().max(WINDOW_BYTES_MIN + reserved)
+        self.used_bytes().max(free_bytes + reserved)
     }
 }
