@@ -319,13 +319,14 @@ impl Nodes {
         let route = router.route();
         self.since.store(route.since, Ordering::Release);
         if route.master != before.master {
+            // A client that sees the new route replaces the connections, which could then not be muted.
+            self.sharing.note_route_change(route.master);
             self.changed_at_us.store(route.changed_at_us, Ordering::Release);
             self.master.store(route.master.unwrap_or(0), Ordering::Release);
             self.counters.has_master.set(route.master.is_some().into());
             self.counters.master_changes.set(router.master_changes());
             self.schedule_changed.notify_waiters();
             self.stop_reported.notify_waiters();
-            self.sharing.note_route_change();
             self.clients.wake_waiting_first();
         }
         if !router.addresses().into_iter().eq(&addresses) {

@@ -101,9 +101,20 @@ impl Sharing {
         }
     }
 
-    /// Ends the streams of the connections that have failed. The caller must then wake all clients.
-    pub fn note_route_change(&self) {
+    /// Ends the streams of the connections that have failed, and mutes those to another master than `master`.
+    /// The caller must then wake all clients.
+    ///
+    /// A master that hands over reports to each subscriber and closes it. That would wake them all at once,
+    /// and they would reach the new master before the clients that wait for a reply.
+    pub fn note_route_change(&self, master: Option<u64>) {
         self.end_failed(Multiplexer::end_silently);
+        for slots in self.threads.iter().map(Mutex::lock) {
+            if slots.route.0.zip(master).is_some_and(|(old, new)| old != new) {
+                let opened =
+                    slots.attempts.iter().flatten().filter_map(|it| it.get()?.as_ref().ok());
+                opened.flatten().for_each(Multiplexer::mute);
+            }
+        }
     }
 
     fn end_failed(&self, end: fn(&Multiplexer, &io::Error)) {

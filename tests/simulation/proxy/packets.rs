@@ -328,6 +328,28 @@ fn waiting_uploads_stay_within_the_budget_and_delay_no_other() {
 }
 
 #[test]
+fn a_muted_stream_is_not_woken_but_gets_its_last_bytes() {
+    for is_muted in [false, true] {
+        let mut pair = Pair::new(&StreamBudget::new(0));
+        let ((mut stream, _), task, mut buffer) = (pair.upload(b"x", 1), Task::new(), [0; 8]);
+        let (waker, mut into) = (task.run().expect("a new task runs"), ReadBuf::new(&mut buffer));
+        let mut context = Context::from_waker(&waker);
+        assert!(Pin::new(&mut stream).poll_read(&mut context, &mut into).is_pending());
+        if is_muted {
+            pair.proxy.mute();
+        }
+        assert!(
+            Pin::new(&mut pair.accepted.remove(0)).poll_write(&mut context, b"last").is_ready()
+        );
+        pair.exchange();
+        assert_eq!(task.is_woken(), !is_muted);
+        let mut read = || Pin::new(&mut stream).poll_read(&mut context, &mut into);
+        assert!(matches!((read(), read()), (Poll::Ready(Ok(())), Poll::Ready(Err(_)))));
+        assert_eq!(into.filled(), b"last");
+    }
+}
+
+#[test]
 fn misdirected_bytes_and_ignored_credit_are_found() {
     for (bug, symptom) in
         [(Bug::LateBytesReachNextStream, "wrong bytes"), (Bug::StreamCreditIgnored, "had credit")]

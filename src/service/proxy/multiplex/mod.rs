@@ -155,6 +155,16 @@ impl Multiplexer {
         }
     }
 
+    /// Stops waking the streams that exist now, for a caller that will wake each of them to drop it. They
+    /// still get the bytes that arrive until then.
+    pub fn mute(&self) {
+        self.0
+            .lock()
+            .streams
+            .values_mut()
+            .for_each(|entry| (entry.reader, entry.writer) = (None, None));
+    }
+
     /// Returns whether the connection has ended.
     pub fn has_ended(&self) -> bool {
         self.0.lock().end.is_some()
