@@ -1,10 +1,11 @@
 //! The clients of a proxy share its connections to the master, and remain single clients.
 
 use std::collections::BTreeSet;
-use std::io::Write;
-use std::net::TcpStream;
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
 
 use resp::Reply;
+use rustix::net::{AddressFamily, SocketType};
 use test_support::{Client, Cluster, Proxy, eventually, peak_memory_mib, program, text};
 
 use super::clients::{field, node_with_users};
@@ -45,6 +46,47 @@ fn a_client_whose_address_is_not_believed_is_killed_alone() {
     assert_eq!(ask(&mut admin, &kill), ":1");
     assert!(killed.call(&["PING"]).is_err(), "the killed client is still served");
     assert_eq!(ask(&mut spared, "ACL WHOAMI"), "\"app\"");
+}
+
+/// Connects from `source`, unless that is in use, and waits until the node has the client.
+fn connect_from(source: SocketAddr, node: &str) -> Option<TcpStream> {
+    let socket = rustix::net::socket(AddressFamily::INET, SocketType::STREAM, None).ok()?;
+    rustix::net::bind(&socket, &source).ok()?;
+    rustix::net::connect(&socket, &node.parse::<SocketAddr>().ok()?).ok()?;
+    let mut socket = TcpStream::from(socket);
+    is_answered(&mut socket).then_some(socket)
+}
+
+fn is_answered(socket: &mut TcpStream) -> bool {
+    socket.write_all(b"PING\r\n").is_ok() && socket.read(&mut [0; 256]).is_ok_and(|it| it > 0)
+}
+
+#[test]
+fn an_alias_never_makes_client_kill_close_another_client() {
+    let (cluster, mut admin) = node_with_users();
+    let proxy = start(&cluster, &[]);
+    let open = || {
+        let mut client = connect(&proxy.address);
+        assert_eq!(ask(&mut client, "AUTH app pw"), "+OK");
+        let alias: SocketAddr = field(&mut client, "addr").parse().expect("an address");
+        (client, alias)
+    };
+    // Aliases are given in turn, and only the administrator can bind the first 1,023 ports.
+    let (mut aliased, alias, mut direct, next, _next_direct) = std::iter::repeat_with(open)
+        .take(2_000)
+        .find_map(|(client, alias)| {
+            let next = SocketAddr::new(alias.ip(), alias.port() + 1);
+            let direct = connect_from(alias, cluster.address(0))?;
+            Some((client, alias, direct, next, connect_from(next, cluster.address(0))?))
+        })
+        .expect("two ports are free");
+    assert_ne!(open().1, next);
+    for kill in [format!("CLIENT KILL {alias}"), format!("CLIENT KILL ADDR {alias}")] {
+        assert!(ask(&mut admin, &kill).starts_with("-ERR several clients have this address"));
+    }
+    assert_eq!(ask(&mut admin, &format!("CLIENT KILL ADDR {alias} USER app")), ":1");
+    assert!(aliased.call(&["PING"]).is_err() && is_answered(&mut direct));
+    assert_eq!(ask(&mut admin, &format!("CLIENT KILL ADDR {alias}")), ":1");
 }
 
 #[test]

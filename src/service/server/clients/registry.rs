@@ -457,7 +457,10 @@ impl ClientRegistry {
             return None;
         }
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
-        let address = if via.is_some() { self.aliases.lock().take(address) } else { address };
+        let address = match via {
+            Some(_) => self.aliases.lock().take(address),
+            None => self.aliases.lock().keep(address),
+        };
         let client = Arc::new_cyclic(|client| Client {
             memory: self.open_account(client.clone()),
             counts: self.counts.clone(),
@@ -580,9 +583,7 @@ impl Drop for Registration {
         self.count_unsent(0);
         self.client.memory.close();
         self.registry.clients.lock().remove(&self.client.id);
-        if self.client.via.is_some() {
-            self.registry.aliases.lock().give_back(self.client.address);
-        }
+        self.registry.aliases.lock().give_back(self.client.address);
         self.registry.removed.notify_waiters();
     }
 }

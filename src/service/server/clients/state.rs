@@ -207,6 +207,11 @@ impl ClientState {
         self.origin().map_or(&self.address, |origin| &origin.address)
     }
 
+    /// Returns whether the node has made up the port in [`ClientState::address`].
+    pub fn has_alias(&self) -> bool {
+        self.origin().is_none() && self.connection().is_some_and(|it| it.via().is_some())
+    }
+
     /// Returns the address of the connection, if a user and not a node has vouched for another one, or
     /// if that one is local to the proxy's machine.
     pub fn vouching_address(&self) -> Option<&str> {

@@ -81,24 +81,32 @@ fn list(clients: &Clients, own: &ClientState, options: &[Bytes]) -> Result<Reply
 fn kill(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
     let (clients, own) = (&cx.shared.clients, cx.client);
     // The count of killed clients leaves out those that an earlier command has already killed.
-    let kill_matching = |matches: &dyn Fn(&ClientState) -> bool| {
+    let kill_matching = |matches: &dyn Fn(&ClientState) -> bool, has_address: bool| {
         let mut killed = clients.all();
-        killed.retain(|client| matches(client) && client.kill(own.id()));
+        killed.retain(|client| matches(client) && !client.is_killed());
+        if has_address && killed.len() > 1 && killed.iter().any(|client| client.has_alias()) {
+            return Err(Reply::error(
+                "ERR several clients have this address; find the id in CLIENT LIST, and use CLIENT KILL ID",
+            ));
+        }
+        killed.retain(|client| client.kill(own.id()));
         if let Some(registry) = clients.registry() {
             for _ in killed.iter().filter(|client| client.id() != own.id()) {
                 registry.losses().add(KILLED, || Some(own.description() + " (sent CLIENT KILL)"));
             }
         }
-        killed.len()
+        Ok(killed.len())
     };
     if let [address] = options {
-        return match kill_matching(&|client| client.address().as_bytes() == address) {
+        return match kill_matching(&|client| client.address().as_bytes() == address, true)? {
             0 => Err(Reply::error("ERR No such client")),
             _ => Ok(Reply::OK),
         };
     }
     let filter = KillFilter::parse(options, &cx.shared.users.current().table)?;
-    Ok(Reply::Integer(kill_matching(&|client| filter.matches(client, own.id())) as i64))
+    let count =
+        kill_matching(&|client| filter.matches(client, own.id()), filter.address.is_some())?;
+    Ok(Reply::Integer(count as i64))
 }
 
 fn switch(client: &ClientState, flag: ClientFlag, option: &[u8]) -> Result<Reply, Reply> {
