@@ -26,6 +26,8 @@ pub const WINDOW_BYTES_MIN: usize = 32 << 10;
 pub const WITHHELD_BYTES: usize = 16 << 10;
 /// This lets one stream fill a gigabit link with a round trip of 8 ms.
 const WINDOW_BYTES_MAX: usize = 1 << 20;
+/// A buffer grows at once for so many announced bytes. No more arrive before its reader runs.
+const AHEAD_BYTES_MAX: usize = 256 << 10;
 /// The largest buffer that is kept while it is empty. It is not counted, so small requests share no state.
 const IDLE_BYTES_MAX: usize = 512;
 
@@ -63,7 +65,8 @@ impl Window {
         let needed = self.unread.len() + bytes.len();
         if needed > self.unread.capacity() {
             // A buffer is no larger than its window, which is what the budget has allowed.
-            let capacity = (2 * self.unread.capacity()).min(needed + self.credit).max(needed);
+            let expected = needed + self.waiting.min(AHEAD_BYTES_MAX);
+            let capacity = expected.max(2 * self.unread.capacity()).min(needed + self.credit);
             self.unread.reserve_exact(capacity - self.unread.len());
             self.count_buffer();
         }

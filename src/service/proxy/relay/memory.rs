@@ -6,7 +6,7 @@
 
 use super::{OUTPUT_BYTES_MAX, Relay, Upstream};
 use crate::client_memory::{Account, Buffer, PIECE_BYTES, Urgency};
-use crate::proxy::protocol::{FRAME_TAG, Header};
+use crate::proxy::protocol::{FRAME_TAG, HEADER_BYTES, Header};
 
 impl Relay {
     /// Makes the relay buffer less output while memory is short. Returns the most to read from the node at once.
@@ -86,6 +86,12 @@ impl Relay {
         self.waiting_since_us = None;
         let is_reserved =
             memory.reserve(Buffer::Output, self.to_client.len() + frame_bytes, urgency);
+        if is_reserved {
+            // A buffer that grew with each read would be copied again and again.
+            self.from_node.reserve(
+                (HEADER_BYTES + frame_bytes + PIECE_BYTES).saturating_sub(self.from_node.len()),
+            );
+        }
         self.is_frame_reserved.replace(is_reserved) == Some(false) && is_reserved
     }
 
