@@ -141,23 +141,27 @@ fn uploads_that_wait_for_the_nodes_memory_stay_within_its_limit_and_all_finish()
     let (proxy, value) = (start(&cluster, &[]), "x".repeat(100 << 10));
     let mut admin = connect(cluster.address(0));
     assert_eq!(ask(&mut admin, "CONFIG SET maxmemory-clients 4mb"), "+OK");
-    let info =
-        |field| cluster.report(0).and_then(|it| it.number(field)).expect("the node reports it");
+    let info = |field: &str| -> usize {
+        let Ok(Reply::Bulk(text)) = cluster.call(0, &["INFO"]) else { panic!("INFO fails") };
+        let text = String::from_utf8_lossy(&text);
+        let value = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
+        value.and_then(|it| it.trim().parse().ok()).expect("INFO has the number")
+    };
     eventually("the limit applies", || (info("client_memory_limit") == 4 << 20).then_some(()));
     let mut clients = Vec::from_iter((0..400).map(|_| connect(&proxy.address)));
     clients.iter_mut().for_each(|client| assert_eq!(ask(client, "PING"), "+PONG"));
     assert_eq!(info("client_memory_used"), 0);
+    let mut other = connect(&proxy.address);
     // The first writes keep their memory, so the others wait for it.
     assert_eq!(ask(&mut admin, "CLIENT PAUSE 600000 WRITE"), "+OK");
     for client in &mut clients {
         client.send(&["SET", "k", &value]).expect("send");
-        // Only the bytes that are on their way when the budget fills can exceed it.
-        assert_eq!(ask(&mut admin, "PING"), "+PONG");
+        // Bytes that are on their way when the budget fills exceed it, so few may be.
+        assert_eq!(ask(&mut other, "PING"), "+PONG");
     }
     eventually("the uploads wait", || (info("client_memory_waits") >= 350).then_some(()));
     let used_bytes = info("client_memory_used");
     assert!((2 << 20..4 << 20).contains(&used_bytes), "{used_bytes}");
-    let mut other = connect(&proxy.address);
     assert_eq!(
         other.call(&["ECHO", &value[..10_000]]).expect("a reply"),
         Reply::bulk("x".repeat(10_000))

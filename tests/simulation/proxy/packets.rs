@@ -295,6 +295,7 @@ impl Pair {
             while into.remaining() > 0
                 && reader.as_mut().poll_read(&mut context, &mut into).is_ready()
             {}
+            self.exchange();
         }
         (stream, trips)
     }
