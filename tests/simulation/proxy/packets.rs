@@ -351,6 +351,17 @@ fn a_muted_stream_is_not_woken_but_gets_its_last_bytes() {
 }
 
 #[test]
+fn the_rest_of_a_write_does_not_wait_for_a_crowd_of_new_ones() {
+    let (proxy, large) = (Multiplexer::new(Side::Proxy, StreamBudget::new(0)), vec![0; 1 << 20]);
+    let mut context = Context::from_waker(Waker::noop());
+    let mut writes = |it: &mut Substream| Pin::new(it).poll_write(&mut context, &large).is_ready();
+    let (mut begun, mut crowd) = (proxy.open(false), [(); 100].map(|()| proxy.open(false)));
+    assert!(writes(&mut begun) && !crowd.iter_mut().any(&mut writes) && !writes(&mut begun));
+    (0..2).for_each(|_| proxy.take_output(&mut Vec::new(), Waker::noop()));
+    assert!(writes(&mut crowd[0]) && !writes(&mut crowd[1]) && writes(&mut begun));
+}
+
+#[test]
 fn misdirected_bytes_and_ignored_credit_are_found() {
     for (bug, symptom) in
         [(Bug::LateBytesReachNextStream, "wrong bytes"), (Bug::StreamCreditIgnored, "had credit")]

@@ -74,6 +74,8 @@ struct Entry {
     /// How many more bytes this side may send.
     credit: usize,
     turn: Turn,
+    /// Whether the latest write has left bytes behind.
+    has_begun_write: bool,
     has_sent_close: bool,
     /// Whether the other side has closed the stream, or the connection has ended.
     is_closed: bool,
@@ -188,6 +190,7 @@ impl State {
             window: Window::new(self.stream_budget.empty_reservation()),
             credit: WINDOW_BYTES_MIN,
             turn: Turn::None,
+            has_begun_write: false,
             has_sent_close: false,
             is_closed: self.end.is_some(),
             reader: None,
@@ -342,10 +345,11 @@ impl AsyncWrite for Substream {
             let allowed = bytes.len().min(credit);
             let Some(count) = output.room_for(allowed, entry.turn == Turn::Given) else {
                 entry.turn = Turn::Awaited;
-                output.await_turn(self.number, allowed);
+                output.await_turn(self.number, allowed, entry.has_begun_write);
                 return sleep(&mut entry.writer, context);
             };
             (entry.turn, entry.credit) = (Turn::None, entry.credit.saturating_sub(count));
+            entry.has_begun_write = count < bytes.len();
             let header = Header {
                 length: count as u32,
                 waiting: u32::try_from(bytes.len() - count).unwrap_or(u32::MAX),

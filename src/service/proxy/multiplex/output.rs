@@ -2,6 +2,9 @@
 //!
 //! Once the buffer is full, all streams take turns in the order in which they came. So no request passes
 //! an earlier one, and a large transfer delays another stream by one turn.
+//!
+//! The rests of writes that have begun form a second queue, which alternates with the first. Their receiver
+//! has set memory aside for them. Behind thousands of new writes, it would take them for stalled.
 
 use std::collections::VecDeque;
 use std::task::Waker;
@@ -21,8 +24,10 @@ const HEADER_BYTES_MAX: usize = 64 << 10;
 pub struct Output {
     packets: Vec<u8>,
     reservation: Reservation,
-    /// The streams that wait for a turn, and how many bytes each has.
-    queue: VecDeque<(u64, usize)>,
+    /// The streams that wait for a turn, and how many bytes each has: first new writes, then begun ones.
+    queues: [VecDeque<(u64, usize)>; 2],
+    /// The queue that is served first.
+    first_queue: usize,
     /// Whether a stream needs a turn. It stays set until the last in the queue could use theirs.
     is_congested: bool,
     /// Whether the other side has restricted this one (`window`).
@@ -35,8 +40,18 @@ pub struct Output {
 
 impl Output {
     pub fn new(reservation: Reservation) -> Output {
-        let (packets, queue, is_congested, is_restricted, restricts) = Default::default();
-        Output { packets, reservation, queue, is_congested, is_restricted, restricts, owner: None }
+        let (packets, queues, first_queue, is_congested, is_restricted, restricts) =
+            Default::default();
+        Output {
+            packets,
+            reservation,
+            queues,
+            first_queue,
+            is_congested,
+            is_restricted,
+            restricts,
+            owner: None,
+        }
     }
 
     pub fn restricts(&self) -> bool {
@@ -64,8 +79,8 @@ impl Output {
         (has_turn || is_free).then(|| bytes.min(self.full_bytes()))
     }
 
-    pub fn await_turn(&mut self, stream: u64, bytes: usize) {
-        self.queue.push_back((stream, bytes));
+    pub fn await_turn(&mut self, stream: u64, bytes: usize, has_begun: bool) {
+        self.queues[usize::from(has_begun)].push_back((stream, bytes));
         self.is_congested = true;
         self.wake_owner();
     }
@@ -88,14 +103,17 @@ impl Output {
             *sent = Vec::new();
         }
         std::mem::swap(sent, &mut self.packets);
-        self.is_congested = !self.queue.is_empty();
-        let mut room = self.full_bytes();
-        while room > 0
-            && let Some((stream, bytes)) = self.queue.pop_front()
-        {
-            room = room.saturating_sub(bytes);
-            give_turn(stream);
+        self.is_congested = self.queues.iter().any(|queue| !queue.is_empty());
+        let (mut room, first) = (self.full_bytes(), self.first_queue);
+        for queue in [first, 1 - first] {
+            while room > 0
+                && let Some((stream, bytes)) = self.queues[queue].pop_front()
+            {
+                room = room.saturating_sub(bytes);
+                give_turn(stream);
+            }
         }
+        self.first_queue = usize::from(first == 0 && !self.queues[1].is_empty());
         if sent.is_empty() && !self.is_congested {
             self.reservation.resize(0);
         }
