@@ -19,6 +19,9 @@ use crate::net::Stream;
 const TURN_READS: usize = 4;
 /// The same for new streams, each of which costs a session.
 const TURN_STREAMS: usize = 64;
+/// The same for deferred streams, whose sessions start later. A request may be behind thousands of them,
+/// and waits for a batch of those sessions in each turn.
+const TURN_DEFERRED_STREAMS: usize = 1024;
 
 thread_local! {
     static RECEIVED: RefCell<Box<[u8]>> = RefCell::new(vec![0; 64 << 10].into());
@@ -88,7 +91,7 @@ impl Carrier {
         context: &mut Context,
         accept: &mut impl FnMut(Substream),
     ) -> Poll<io::Result<()>> {
-        let mut opened = 0;
+        let (mut opened, mut deferred) = (0, 0);
         RECEIVED.with_borrow_mut(|buffer| {
             for _ in 0..TURN_READS {
                 // The output that stops the reading also wakes this task.
@@ -105,9 +108,9 @@ impl Carrier {
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, CLOSED)));
                 }
                 while let Some(stream) = self.multiplexer.receive(&mut input)? {
+                    *(if stream.is_deferred { &mut deferred } else { &mut opened }) += 1;
                     accept(stream);
-                    opened += 1;
-                    if opened == TURN_STREAMS {
+                    if opened == TURN_STREAMS || deferred == TURN_DEFERRED_STREAMS {
                         self.input = input.to_vec();
                         context.waker().wake_by_ref();
                         return Poll::Pending;
