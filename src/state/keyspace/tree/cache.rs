@@ -88,7 +88,7 @@ impl Cache {
 
     /// Returns whether the cache has a node, or its deletion.
     pub(super) fn has(&self, node: u64) -> bool {
-        self.nodes.contains_key(&node)
+        self.nodes.get(node).is_some()
     }
 
     pub(super) fn take(&mut self, rows: &dyn Rows, node: u64) -> Result<Data, StoreError> {
