@@ -16,7 +16,7 @@ use bytes::{Buf, Bytes};
 use crate::keyspace::limits::meter::{Meter, STEP_BYTES};
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_VALUE, prefix, with_key_row};
 use crate::keyspace::{Header, Keyspace, ReadError, Stored, Type, View};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, skip_if_planted};
 use crate::store::{RowList, Rows, RowsMut, StoreError};
 
 /// A value is detached above this length, which is part of cluster version 8.
@@ -170,9 +170,11 @@ impl Keyspace<'_> {
             && let Some((_, length)) =
                 with_key_row(space, key, |row| Header::read(&*self.rows.unmetered, row))?
             && header.is_detached_in(length)
-            && !plants(Bug::DetachedValueLeaks)
         {
-            self.rows.write_nodes(true, |rows| rows.delete(&value_row(space, key)));
+            skip_if_planted!(
+                Bug::DetachedValueLeaks,
+                self.rows.write_nodes(true, |rows| rows.delete(&value_row(space, key)))
+            );
         }
         Ok(())
     }
