@@ -44,7 +44,7 @@ def parse():
         mode_names.append(modes.add_argument(*names, **options).dest)
 
     mode("--overview", nargs="*", choices=overview.PARTS, metavar="PART",
-         help=f"the manual's main tables, in under ten minutes; the parts are {', '.join(overview.PARTS)}")
+         help=f"the manual's main tables, in twelve minutes; the parts are {', '.join(overview.PARTS)}")
     mode("--engines", type=positive, nargs="?", const=by_keys.FEW_KEYS, metavar="KEYS",
          help=f"rates, memory, disk and starts of sled-rows beside the default engine [{by_keys.FEW_KEYS}]")
     mode("--keys", type=positive, nargs="?", const=by_keys.MANY_KEYS,

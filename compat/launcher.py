@@ -367,6 +367,17 @@ class Redis(Server):
         return [*redis_command(self.program, self.port, self.directory), "--auto-aof-rewrite-percentage", 0]
 
 
+class Kvrocks(Server):
+    """Kvrocks, which syncs every write here, although by default it syncs none."""
+
+    def __init__(self, parent: Path, program: str) -> None:
+        super().__init__("Kvrocks", parent)
+        self.program = Path(program)
+
+    def command(self) -> list[object]:
+        return [*kvrocks_command(self.program, self.port, self.directory), "--rocksdb.write_options.sync", "yes"]
+
+
 class HAProxy(Server):
     """HAProxy in TCP mode, in front of `master`."""
 

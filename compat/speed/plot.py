@@ -8,7 +8,7 @@ from html import escape
 from typing import Any
 
 # Sizes in pixels. A column has room for a number on either side of its bars.
-WIDTH, MARGIN, NAMES, NUMBER, COLUMN_MIN, TOP, ROW, BAR = 900, 16, 250, 42, 190, 112, 20, 13
+WIDTH, MARGIN, NAMES, NUMBER, COLUMN_MIN, TOP, ROW, BAR = 1090, 16, 250, 42, 190, 112, 20, 13
 DOUBLING_MAX = 60
 # The chart has its own background, because a page's theme can differ from the scheme that the browser prefers.
 STYLE = """
@@ -53,7 +53,7 @@ def draw_column(column: dict[str, Any], loads: list[str], x: float, doubling: in
 
 def svg(results: dict[str, Any]) -> str:
     if not (columns := results.get("chart")):
-        raise SystemExit("--plot needs results of --overview, from its part redis, etcd or tasks")
+        raise SystemExit("--plot needs results of --overview, from its part redis, kvrocks, etcd or tasks")
     fullest_first = sorted(columns, key=lambda column: -len(column["ratios"]))
     loads = list(dict.fromkeys(load for column in fullest_first for load in column["ratios"]))
     room, height = WIDTH - NAMES - MARGIN, TOP + ROW * len(loads) + 36

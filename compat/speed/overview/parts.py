@@ -18,7 +18,7 @@ from speed import plot, report
 from speed.experiments import Setting, say
 from speed.overview import mixed, pauses, tasks, throughput
 from speed.overview.generator import build
-from speed.overview.sides import ETCD, ONE_REDIS, THREE_REDIS, etcd_program, redis_program
+from speed.overview.sides import ETCD, KVROCKS, ONE_REDIS, THREE_REDIS, etcd_program, kvrocks_program, redis_program
 from speed.overview.turns import FAILURES, Findings, Schedule
 
 ROUNDS = 5
@@ -28,6 +28,7 @@ GRACE_SECONDS = 8
 CHART_COLUMNS = {
     THREE_REDIS: ("Three Redis servers", "WAITAOF: a write is on two disks"),
     ONE_REDIS: ("One Redis", "a write is on one disk"),
+    KVROCKS: ("One Kvrocks", "a write is on one disk"),
     ETCD: ("Three etcd nodes", "a write is on two disks"),
 }
 
@@ -35,7 +36,7 @@ CHART_COLUMNS = {
 @dataclass(frozen=True)
 class Part:
     measure: Callable[[Setting, Schedule, ExitStack], Findings]
-    # With their grace, the times of all parts add up to less than ten minutes.
+    # With their grace, the times of all parts add up to less than twelve minutes.
     seconds_max: int
     turn_seconds: float
     installers: list[Callable[[], object]]
@@ -43,6 +44,7 @@ class Part:
 
 PARTS = {
     "redis": Part(throughput.beside_redis, 265, 0.75, [redis_program, build]),
+    "kvrocks": Part(throughput.beside_kvrocks, 100, 0.75, [kvrocks_program, build]),
     "etcd": Part(throughput.beside_etcd, 50, 1, [etcd_program, build, partial(build_crate, "etcd-load")]),
     "mixed": Part(mixed.measure, 65, 0.3, [redis_program, build]),
     "tasks": Part(tasks.measure, 130, 0.75, [redis_program, tasks.install, partial(build_crate, "relay")]),

@@ -9,10 +9,11 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from cluster import PROJECT, ask
-from launcher import Etcd, Redis
+from launcher import Etcd, Kvrocks, Redis
 from speed.experiments import Setting
 
 ARAKOON, PROXY, ONE_REDIS, THREE_REDIS, ETCD = "Arakoon", "proxy", "one Redis", "three Redis", "etcd"
+KVROCKS = "Kvrocks"
 
 
 @dataclass(frozen=True)
@@ -40,6 +41,15 @@ def redis_program() -> str:
 
 def etcd_program() -> str:
     return shutil.which("etcd") or find("find-conda", "etcd", "etcd")
+
+
+def kvrocks_program() -> str:
+    return find("find-server", "kvrocks")
+
+
+def one_kvrocks(setting: Setting, cleanup: ExitStack) -> Side:
+    server = cleanup.enter_context(Kvrocks(setting.directory, kvrocks_program()))
+    return Side(KVROCKS, server.address, [server.process.pid], server.client.info("server", "kvrocks_version"))
 
 
 def one_redis(setting: Setting, cleanup: ExitStack) -> Side:

@@ -1,4 +1,4 @@
-"""Compares the rates of single commands with three Redis servers, with one, and with etcd."""
+"""Compares the rates of single commands with three Redis servers, with one, with Kvrocks, and with etcd."""
 
 import hashlib
 import json
@@ -12,7 +12,7 @@ from speed.experiments import KEYS, Setting
 from speed.load import VALUE_BYTES, execute
 from speed.overview import sides
 from speed.overview.generator import KEY, RANDOM, SET, VALUE, Load
-from speed.overview.sides import ARAKOON, ETCD, ONE_REDIS, THREE_REDIS, Side
+from speed.overview.sides import ARAKOON, ETCD, KVROCKS, ONE_REDIS, THREE_REDIS, Side
 from speed.overview.turns import Findings, Schedule, Series, in_turns, rounded
 from speed.pipelined import Client, Command, in_chunks
 from speed.report import Table
@@ -44,6 +44,8 @@ LOADS = {
     "HGET": Load([["HGET", "hash", FIELD]], writes=False),
     "LRANGE of 100": Load([["LRANGE", "list", 0, 99]], writes=False),
 }
+# Kvrocks would sync each command of a pipeline separately, and would not write a field that keeps its value.
+KVROCKS_LOADS = ["SET, 1 client", "SET", "LPUSH", "SADD", "ZADD", "A script with two writes", "GET", "HGET"]
 ETCD_LOADS = ["SET, 1 client", "SET", "GET"]
 
 
@@ -67,7 +69,7 @@ def compare(measured: dict[str, dict[str, Series]], other: str, title: str, note
             ratio = f"{ratios[name]:.2f} ({min(singles):.2f} to {max(singles):.2f})"
             times = rounded(ours.total_us()), rounded(theirs.total_us())
             rows.append([name, rounded(ours.rate()), rounded(theirs.rate()), ratio, *times])
-    product = "etcd" if other == ETCD else "Redis"
+    product = other if other in (ETCD, KVROCKS) else "Redis"
     headings = ["Load", "Arakoon /s", f"{product} /s", "Ratio (single turns)", "Arakoon µs", f"{product} µs"]
     notes += " A load has 50 clients unless stated. The µs are the processor time of all servers for one command."
     return Findings([Table(title, headings, rows, notes)], {other: ratios})
@@ -86,6 +88,15 @@ def beside_redis(setting: Setting, schedule: Schedule, cleanup: ExitStack) -> Fi
     equal = compare(measured, THREE_REDIS, f"Beside three servers of Redis {three.version} with WAITAOF", notes)
     single = compare(measured, ONE_REDIS, f"Beside one Redis {one.version} that syncs every write", notes)
     return Findings(equal.tables + single.tables, equal.ratios | single.ratios)
+
+
+def beside_kvrocks(setting: Setting, schedule: Schedule, cleanup: ExitStack) -> Findings:
+    kvrocks, [ours] = sides.one_kvrocks(setting, cleanup), sides.three_nodes(setting, cleanup)
+    for side in (ours, kvrocks):
+        fill(side, KEYS)
+    measured = in_turns(schedule, {name: (LOADS[name].run, [kvrocks, ours]) for name in KVROCKS_LOADS})
+    title = f"Beside one Kvrocks {kvrocks.version} that syncs every write"
+    return compare(measured, KVROCKS, title, schedule.describe())
 
 
 def etcd_load(etcd: Side, work: str, clients: int, seconds: int) -> int:
