@@ -16,7 +16,7 @@
 //!
 //! Two shortcuts save a write its waits for sleeping threads. Other threads run some of the driver's
 //! steps (`driver_loop.rs`), and the only voter's idle apply thread syncs the entry that it will apply
-//! ([`LogWriter::sync_for_apply`]).
+//! (`LogWriter::sync_for_apply`).
 //!
 //! Background work yields to the log by the one rule of the [`DiskBudget`].
 //!
