@@ -112,6 +112,15 @@ fn a_deletion_that_the_log_may_lack_is_logged_again() {
 }
 
 #[test]
+fn a_command_does_not_rely_on_the_deletion_of_a_script() {
+    let mut client = client();
+    let script = "EVAL redis.call('del','no') 0";
+    assert_eq!(thrice(&mut client, script), [true, false, false]);
+    assert_eq!(thrice(&mut client, "DEL no"), [true, false, false]);
+    assert_eq!(thrice(&mut client, script), [false; 3]);
+}
+
+#[test]
 fn an_invalid_command_of_a_transaction_gets_its_error() {
     let (_, reply) = send(&mut client(), "MULTI;LPOP no -1;EXEC");
     assert!(matches!(&reply, Reply::Array(all) if is_error(&all[0], "out of range")), "{reply:?}");

@@ -82,7 +82,7 @@ fn run(
                 .filter(|_| !view.saw_due_key() || is_script || call.spec().more.waits.is_some());
             let (deletions, first) = (&mut data.pipeline.deletions, &mut data.first_deletion);
             if let Some(tried) = &reply
-                && deletions.need_log(rows, &scripts, || tried.clone(), first)?
+                && deletions.need_log(rows, &scripts, is_script, || tried.clone(), first)?
             {
                 reply = None;
             }

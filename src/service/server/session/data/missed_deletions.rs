@@ -4,7 +4,7 @@
 //! the log tells it that. So a connection logs the first, and no repeat until the key has existed again, which the
 //! journal of WATCH shows. Other connections log their own, because an undo may select only the writes of this one.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use resp::Reply;
 
@@ -23,13 +23,16 @@ const REPLY_BYTES_MAX: usize = 16 << 10;
 /// A request that enters the log only for its deletions, with the reply of its dry run.
 pub struct FirstDeletion {
     keys: Vec<u64>,
+    has_script: bool,
     reply: Reply,
 }
 
 /// The missing keys whose deletion a connection has logged, by their hashes in the journal.
 #[derive(Default)]
 pub struct MissedDeletions {
-    logged: BTreeSet<u64>,
+    /// The value says whether only a script has. Its logged run may have taken another branch than its dry run, so
+    /// only scripts rely on that.
+    logged: BTreeMap<u64, bool>,
     /// The length of the journal up to which its creations have been removed from `logged`.
     journal_length: u64,
     /// The first item of the current batch.
@@ -43,6 +46,7 @@ impl MissedDeletions {
         &mut self,
         rows: &dyn Rows,
         scripts: &ScriptState,
+        has_script: bool,
         reply: impl FnOnce() -> Reply,
         first: &mut Option<Box<FirstDeletion>>,
     ) -> Result<bool, StoreError> {
@@ -57,11 +61,13 @@ impl MissedDeletions {
             Some(created) => created.iter().for_each(|key| _ = self.logged.remove(key)),
             None => self.logged.clear(),
         }
-        if keys.iter().all(|key| self.logged.contains(key)) {
+        let is_logged =
+            |key| self.logged.get(key).is_some_and(|by_script| has_script || !by_script);
+        if keys.iter().all(is_logged) {
             return Ok(false);
         }
         let reply = Some(reply()).filter(|it| it.memory_bytes() <= REPLY_BYTES_MAX);
-        *first = reply.map(|reply| Box::new(FirstDeletion { keys, reply }));
+        *first = reply.map(|reply| Box::new(FirstDeletion { keys, has_script, reply }));
         Ok(true)
     }
 
@@ -82,7 +88,9 @@ impl MissedDeletions {
             if self.logged.len() + first.keys.len() > KEYS_MAX {
                 self.logged.clear();
             }
-            self.logged.extend(first.keys);
+            for key in first.keys {
+                *self.logged.entry(key).or_insert(true) &= first.has_script;
+            }
         }
     }
 }

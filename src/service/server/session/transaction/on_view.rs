@@ -108,8 +108,9 @@ pub(super) fn run(
             let (deletions, first) = (&mut data.pipeline.deletions, &mut data.first_deletion);
             let Viewed::Parts(parts) = &viewed else { return Ok(viewed) };
             let reply = || Reply::Array(parts.iter().filter_map(|it| it.reply.clone()).collect());
+            let has_script = transaction.calls().any(|call| call.spec().runs_lua());
             if let Some(write) = transaction.calls().find(|call| call.spec().is_write())
-                && deletions.need_log(rows, &views.scripts, reply, first)?
+                && deletions.need_log(rows, &views.scripts, has_script, reply, first)?
             {
                 return Ok(Viewed::Writes(write));
             }
