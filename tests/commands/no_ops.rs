@@ -114,7 +114,7 @@ fn a_deletion_that_the_log_may_lack_is_logged_again() {
 #[test]
 fn a_command_does_not_rely_on_the_deletion_of_a_script() {
     let mut client = client();
-    let script = "EVAL redis.call('del','no') 0";
+    let script = "EVAL redis.call('del','no')--_ 0";
     assert_eq!(thrice(&mut client, script), [true, false, false]);
     assert_eq!(thrice(&mut client, "DEL no"), [true, false, false]);
     assert_eq!(thrice(&mut client, script), [false; 3]);
