@@ -13,7 +13,8 @@ pub const SLED_KEYS_PER_GIB: u64 = 2_000_000;
 /// `sled-rows` suits this many bytes of rows, and no more than the node's memory divided by
 /// [`MEMORY_DIVISOR`]. Each start reads them all, and a snapshot may keep their old values in memory.
 const SLED_ROWS_BYTES_MAX: u64 = 256 << 20;
-const MEMORY_DIVISOR: u64 = 8;
+/// With keys and values of a few bytes, a node takes up to ten times the size of its rows.
+const MEMORY_DIVISOR: u64 = 16;
 
 /// The finding that a node has, or will soon have, too much data for its engine. It is displayed with
 /// its remedy.

@@ -96,7 +96,7 @@ fn a_node_with_sled_rows_advises_a_change_before_its_limit() {
     let dir = TempDir::new().expect("create a directory");
     let mut cluster = Cluster::start_custom(dir, 1, "", |_| "sled-rows", "test");
     cluster.stop(0);
-    // The limit is then 32 MiB, and the advice comes at half of that.
+    // The limit is then 16 MiB, and the advice comes at half of that.
     cluster.set_node_settings("memory = \"256MiB\"");
     let value = "v".repeat(100_000);
     for (keys, advises) in [(0..50, false), (50..280, true)] {
@@ -112,7 +112,7 @@ fn a_node_with_sled_rows_advises_a_change_before_its_limit() {
         assert!(!cluster.log(0).contains("rebuilding"), "{}", cluster.log(0));
         let status = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
         let printed = String::from_utf8_lossy(&status.stdout);
-        assert_eq!(printed.contains("suits at most 32 MiB"), advises, "{printed}");
+        assert_eq!(printed.contains("suits at most 16 MiB"), advises, "{printed}");
         cluster.stop(0);
     }
 }

@@ -72,7 +72,10 @@ impl EngineChoice {
     /// Returns the disk space for a new store with `rows_bytes` of rows.
     pub fn needed_bytes(&self, rows_bytes: u64) -> u64 {
         match self {
-            EngineChoice::SledRows { .. } => sled_rows::space_to_write(rows_bytes),
+            // The node refuses writes unless a copy of the database fits too.
+            EngineChoice::SledRows { .. } => {
+                sled_rows::space_to_write(rows_bytes.saturating_mul(2))
+            }
             _ => rows_bytes + rows_bytes / TABLE_OVERHEAD_DIVISOR + TABLES_FIXED_BYTES,
         }
     }
