@@ -7,7 +7,9 @@ use crate::support::client::{Client, is_error, request};
 
 const DATA: &str = "SET s v;SET t v EX 1000;HSET h f v;SADD set m;ZADD z 1 m;RPUSH l a;XADD x 1-1 f v;\
     XADD x 2-1 f v;XGROUP CREATE x g 0;XREADGROUP GROUP g c COUNT 1 STREAMS x >;PFADD p a;\
-    XGROUP CREATE x idle $;XGROUP CREATECONSUMER x idle c";
+    XGROUP CREATE x idle $;XGROUP CREATECONSUMER x idle c;GEOADD geo 1 2 m;HSET e f v other v;\
+    HEXPIRE e 1000 FIELDS 1 f;JSON.SET j $ {};JSON.SET empty $ [];JSON.SET full $ [1];SET n 1;\
+    BF.RESERVE b 0.1 9;COPY s s DB 1";
 
 const NO_OPS: &str = "SET s w NX;SET s w NX PX 1000;SET s w NX GET;SET h w NX;SET h w NX GET;SET no w XX;\
     SET no w XX GET;SET s w IFEQ other;SET s w IFNE v GET;SET no w IFEQ v;SET h w IFEQ v;SETNX s w;\
@@ -24,7 +26,15 @@ const NO_OPS: &str = "SET s w NX;SET s w NX PX 1000;SET s w NX GET;SET h w NX;SE
     HSETEX no FXX FIELDS 1 f w;HSETEX s FNX FIELDS 1 f w;PFADD p a;PFADD p;PFADD s a;SETBIT s 0 0;SETBIT s 1 1;\
     SETBIT h 0 0;BITFIELD s GET u8 0;BITFIELD no GET i4 9;SMOVE set no other;SMOVE s set m;XGROUP CREATE x g $;\
     XGROUP CREATE x g 0 MKSTREAM;XGROUP CREATECONSUMER x g c;XREADGROUP GROUP idle c STREAMS x >;\
-    XREADGROUP GROUP idle c STREAMS x 0;XREADGROUP GROUP g c STREAMS x 1-1;XREADGROUP GROUP idle c STREAMS x x > 0";
+    XREADGROUP GROUP idle c STREAMS x 0;XREADGROUP GROUP g c STREAMS x 1-1;XREADGROUP GROUP idle c STREAMS x x > 0;\
+    EXPIRE t 5 GT;EXPIRE s 5 GT;EXPIRE t 5000 LT;LREM l 0 no;LREM no 1 a;LREM s 0 a;LINSERT l BEFORE no b;\
+    LINSERT no AFTER a b;XDEL x 5-5;XDEL no 1-1;XDELEX x IDS 1 5-5;XDELEX x ACKED IDS 1 1-1;XACKDEL x g IDS 1 5-5;\
+    XNACK x g FAIL IDS 1 5-5;XGROUP DELCONSUMER x g no;XGROUP DESTROY x no;HEXPIRE h 5 FIELDS 1 no;\
+    HPEXPIRE e 5 NX FIELDS 1 f;HEXPIRE e 5 GT FIELDS 2 f other;HEXPIREAT no 5000000 FIELDS 1 f;\
+    HPERSIST e FIELDS 2 other no;GEOADD geo 1 2 m;GEOADD geo NX 3 4 m;GEOADD no XX 1 2 m;COPY no other;COPY t s;\
+    COPY s s DB 1;MOVE no 1;MOVE s 1;JSON.SET j $ 1 NX;JSON.SET j $.a 1 XX;BF.RESERVE b 0.1 9;\
+    HGETEX no EX 5 FIELDS 1 f;HGETEX h PERSIST FIELDS 1 f;ZADD z XX INCR 1 no;INCREX n UBOUND 1;JSON.ARRPOP empty;\
+    SET no w IFDEQ 0000000000000000";
 
 const WRITES: &str = "SET no w NX;SET s w XX;SET s w IFEQ v;SET s w IFNE w;SET no w IFNE v;SETNX no w;\
     MSETNX no s other t;GETEX s EX 5;GETEX t PERSIST;EXPIRE s 5;EXPIRE s 5 NX;EXPIRE t 5 XX;EXPIRE t 5 LT;\
@@ -35,7 +45,12 @@ const WRITES: &str = "SET no w NX;SET s w XX;SET s w IFEQ v;SET s w IFNE w;SET n
     DELEX s IFEQ v;DELEX s IFNE other;MSETEX 2 no s other t NX;MSETEX 1 s w XX;HSETEX h FXX FIELDS 1 f w;\
     HSETEX no FNX FIELDS 1 f w;PFADD p a b;PFADD no;SETBIT s 0 1;SETBIT s 8 0;SETBIT no 0 0;\
     BITFIELD s GET u8 0 INCRBY u8 0 1;XGROUP CREATE x new 0;XGROUP CREATE no g 0 MKSTREAM;\
-    XGROUP CREATECONSUMER x g new;XREADGROUP GROUP g c STREAMS x 0;XREADGROUP GROUP g c STREAMS x >";
+    XGROUP CREATECONSUMER x g new;XREADGROUP GROUP g c STREAMS x 0;XREADGROUP GROUP g c STREAMS x >;\
+    EXPIRE t 5000 GT;LREM l 0 a;LINSERT l BEFORE a b;XDEL x 5-5 1-1;XDELEX x IDS 1 1-1;XACKDEL x g IDS 1 1-1;\
+    XNACK x g FAIL IDS 1 1-1;HGETEX h EX 5 FIELDS 1 f;HGETEX e PERSIST FIELDS 1 f;INCREX no UBOUND 1;JSON.ARRPOP full;\
+    XGROUP DELCONSUMER x idle c;XGROUP DESTROY x idle;HEXPIRE h 5 FIELDS 2 no f;HEXPIRE e 5 LT FIELDS 1 f;\
+    HPERSIST e FIELDS 1 f;GEOADD geo 3 4 m;COPY s no;COPY s t REPLACE;COPY t t DB 1;MOVE t 1;JSON.SET j $ 1 XX;\
+    JSON.SET j $.a 1 NX;BF.RESERVE no 0.1 9";
 
 fn client() -> Client {
     let mut client = Client::new();
@@ -182,4 +197,39 @@ fn taking_an_expired_lock_needs_one_entry() {
     client.node.0.lock().stamp_ms += 2_000_000;
     let (submissions, replies) = client.send(vec![request("SET t w NX")]);
     assert_eq!((submissions.len(), replies), (1, vec![Reply::OK]));
+}
+
+#[test]
+fn a_script_is_logged_only_by_its_first_load() {
+    let mut client = client();
+    let (_, name) = send(&mut client, "SCRIPT LOAD return(1)");
+    assert_eq!(send(&mut client, "SCRIPT LOAD return(1)"), (false, name.clone()));
+    send(&mut client.another(), "SCRIPT FLUSH");
+    assert_eq!(send(&mut client, "SCRIPT LOAD return(1)"), (true, name));
+}
+
+#[test]
+fn only_the_log_decides_that_a_write_finds_something_expired() {
+    for line in ["COPY t no", "HPERSIST e FIELDS 1 f", "HEXPIRE e 5 XX FIELDS 1 f", "LREM t 0 a"] {
+        let mut client = client();
+        client.node.0.lock().stamp_ms += 2_000_000;
+        assert!(send(&mut client, line).0, "{line}");
+    }
+}
+
+#[test]
+fn a_removal_that_finds_nothing_stays_out_of_the_log_above_maxmemory() {
+    let mut client = client();
+    send(&mut client, "CONFIG SET maxmemory 1");
+    assert!(is_error(&send(&mut client, "LINSERT l BEFORE no b").1, "OOM"));
+    assert_eq!(send(&mut client, "LREM l 0 no"), (false, Reply::Integer(0)));
+}
+
+#[test]
+fn a_long_search_is_left_to_the_log() {
+    let mut client = client();
+    let elements: String = (0..10_000).map(|number| format!(" element-{number}")).collect();
+    send(&mut client, &format!("RPUSH long{elements}"));
+    assert_eq!(send(&mut client, "LREM long 0 no"), (true, Reply::Integer(0)));
+    assert_eq!(send(&mut client, "LREM long 0 element-9999"), (true, Reply::Integer(1)));
 }

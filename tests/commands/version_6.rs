@@ -187,7 +187,9 @@ fn options_after_the_fields_fail_in_an_old_entry_as_in_the_old_release() {
         ("HGETEX h FIELDS 1 f EX 100", "must match the number of arguments"),
         ("HSETEX h FIELDS 1 f w EX 100", "wrong number of arguments"),
     ] {
-        let (logged, _) = Client::new().send(vec![request(line)]);
+        let mut newest = Client::new();
+        newest.run("HSET h f v");
+        let (logged, _) = newest.send(vec![request(line)]);
         for version in 1..=V5 {
             let mut client = Client::at_version(version);
             client.run("HSET h f v");

@@ -107,6 +107,7 @@ mod streams;
 mod strings;
 pub mod subscribers;
 pub mod tree;
+mod trial;
 mod unrun;
 mod users;
 mod verify;

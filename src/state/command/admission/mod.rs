@@ -22,6 +22,7 @@ mod faulty;
 pub mod out_of_memory;
 mod script;
 pub mod sealed;
+mod trial;
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -32,6 +33,7 @@ use resp::Reply;
 pub use self::client::{ClientMode, NodePolicy, unknown_command};
 pub use self::script::ScriptMode;
 pub(super) use self::script::{NOT_ALLOWED, UNKNOWN};
+pub(super) use self::trial::trial;
 use super::acl::{Denial, Metered, Reading, User};
 use super::arakoon::once;
 use super::connection::Connection;

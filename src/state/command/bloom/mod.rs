@@ -11,6 +11,7 @@ use resp::Reply;
 use self::chain::Chain;
 use self::insertion::{Insertion, Reservation, adds_nothing, insert, reserve};
 use self::transfer::{Chunk, load_chunk, scan_dump};
+use super::admission::trial;
 use super::collection::elements;
 use super::outcome::{Failure, Outcome};
 use super::parse::{is, wrong_arity};
@@ -33,7 +34,7 @@ pub(super) static COMMANDS: &[Spec] = &[
         syntax: "key error_rate:double capacity:integer [EXPANSION expansion:integer] [NONSCALING]",
         summary: "Creates an empty Bloom filter for a number of items and a rate of false positives.",
         complexity: "O(1)",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "bf.add",

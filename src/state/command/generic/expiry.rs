@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{Time, TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
-use crate::keyspace::{Keyspace, V1, View};
+use crate::keyspace::{Keyspace, ReplicatedClock, V1, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -283,15 +283,15 @@ fn change_deadline(
 }
 
 fn keeps_deadline(view: &View, call: ExpireCall) -> Result<Option<Reply>, Failure> {
-    let deadline_ms = call.time.deadline_ms(view.clock(), call.name)?;
+    // A log entry would have the current time, which decides GT and LT.
+    let clock = ReplicatedClock { now_ms: view.now_ms(), ..view.clock() };
+    let deadline_ms = call.time.deadline_ms(clock, call.name)?;
     // An undo must learn of such a deletion even if the key is missing.
-    if deadline_ms <= view.clock().now_ms {
+    if deadline_ms <= clock.now_ms {
         return Ok(None);
     }
-    // GT and LT are left to the log, whose timestamp decides them.
-    let conditions = Conditions { greater: false, less: false, ..call.conditions };
     let header = view.find_header(call.key)?;
-    let changes = header.is_some_and(|it| conditions.allow(it.deadline_ms, deadline_ms));
+    let changes = header.is_some_and(|it| call.conditions.allow(it.deadline_ms, deadline_ms));
     Ok((!changes).then_some(Reply::Integer(0)))
 }
 

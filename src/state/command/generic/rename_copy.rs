@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::admission::Admitted;
+use crate::command::admission::{Admitted, trial};
 use crate::command::audit;
 use crate::command::context::ReadContext;
 use crate::command::legacy::v1_commands::check_copied_size;
@@ -59,7 +59,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key [DB db] [REPLACE]",
         summary: "Copies a value and its expiry time to another key or database.",
         complexity: "O(N) for a value of N bytes",
-        more: More { behaviours: &[Behaviour::ChangesDatabase], ..More::NONE },
+        more: More {
+            dry_run: Some(trial),
+            behaviours: &[Behaviour::ChangesDatabase],
+            ..More::NONE
+        },
     },
     Spec {
         name: "move",
@@ -73,7 +77,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key db",
         summary: "Moves a key to another database, unless it already exists there.",
         complexity: "O(N) for a value of N bytes",
-        more: More { behaviours: &[Behaviour::ChangesDatabase], ..More::NONE },
+        more: More {
+            dry_run: Some(trial),
+            behaviours: &[Behaviour::ChangesDatabase],
+            ..More::NONE
+        },
     },
     Spec {
         name: "swapdb",

@@ -5,6 +5,7 @@ use resp::Reply;
 
 use super::geohash::Point;
 use super::{coordinates, point, unit};
+use crate::command::admission::trial;
 use crate::command::collection::{check_elements, elements};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
@@ -28,7 +29,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [NX | XX] [CH] (longitude:double latitude:double member) ...",
         summary: "Stores the coordinates of members, and returns how many members are new.",
         complexity: "O(N log M) for N given members in a set of M",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "geodist",

@@ -6,6 +6,7 @@ use resp::Reply;
 use super::field_time::FieldTime;
 use super::fields::names;
 use super::{INVALID_COUNT, counted_fields, late_options};
+use crate::command::admission::trial;
 use crate::command::collection::collection;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{TimeFormat, is};
@@ -29,6 +30,7 @@ const HEXPIRE: Spec = Spec {
     summary: "Gives hash fields a TTL in seconds.",
     complexity: "O(N log M) for N given fields in a hash of M",
     more: More {
+        dry_run: Some(trial),
         behaviours: &[Behaviour::HadOppositeOomFlag],
         min_version: late_options::min_version,
         ..More::NONE
@@ -81,7 +83,7 @@ pub static COMMANDS: &[Spec] = &[
         kind: write_kind!(key_and_fields, persist),
         syntax: "key FIELDS numfields:integer field ...",
         summary: "Removes the expiry time of hash fields.",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
         ..HEXPIRE
     },
     HTTL,

@@ -6,6 +6,7 @@ use resp::Reply;
 use super::field_time::FieldTime;
 use super::fields::names;
 use super::{INVALID_COUNT, counted_fields, late_options};
+use crate::command::admission::trial;
 use crate::command::collection::{collection, elements, holds_for_all, unless_out_of_memory};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
@@ -181,7 +182,7 @@ fn only_reads(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failu
     let call = GetCall::parse(args)?;
     match call.change {
         ExpiryChange::Keep => Ok(Some(Reply::Array(values_of(view, call.key, call.fields)?))),
-        ExpiryChange::Remove | ExpiryChange::Set(_) => Ok(None),
+        ExpiryChange::Remove | ExpiryChange::Set(_) => trial(view, args),
     }
 }
 

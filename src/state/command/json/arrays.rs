@@ -9,6 +9,7 @@ use super::document::{Change, LEGACY_ROOT, Target, read, select};
 use super::errors::{NO_PATH, index_argument, refusal, wrong_value};
 use super::metering::metered;
 use super::replies::{Format, each_match};
+use crate::command::admission::trial;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{integer, is, wrong_arity};
 use crate::command::spec::access::{ADD, DROP, READ, TAKE};
@@ -58,7 +59,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [FORMAT (STRINGS | EXPAND1 | EXPAND)] [path [index]]",
         summary: "Removes and returns one element, by default the last, of the arrays at a path.",
         complexity: "O(N) for a document of N bytes",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "json.arrtrim",

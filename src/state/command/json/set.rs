@@ -8,6 +8,7 @@ use resp::Reply;
 use super::document::{Target, check_type, editor, load, parse_path, store};
 use super::errors::{check_depth, refusal};
 use super::metering::{metered, metered_part};
+use crate::command::admission::trial;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, is, wrong_arity};
 use crate::command::spec::access::UPDATE;
@@ -31,7 +32,10 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key path json [NX | XX] [FPHA (BF16 | FP16 | FP32 | FP64)]",
         summary: "Creates a document, or sets the values at a path of it.",
         complexity: "O(N) for a document of N bytes",
-        more: More::NONE,
+        more: More {
+            dry_run: Some(|view, args| if args.len() > 4 { trial(view, args) } else { Ok(None) }),
+            ..More::NONE
+        },
     },
     Spec {
         name: "json.mset",

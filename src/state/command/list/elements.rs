@@ -4,9 +4,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::End;
-use crate::command::collection::{
-    all_absent, check_elements, collection, elements, rank_of, ranks,
-};
+use crate::command::admission::trial;
+use crate::command::collection::{check_elements, collection, elements, rank_of, ranks};
 use crate::command::context::ReadContext;
 use crate::command::legacy::v1_commands::remove_singly;
 use crate::command::outcome::{Failure, Outcome};
@@ -86,7 +85,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key (BEFORE | AFTER) pivot element",
         summary: "Inserts an element next to the first occurrence of a pivot in a list.",
         complexity: "O(N) for N elements before the pivot",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "lrem",
@@ -100,7 +99,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key count element",
         summary: "Removes occurrences of a value from a list, and returns their number.",
         complexity: "O(N) for N examined elements",
-        more: More { dry_run: Some(removes_nothing), ..More::NONE },
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "ltrim",
@@ -246,10 +245,6 @@ fn remove_in_one_pass(list: &mut Collection, element: &[u8], count: i64) -> Resu
         return Ok(1);
     }
     Ok(list.remove_equal(ranks, element)?)
-}
-
-fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    Ok(all_absent(view, [&args[1]])?.then_some(Reply::Integer(0)))
 }
 
 fn first_and_last(args: &[Bytes]) -> Result<(&Bytes, i64, i64), Reply> {

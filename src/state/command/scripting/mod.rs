@@ -29,8 +29,9 @@ pub use self::scan::NODE_CURSORS;
 pub use self::used_keys::HashedKeys;
 use super::admission::Resolved;
 use super::connection::Connection;
+use super::context::ReadContext;
 use super::legacy::v1_texts;
-use super::outcome::{Outcome, help_reply};
+use super::outcome::{Failure, Outcome, help_reply};
 use super::parse::{SYNTAX, is};
 use super::spec::access::{CHANGE, READ};
 use super::spec::{Behaviour, Cost, Flag, Group, KeySpec, Kind, More, Spec, read_kind, write_kind};
@@ -191,6 +192,7 @@ static SUBCOMMANDS: &[Spec] = &[
         summary: "Caches a script on all nodes, and returns its SHA1.",
         complexity: "O(N) for a script of N bytes",
         more: More {
+            dry_run: Some(is_loaded),
             behaviours: &[Behaviour::LoadsScript],
             min_version: |args| version_of_flags(args, 2),
             ..More::NONE
@@ -298,6 +300,12 @@ fn load(keyspace: &mut Keyspace, script: &Bytes) -> Outcome {
     let name = lua::name_of(script);
     keyspace.store_script(&name, script)?;
     Ok(Reply::bulk(name.to_vec()))
+}
+
+fn is_loaded(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let name = lua::name_of(&args[2]);
+    let is_loaded = view.script(&name)?.is_some() && header_of(&args[2], view.rules()).is_ok();
+    Ok(is_loaded.then(|| Reply::bulk(name.to_vec())))
 }
 
 fn exists(view: &View, args: &[Bytes]) -> Outcome {

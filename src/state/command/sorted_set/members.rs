@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{members_reply, score_argument};
+use crate::command::admission::trial;
 use crate::command::collection::holds_for_all;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
@@ -285,12 +286,15 @@ fn zrem(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 
 fn keeps_scores(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = Add::parse(args)?;
+    if call.adds {
+        return trial(view, args);
+    }
     let set = elements(view, &args[1], Type::SortedSet)?;
     let is_kept = |(given, member): &(f64, &Bytes)| {
         let old = set.as_ref().map(|set| set.score(member)).transpose()?.flatten();
         Ok(call.score(old, *given)?.is_none_or(|new| Some(new.to_bits()) == old.map(f64::to_bits)))
     };
-    let keeps_all = !call.adds && holds_for_all(&call.pairs, is_kept)?;
+    let keeps_all = holds_for_all(&call.pairs, is_kept)?;
     unless_out_of_memory(view, keeps_all.then_some(Reply::Integer(0)))
 }
 

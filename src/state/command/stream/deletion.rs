@@ -5,6 +5,7 @@ use resp::Reply;
 
 use super::references::References;
 use super::{id_argument, stream};
+use crate::command::admission::trial;
 use crate::command::legacy::v1_texts;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
@@ -27,7 +28,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key id ...",
         summary: "Deletes stream entries by id, and returns how many existed.",
         complexity: "O(N log M) for N ids in a stream of M entries",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "xdelex",
@@ -41,7 +42,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [KEEPREF | DELREF | ACKED] IDS numids id ...",
         summary: "Deletes stream entries, with a choice of how to treat those that groups still need.",
         complexity: "O(N G log M) for N ids, G groups and M entries",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "xackdel",
@@ -55,7 +56,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key group [KEEPREF | DELREF | ACKED] IDS numids id ...",
         summary: "Acknowledges pending entries for a group, and deletes them from the stream.",
         complexity: "O(N G log M) for N ids, G groups and M entries",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
 ];
 

@@ -7,6 +7,7 @@ use super::{
     first_id, id_argument, id_or_edge, id_reply, last_id, no_group, now_ms, now_ms_of, stream,
     wrong_options,
 };
+use crate::command::admission::trial;
 use crate::command::collection::{
     check_elements, collection, elements, holds_for_all, unless_out_of_memory,
 };
@@ -110,7 +111,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "key group consumer",
         summary: "Deletes a consumer, and returns how many pending entries it had.",
         complexity: "O(N log M) for N entries of the consumer among M pending ones",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "xgroup|destroy",
@@ -124,7 +125,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "key group",
         summary: "Deletes a consumer group and its consumers.",
         complexity: "O(N) for N pending entries",
-        more: More::NONE,
+        more: More { dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "xgroup|help",

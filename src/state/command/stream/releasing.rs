@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{id_argument, stream_and_group};
+use crate::command::admission::trial;
 use crate::command::outcome::Outcome;
 use crate::command::parse::{integer, integer_argument, is, shown};
 use crate::command::spec::access::UPDATE;
@@ -22,7 +23,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
     syntax: "key group (SILENT | FAIL | FATAL) IDS numids:integer id ... [RETRYCOUNT count] [FORCE]",
     summary: "Releases pending entries, so that any consumer can claim them at once.",
     complexity: "O(N log M) for N ids and M pending entries",
-    more: More { min_version: |_| V5, ..More::NONE },
+    more: More { dry_run: Some(trial), min_version: |_| V5, ..More::NONE },
 }];
 
 struct Release<'a> {

@@ -6,6 +6,7 @@ use resp::Reply;
 use super::counters::FLOAT_BYTES_MAX;
 use super::long_double::LongDouble;
 use super::values::string_of;
+use crate::command::admission::trial;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, Time, TimeFormat, check_pair, integer, is};
 use crate::command::spec::access::CHANGE;
@@ -24,7 +25,7 @@ pub static COMMANDS: &[Spec] = &[Spec {
     syntax: "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound:string] [UBOUND upperbound:string] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
     summary: "Adds to the number at a key within bounds and sets its TTL; returns the number and what was added.",
     complexity: "O(1)",
-    more: More { min_version: |_| V5, ..More::NONE },
+    more: More { dry_run: Some(trial), min_version: |_| V5, ..More::NONE },
 }];
 
 /// The amount to add, and the least and the greatest result.

@@ -18,7 +18,8 @@ pub struct WriteStreaks([u8; COUNTERS]);
 /// Returns whether a call may stay out of the log. A SET without a condition never does.
 #[inline]
 pub fn may_skip_log(call: Admitted) -> bool {
-    let is_condition = |word| ["NX", "XX", "IFEQ", "IFNE"].iter().any(|name| is(word, name));
+    const CONDITIONS: [&str; 6] = ["NX", "XX", "IFEQ", "IFNE", "IFDEQ", "IFDNE"];
+    let is_condition = |word| CONDITIONS.iter().any(|name| is(word, name));
     call.dry_run().is_some()
         && (call.spec().name != "set" || call.args()[3..].iter().any(|word| is_condition(word)))
 }

@@ -1,0 +1,44 @@
+//! The dry run of writes that have none of their own. It runs the write's handler, so it costs more than a check
+//! of one condition, but cannot disagree with the log.
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::out_of_memory::needs_memory;
+use crate::command::context::{ReadContext, WriteContext};
+use crate::command::legacy::v4_options;
+use crate::command::outcome::Failure;
+use crate::command::parse::command_bytes;
+use crate::command::spec::Kind;
+use crate::command::table;
+use crate::store::StoreError;
+
+/// Longer calls go to the log, because no quota limits the parsing of arguments.
+const ARGUMENT_BYTES_MAX: usize = 16 << 10;
+
+/// A [`DryRun`](crate::command::outcome::DryRun) for a write that runs no script and deletes no whole key. An
+/// undo must learn of such a deletion even if the key is missing.
+pub(in crate::command) fn trial(
+    context: &ReadContext,
+    args: &[Bytes],
+) -> Result<Option<Reply>, Failure> {
+    let Some(spec) = table::find_call(args) else { return Ok(None) };
+    let Kind::Write { apply, .. } = spec.kind else { return Ok(None) };
+    // Above `maxmemory`, only the log can decide whether the write is refused.
+    let may_be_refused = needs_memory(spec, context.rules()) && context.is_out_of_memory()?;
+    if may_be_refused || command_bytes(args) > ARGUMENT_BYTES_MAX {
+        return Ok(None);
+    }
+    let outcome = context.try_write(spec.keys_of(args), |keyspace| {
+        let disabled = v4_options::disabled(args, keyspace.rules());
+        WriteContext::new(keyspace, context.caller(), context.scripts())
+            .run(apply.0, disabled.as_deref().unwrap_or(args))
+    })?;
+    match outcome {
+        Some(Err(Failure::Store(error))) if !matches!(error, StoreError::OverBudget) => {
+            Err(error.into())
+        }
+        Some(Err(failure)) if failure.rolls_back() => Ok(None),
+        outcome => outcome.transpose(),
+    }
+}
