@@ -100,6 +100,8 @@ struct Subscriber {
     link: Link,
     /// The position of its latest subscription in the history.
     latest: Option<usize>,
+    /// The number of its transaction in flight, if that also publishes.
+    call: Option<usize>,
     sent_us: u64,
 }
 
@@ -296,7 +298,7 @@ impl CountsTest {
             });
             // A simulated master that steps down closes all other connections.
             link.send(world, &[words(["PING", "READONLY"][slot % 2])], TIMEOUT_US);
-            return Some(Subscriber { link, latest: None, sent_us: now_us });
+            return Some(Subscriber { link, latest: None, call: None, sent_us: now_us });
         };
         let is_usable = self.receive(world, &mut subscriber);
         let (channel, all) = (subscriber.link.connection, &mut self.history.subscriptions);
@@ -343,6 +345,16 @@ impl CountsTest {
             } else if has_transactions(&world.plan) && !is_active && prefix != "S" {
                 let command = ["INCR m", "GET n"][slot % 2];
                 requests = ["MULTI", command, line.as_str(), "EXEC"].map(words).into();
+                // Other clients' messages wait until the change is in effect, but the transaction's own cannot.
+                let calls = &mut self.history.calls;
+                let is_counting = calls.iter().any(|call| call.result.is_some());
+                if slot == 0 && is_counting && !ends_scopes(&world.plan) {
+                    let publish = format!("PUBLISH c{channel}. {}", calls.len());
+                    requests = ["MULTI", &line, "INCR n", &publish, "EXEC"].map(words).into();
+                    subscriber.call = Some(calls.len());
+                    let action = Action::Publish(channel);
+                    calls.push(Call { action, times: (now_us, None), result: None });
+                }
             }
             subscriber.link.send(world, &requests, TIMEOUT_US);
             subscriber.sent_us = now_us;
@@ -371,6 +383,10 @@ impl CountsTest {
             };
             if matches!(parts.get(1), Some(Reply::Bulk(name)) if name.starts_with(b"other:")) {
                 continue;
+            }
+            if let Some(number) = subscriber.call.take() {
+                self.settle(world, number, Reply::Array(parts[1..].to_vec()));
+                world.tally("published to itself");
             }
             let latest =
                 &mut self.history.subscriptions[subscriber.latest.expect("it has subscribed")];
@@ -411,6 +427,7 @@ fn a_subscription_of_a_transaction_is_counted_exactly_if_it_is_served() {
     let Some(counts) = run_seeds(2, plan_with_transactions) else { return };
     let closed = counts.get("subscriber closed").copied().unwrap_or(0);
     assert!(5 * closed < counts["subscription changed"], "{counts:?}");
+    assert!(counts.contains_key("published to itself"), "{counts:?}");
 }
 
 #[test]
