@@ -9,7 +9,7 @@ use super::view::View;
 use super::writer::Keyspace;
 use crate::store::{Part, Rows, RowsMut, StoreError, VisitPortion};
 
-/// The most that a trial may use. It is wasted if the write does change something.
+/// The limit on the work of a trial. It is small, because a write that changes something repeats that work.
 const QUOTA: Quota = Quota { steps: 24, bytes: 64 << 10 };
 
 impl View<'_> {
@@ -53,7 +53,7 @@ impl View<'_> {
     }
 }
 
-/// Rows that drop every change. After one, all reads fail, because they would miss it.
+/// Discards writes. After the first one, every read fails, because it could return an outdated row.
 struct Unchanged<'a> {
     below: &'a dyn Rows,
     has_tried_change: bool,

@@ -16,8 +16,8 @@ use crate::store::StoreError;
 /// Longer calls go to the log, because no quota limits the parsing of arguments.
 const ARGUMENT_BYTES_MAX: usize = 16 << 10;
 
-/// A [`DryRun`](crate::command::outcome::DryRun) for a write that runs no script and deletes no whole key. An
-/// undo must learn of such a deletion even if the key is missing.
+/// A [`DryRun`](crate::command::outcome::DryRun) for any write that runs no script. Do not use it for commands
+/// like DEL, because an undo must see their deletion in the log even if the key was missing.
 pub(in crate::command) fn trial(
     context: &ReadContext,
     args: &[Bytes],
