@@ -4,6 +4,7 @@
 Without a mode, this runs --overview redis. It needs Rust and Python 3, and installs the other servers that a mode
 needs; those from Debian need root. Three further modes have options of their own, and need root:
 
+    compat/bench --compare --help       where a program is worse than an earlier one
     compat/bench --fixed-rate --help    waits with data of real size on limited disks
     compat/bench --mixed --help         an application's load on cold data, with faults
     compat/bench --store --help         starts, space and growth of one node
@@ -22,8 +23,9 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
 from launcher import DEFAULT_ENGINE, ENGINES
-from speed import (by_keys, cliffs, cold_writes, compared_calls, compared_loads, comparison, documents, experiments,
-                   instructions, plot, real_programs, report, resources, through_proxy, transfer)
+from speed import (by_keys, cliffs, cold_writes, compared_calls, documents, experiments, instructions,
+                   plot, real_programs, report, resources, through_proxy, transfer)
+from speed.compare import main as compare
 from speed.fixed_rate import main as fixed_rate
 from speed.load import syncs_per_second
 from speed.mixed import main as mixed
@@ -61,7 +63,6 @@ def parse():
     mode("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
     mode("--cold-writes", type=float, nargs="?", const=1.0, metavar="SCALE",
          help="bytes written by small changes to many hashes and to a large Bloom filter [1]")
-    mode("--compare", action="store_true", help="the loads that are slower than with --baseline, found in short turns")
     mode("--results", type=Path, metavar="FILE", help="measure nothing, show a file of --json")
     add = parser.add_argument
     add("--group", type=int, default=resources.GROUP_MIB, metavar="MIB",
@@ -71,16 +72,16 @@ def parse():
         help="for --instructions: leave Redis out, and fail if a count has grown by a twentieth")
     add("--profiles", type=Path, metavar="DIRECTORY", help="for --instructions: keep callgrind's output of each load")
     add("--baseline", type=Path, metavar="PROGRAM",
-        help="an earlier program, for --compare, --transfer, --instructions, --programs and --cliffs")
+        help="an earlier program, for --transfer, --instructions, --programs and --cliffs")
     add("--only", default="", metavar="TEXT",
-        help='for --compare, --instructions, --programs and --cold-writes, only loads with this in their names, such as '
-             '"400 clients"; for --cliffs, a command or a shape, as in "GETBIT on string of 4 MiB"; '
+        help='for --instructions, --entries, --programs and --cold-writes, only loads with this in their names, '
+             'such as "HSET"; for --cliffs, a command or a shape, as in "GETBIT on string of 4 MiB"; '
              f'for --documents, one of {", ".join(documents.PARTS)}')
     add("--engine", choices=ENGINES, default=DEFAULT_ENGINE, help=f"[{DEFAULT_ENGINE}]")
     add("--cache", default="64MiB", help="each node's cache, or default [64MiB]")
     add("--node-memory", metavar="SIZE", help="each node's memory, such as 1GiB [a third of the machine's]")
-    add("--repetitions", type=int, help="[5; with --compare 9; with --transfer or --documents 3]")
-    add("--seconds", type=int, help="of each measurement [5; with --documents 2; with --compare 1]")
+    add("--repetitions", type=int, help="[5; with --transfer or --documents 3]")
+    add("--seconds", type=int, help="of each measurement [5; with --documents 2]")
     add("--short", action="store_true", help="one repetition of 2 s each; with --programs, a tenth of the work; "
                                              "with --overview, turns of 0.1 s")
     add("--program", type=Path, help="instead of a build of this tree as packages have it")
@@ -107,11 +108,6 @@ def parse():
         parser.error(f"the recorded counts are those of {DEFAULT_ENGINE}")
     if arguments.cold_writes is not None and not arguments.cold_writes > 0:
         parser.error("the scale of --cold-writes must be above 0")
-    if arguments.compare:
-        if not arguments.baseline:
-            parser.error("--compare needs --baseline")
-        arguments.repetitions = arguments.repetitions or comparison.REPETITIONS
-        arguments.seconds = arguments.seconds or comparison.SECONDS
     if arguments.documents:
         if arguments.only and arguments.only not in documents.PARTS:
             parser.error(f'with --documents, --only takes one of {", ".join(documents.PARTS)}')
@@ -190,12 +186,12 @@ def tables(setting, arguments):
         return [cold_writes.measure(setting, arguments.cold_writes, arguments.only)]
     if arguments.cliffs and arguments.baseline:
         return compared_calls.measure(setting, arguments.baseline, arguments.only)
-    if arguments.cliffs:
-        return cliffs.measure(setting, arguments.only)
-    return [comparison.measure(setting, arguments.baseline, compared_loads.groups(), arguments.only)]
+    return cliffs.measure(setting, arguments.only)
 
 
 def main():
+    if sys.argv[1:2] == ["--compare"]:
+        return compare.main(sys.argv[2:])
     if sys.argv[1:2] == ["--fixed-rate"]:
         return fixed_rate.main(sys.argv[2:])
     if sys.argv[1:2] == ["--mixed"]:

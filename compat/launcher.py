@@ -21,6 +21,7 @@ from cluster import CLUSTER_ID, ask, build_crate, free_ports
 from speed.pipelined import Client
 from speed.processes import install
 
+LOOPBACK = "127.0.0.1"
 DEFAULT_ENGINE = "sled"
 ENGINES = [DEFAULT_ENGINE, "sled-rows"]
 # This also suffices under valgrind.
@@ -107,7 +108,7 @@ class Process(subprocess.Popen[bytes]):
 
 
 def free_addresses(count: int) -> list[str]:
-    return [f"127.0.0.1:{port}" for port in free_ports(count)]
+    return [f"{LOOPBACK}:{port}" for port in free_ports(count)]
 
 
 def node_section(name: str, **keys: object) -> str:
@@ -143,11 +144,11 @@ def start_relay(delay_us: int, ways: Mapping[str, str], log: Path) -> Process:
 
 
 class Proxy:
-    """`arakoon proxy` with its default settings. It has found the master when it is returned."""
+    """`arakoon proxy`, which has found the master when it is returned."""
 
-    def __init__(self, program: Path, nodes: Sequence[str], log: Path) -> None:
+    def __init__(self, program: Path, nodes: Sequence[str], log: Path, *options: str) -> None:
         [self.address] = free_addresses(1)
-        command = arakoon_command(program, "proxy", "--listen", self.address, "--connect", ",".join(nodes))
+        command = arakoon_command(program, "proxy", "--listen", self.address, "--connect", ",".join(nodes), *options)
         self.log, self.process = log, Process(command, log)
         self.process.wait_until("The proxy", lambda: str(ask(self.address, "DBSIZE")).startswith(":"))
 
@@ -156,10 +157,11 @@ class Proxy:
 
 
 class Cluster:
-    """Three nodes, whose directory is made in `parent`. They all vote when the cluster is returned.
+    """`size` nodes, whose directory is made in `parent`. They all vote when the cluster is returned.
 
     A lease of a second is longer than the default, which `None` selects, because machines build and test at once.
-    `delay_us` is that of the network between the nodes, one way.
+    `delay_us` is that of the network between the nodes, one way. With `advertised_host`, the nodes listen on all
+    addresses, so the caller needs a network namespace of its own. `environment` gets a node's seat.
     """
 
     def __init__(
@@ -176,33 +178,38 @@ class Cluster:
         memory: str | None = None,
         own_proxies: bool = False,
         control_groups: Sequence[Path] = (),
+        size: int = 3,
+        advertised_host: str = "",
+        environment: Callable[[int], Mapping[str, str]] = lambda _: {},
     ) -> None:
-        self.program, self.control_groups = program, control_groups
+        self.program, self.control_groups, self.environment = program, control_groups, environment
         self.directory = tempfile.TemporaryDirectory(prefix="arakoon-compat-", dir=parent)
-        self.nodes, peers = free_addresses(3), free_addresses(3)
-        self.sentinels, self.proxies = free_addresses(3 * sentinel_ports), free_addresses(3 * own_proxies)
-        relayed = free_addresses(3) if delay_us else peers
-        for own in range(3):
+        self.nodes, peers = free_addresses(size), free_addresses(size)
+        self.sentinels, self.proxies = free_addresses(size * sentinel_ports), free_addresses(size * own_proxies)
+        relayed = free_addresses(size) if delay_us else peers
+        listening_host = "0.0.0.0" if advertised_host else LOOPBACK
+        for own in range(size):
             text = f'[cluster]\nid = "{CLUSTER_ID}"\n' + (f'lease = "{lease}"\n' if lease else "") + settings
-            for seat in range(3):
+            for seat in range(size):
                 text += node_section(
                     f"n{seat + 1}",
-                    client=self.nodes[seat],
+                    client=self.nodes[seat].replace(LOOPBACK, listening_host),
+                    advertise=advertised_host and self.nodes[seat].replace(LOOPBACK, advertised_host),
                     peer=peers[seat] if seat == own else relayed[seat],
                     dir=f"n{seat + 1}",
                     engine=engine,
                     cache=None if cache == "default" else cache,
                     memory=memory,
                     sentinel=sentinel_ports and self.sentinels[seat],
-                    proxy=own_proxies and self.proxies[seat],
+                    proxy=own_proxies and self.proxies[seat].replace(LOOPBACK, listening_host),
                 )
             self.config(own).write_text(text)
         ways = dict(zip(relayed, peers, strict=True))
         self.relay = start_relay(delay_us, ways, Path(self.directory.name, "relay.log")) if delay_us else None
         # A killed node has no process.
-        self.processes: list[Process | None] = [None] * 3
+        self.processes: list[Process | None] = [None] * size
         try:
-            for seat in range(3):
+            for seat in range(size):
                 self.start(seat)
             self.wait_until_whole()
         except BaseException as error:
@@ -225,7 +232,8 @@ class Cluster:
     def start(self, seat: int) -> None:
         command = node_command(self.program, self.config(seat), f"n{seat + 1}")
         group = self.control_groups[seat] if self.control_groups else None
-        self.processes[seat] = Process(command, self.data(seat).with_suffix(".log"), control_group=group)
+        log = self.data(seat).with_suffix(".log")
+        self.processes[seat] = Process(command, log, control_group=group, environment=self.environment(seat))
 
     def start_proxy(self) -> Proxy:
         """The caller stops the proxy."""
@@ -267,8 +275,8 @@ class Cluster:
         while time.monotonic() < deadline:
             info = self.ask(self.nodes[self.master(seconds_max)], "INFO", "arakoon") or ""
             followers = [line for line in info.splitlines() if line.startswith("follower_")]
-            all_vote = len(followers) == 2 and all("votes=1" in it and "behind=0" in it for it in followers)
-            if all_vote and all(self.is_ready(seat) for seat in range(3)):
+            voting = [it for it in followers if "votes=1" in it and "behind=0" in it]
+            if len(voting) == len(followers) == len(self.nodes) - 1 and all(map(self.is_ready, range(len(self.nodes)))):
                 return
             time.sleep(0.02)
         raise SystemExit(f"the cluster is not whole within {seconds_max} s")
@@ -298,8 +306,6 @@ class Cluster:
 class Server(ABC):
     """A single server that runs within a `with` block, at whose end its data is removed."""
 
-    # The name of the thread that executes writes, or None for the main thread.
-    writing_thread: str | None = None
     process: Process
     client: Client
 
@@ -340,8 +346,6 @@ class Server(ABC):
 
 class Node(Server):
     """A standalone node."""
-
-    writing_thread = "apply"
 
     def __init__(self, name: str, parent: Path, program: Path, engine: str, memory: str = NODE_MEMORY) -> None:
         super().__init__(name, parent)

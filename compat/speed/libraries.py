@@ -30,14 +30,21 @@ class Program:
         """Installs the libraries, and returns the command that starts the program."""
         if reason := self.libraries.prepare():
             raise SystemExit(f"{self.libraries.name}: {reason}")
+        if not self.file.endswith(".py"):
+            shutil.copytree(SOURCES, self.node_directory(), dirs_exist_ok=True)
+        return self.command()
+
+    def node_directory(self) -> Path:
+        """Node.js looks for libraries in the directories above the importing file."""
+        return Path(self.libraries.command[-1]).parent / "speed"
+
+    def command(self) -> list[str]:
+        """Returns the command of the installed program."""
         if self.file.endswith(".py"):
             # As a module, so that a worker finds the functions of its jobs under the same name.
             module = Path(self.file).stem
             return [sys.executable, "-c", f"import {module}; {module}.main()"]
-        # Node.js looks for libraries in the directories above the importing file.
-        place = Path(self.libraries.command[-1]).parent / "speed"
-        shutil.copytree(SOURCES, place, dirs_exist_ok=True)
-        return ["node", str(place / self.file)]
+        return ["node", str(self.node_directory() / self.file)]
 
     def run(self, address: str, units: int, before: Callable[[], None], after: Callable[[], None]) -> None:
         """Runs the program, and calls `before` and `after` around its measured work. A failed check ends the run."""

@@ -10,7 +10,6 @@ import time
 from typing import Any
 
 from launcher import HAProxy
-from speed.comparison import TURN_SECONDS
 from speed.experiments import KEYS, Setting, say
 from speed.load import BASIC_WORKLOADS, ArakoonBench
 from speed.processes import cpu_seconds, settle
@@ -24,6 +23,9 @@ SIDES = ["direct", "HAProxy", "proxy"]
 SETTLE_SECONDS_MAX = 3
 # The time in which all loads connect, including their TLS handshakes.
 WARMUP_SECONDS = 1
+# The time for which one load runs alone. The speed of a virtual machine can change severalfold from one second to the
+# next, so only short turns give all loads the same machine.
+TURN_SECONDS = 0.05
 
 
 def run_in_turns(commands: list[list[str]], seconds: float) -> list[str]:

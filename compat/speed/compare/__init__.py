@@ -1,0 +1,1 @@
+"""The comparison of two programs in seeded situations; see `main.py`."""

@@ -1,0 +1,237 @@
+"""Runs two programs through the same seeded situations, and lists where NEW is worse than OLD. It needs root.
+
+A seed picks the clients, the servers, the network and a fault. Both programs run at the same time, so that they get
+the same machine. A difference is reported only if it holds between all runs of its situation. The exit code is 1 if
+there is one, and 2 if a situation could not be judged. Build both programs with the same profile.
+"""
+
+import argparse
+import contextlib
+import json
+import os
+import resource
+import shlex
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from cluster import PROJECT, target_directory
+from launcher import DEFAULT_ENGINE, ENGINES
+from speed.compare import figures
+from speed.compare.figures import Difference, Figures
+from speed.compare.groups import programs, traffic
+from speed.compare.situation import CYCLE, Situation, draw
+from speed.experiments import say
+from speed.processes import install
+
+MINUTES = 20
+# The runs of a situation that confirm a difference. With fewer, chance would do so among thousands of figures.
+RUNS = 4
+# The time between the word to start and the start.
+START_SECONDS = 0.3
+# A proxy needs two for each of thousands of clients.
+OPEN_FILES_MIN = 10_000
+
+
+@dataclass
+class Comparison:
+    """The runs of one situation so far."""
+
+    situation: Situation
+    old: list[Figures] = field(default_factory=list)
+    new: list[Figures] = field(default_factory=list)
+    # The longest time that one of them took, with its setup.
+    seconds: float = 0
+
+    def worse(self) -> list[Difference]:
+        return [it for it in figures.differences(self.old, self.new) if it.is_worse()]
+
+    def is_suspected(self) -> bool:
+        return len(self.old) < RUNS and bool(self.worse())
+
+    def is_confirmed(self) -> bool:
+        return len(self.old) >= RUNS and bool(self.worse())
+
+    def is_unjudged(self) -> bool:
+        return all(it == figures.FAILED for it in self.old)
+
+    def symptoms(self) -> set[tuple[object, ...]]:
+        """Returns what is worse, together with the conditions that most often explain it."""
+        fault, link = self.situation.fault, self.situation.link
+        condition = fault.kind if fault else (bool(link.loss_percent), bool(link.megabits))
+        return {(it.subject, it.measure, self.situation.route == "direct", condition) for it in self.worse()}
+
+
+def seed_range(text: str) -> range:
+    first, _, last = text.partition("..")
+    if not (seeds := range(int(first), int(last or first) + 1)):
+        raise ValueError
+    return seeds
+
+
+def program_path(text: str) -> Path:
+    if not Path(text).is_file() or not os.access(text, os.X_OK):
+        raise argparse.ArgumentTypeError(f"{text} is not a program")
+    return Path(text).resolve()
+
+
+def parse(words: Sequence[str]) -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        "compat/bench --compare", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    add = parser.add_argument
+    add("old", type=program_path, metavar="OLD")
+    add("new", type=program_path, metavar="NEW")
+    add("--seeds", type=seed_range, default=f"1..{CYCLE}", metavar="FIRST[..LAST]", help="[%(default)s]")
+    add("--minutes", type=float, default=MINUTES, help=f"begin no run that would end later [{MINUTES}]")
+    add("--engine", choices=ENGINES, default=DEFAULT_ENGINE, help=f"[{DEFAULT_ENGINE}]")
+    add("--list", action="store_true", help="only describe the situations")
+    add("--verbose", action="store_true", help="print all figures and errors of each run")
+    return parser.parse_args(words)
+
+
+def install_tools(situations: Sequence[Situation]) -> None:
+    """The runs cannot reach a registry."""
+    if os.geteuid() != 0:
+        say("The comparison needs root, because it creates network namespaces and mounts disks.")
+        sys.exit(2)
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] < OPEN_FILES_MIN:
+        say(f"The comparison needs {OPEN_FILES_MIN} open files; raise the limit with ulimit -n.")
+        sys.exit(2)
+    install("ip", "iproute2")
+    if any(it.has(traffic.ColdKeys) for it in situations):
+        subprocess.run([PROJECT / ".ci/require", "mkfs.ext4=e2fsprogs", "/usr/include/fuse3=libfuse3-dev"], check=True)
+    for kind, program in programs.LIBRARIES.items():
+        if any(it.has(kind) for it in situations):
+            program.install()
+
+
+class Run:
+    """One program in one situation; see `run.py`."""
+
+    def __init__(self, cleanup: contextlib.ExitStack, program: Path, engine: str, seed: int) -> None:
+        directory = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="compare-", dir=target_directory()))
+        self.errors = Path(directory, "errors")
+        command = ["unshare", "--net", "--mount", sys.executable, "-m", "speed.compare.run"]
+        with self.errors.open("w") as errors:
+            self.process = subprocess.Popen(
+                [*command, str(program), engine, str(seed), directory],
+                cwd=PROJECT / "compat",
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=errors,
+                bufsize=0,
+                # Ctrl-C must not end a disk before its servers.
+                process_group=0,
+            )
+        cleanup.enter_context(self.process)
+        self.has_ended = False
+        cleanup.callback(self.stop)
+
+    def stop(self) -> None:
+        """A run that has ended is removing its servers, which a signal would interrupt."""
+        if not self.has_ended:
+            self.process.terminate()
+
+    def line(self) -> bytes:
+        """Returns nothing if the run has failed."""
+        assert self.process.stdout
+        return self.process.stdout.readline()
+
+    def start(self, moment: float) -> None:
+        assert self.process.stdin
+        with contextlib.suppress(BrokenPipeError):
+            self.process.stdin.write(f"{moment}\n".encode())
+
+    def finish(self, name: str, is_verbose: bool) -> Figures:
+        line, self.has_ended = self.line(), True
+        if is_verbose or not line:
+            say(f"{name}{'' if line else ' has failed'}:\n{self.errors.read_text(errors='replace')[-6000:]}")
+        return dict(json.loads(line)) if line else figures.FAILED
+
+
+def run_both(comparison: Comparison, arguments: argparse.Namespace) -> None:
+    began, seed = time.monotonic(), comparison.situation.seed
+    with contextlib.ExitStack() as cleanup:
+        # Each program is the first to start in every other run.
+        names = ["old", "new"][:: -1 if len(comparison.old) % 2 else 1]
+        runs = {name: Run(cleanup, getattr(arguments, name), arguments.engine, seed) for name in names}
+        ready = [run for run in runs.values() if run.line()]
+        start = time.monotonic() + START_SECONDS
+        for run in ready:
+            run.start(start)
+        comparison.old.append(runs["old"].finish("OLD", arguments.verbose))
+        comparison.new.append(runs["new"].finish("NEW", arguments.verbose))
+    comparison.seconds = max(comparison.seconds, time.monotonic() - began)
+    if arguments.verbose:
+        say("\n".join(map(str, figures.differences(comparison.old[-1:], comparison.new[-1:]))))
+    state = f"{len(comparison.worse())} worse" if comparison.worse() else "no worse"
+    say(f"Seed {seed}, run {len(comparison.old)} ({time.monotonic() - began:.0f} s): {state}")
+
+
+def compare(comparisons: Sequence[Comparison], arguments: argparse.Namespace, deadline: float) -> None:
+    """Runs each situation once, and then repeats the suspected ones, those with new symptoms first."""
+    setup_seconds_max = 0.0
+    for comparison in comparisons:
+        if time.monotonic() + comparison.situation.seconds() + setup_seconds_max < deadline:
+            run_both(comparison, arguments)
+            setup_seconds_max = max(setup_seconds_max, comparison.seconds - comparison.situation.seconds())
+    confirmed: Counter[tuple[object, ...]] = Counter()
+
+    def fits(comparison: Comparison) -> bool:
+        return time.monotonic() + (RUNS - len(comparison.old)) * comparison.seconds + setup_seconds_max < deadline
+
+    def novelty(comparison: Comparison) -> tuple[bool, float]:
+        has_wrong_data = any(it[1] == figures.WRONG and not confirmed[it] for it in comparison.symptoms())
+        return has_wrong_data, sum(0.25 ** confirmed[it] for it in comparison.symptoms()) / comparison.seconds
+
+    while suspected := [it for it in comparisons if it.old and it.is_suspected() and fits(it)]:
+        comparison = max(suspected, key=novelty)
+        while comparison.is_suspected():
+            run_both(comparison, arguments)
+        confirmed.update(comparison.symptoms())
+
+
+def describe(situation: Situation) -> str:
+    return "\n    ".join([f"Seed {situation.seed}: {situation.conditions()}", *map(str, situation.groups)])
+
+
+def report(comparisons: Sequence[Comparison], arguments: argparse.Namespace) -> int:
+    """Returns the exit code."""
+    command = shlex.join(["compat/bench", "--compare", str(arguments.old), str(arguments.new)])
+    command += f" --engine {arguments.engine}" if arguments.engine != DEFAULT_ENGINE else ""
+    done = [it for it in comparisons if it.old]
+    confirmed = [it for it in done if it.is_confirmed()]
+    for comparison in confirmed:
+        print(describe(comparison.situation), *(f"  WORSE: {it}" for it in comparison.worse()), sep="\n")
+        print(f"  To repeat: {command} --seeds {comparison.situation.seed}\n")
+    print(f"NEW is worse in {len(confirmed)} of {len(done)} situations.")
+    open_questions = {
+        "No time was left to run the seeds": [it for it in comparisons if not it.old],
+        "No time was left to repeat the suspected seeds": [it for it in done if it.is_suspected()],
+        "OLD has failed with the seeds": [it for it in done if it.is_unjudged()],
+    }
+    for text, listed in open_questions.items():
+        if listed:
+            print(f"{text} {', '.join(str(it.situation.seed) for it in listed)}. Run each with: {command} --seeds SEED")
+    return 1 if confirmed else 2 if any(open_questions.values()) else 0
+
+
+def main(words: Sequence[str]) -> None:
+    arguments = parse(words)
+    situations = [draw(seed) for seed in arguments.seeds]
+    if arguments.list:
+        print("\n".join(map(describe, situations)))
+        return
+    install_tools(situations)
+    target_directory().mkdir(parents=True, exist_ok=True)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
+    comparisons = [Comparison(it) for it in situations]
+    compare(comparisons, arguments, time.monotonic() + arguments.minutes * 60)
+    sys.exit(report(comparisons, arguments))

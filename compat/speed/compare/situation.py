@@ -1,0 +1,127 @@
+"""What a seed stands for: the conditions, a fault and the clients. It depends on nothing else.
+
+Independent draws would leave many combinations out. So consecutive seeds go through `TROUBLES`, and the seeds of one
+trouble divide all kinds of clients among them. Everything else is random.
+"""
+
+import random
+from dataclasses import dataclass
+from typing import Literal
+
+from speed.compare.driver import Group
+from speed.compare.groups import contention, messaging, misbehaving, observers, programs, traffic
+from speed.compare.link import Quality
+
+KINDS: list[type[Group]] = [
+    messaging.Queue,
+    messaging.Streams,
+    messaging.Subscribers,
+    contention.Scripts,
+    contention.Counters,
+    contention.Locks,
+    contention.Watches,
+    traffic.LargeValues,
+    traffic.ShortConnections,
+    traffic.DataTypes,
+    traffic.LongPipelines,
+    traffic.Maintenance,
+    misbehaving.StuckClients,
+    misbehaving.StuckSubscribers,
+    programs.BullMQ,
+]
+# These take long to set up, so a situation has each only with this probability.
+RARE_KINDS: dict[type[Group], float] = {programs.Celery: 0.06, traffic.ManyClients: 0.15, traffic.ColdKeys: 0.08}
+NEAR_LINKS = [Quality(), Quality(2), Quality(5)]
+TROUBLED_LINKS = {
+    "long link": [Quality(10), Quality(20)],
+    "lossy link": [Quality(10, loss_percent=1), Quality(20, loss_percent=0.3)],
+    "narrow link": [Quality(1, megabits=100), Quality(5, megabits=50)],
+}
+# Whether the clients connect directly, and what troubles them. Direct clients do not share a connection, so the
+# network gets more attention behind a proxy.
+TROUBLES = [
+    *((True, it) for it in ("nothing", "any link", "cut", "stalled disks", "crash of the master")),
+    *((False, it) for it in (*TROUBLED_LINKS, "cut", "silent connection", "stalled disks", "crash of the master")),
+]
+SEEDS_FOR_TROUBLE = 3
+# So many seeds bring each trouble together with each kind of client.
+CYCLE = len(TROUBLES) * SEEDS_FOR_TROUBLE
+SECONDS_WITHOUT_FAULT, SECONDS_BEFORE_FAULT = 4, 1
+
+Route = Literal["direct", "a proxy", "a node's own proxy"]
+PROXIES: list[Route] = ["a proxy", "a proxy", "a proxy", "a proxy", "a node's own proxy"]
+Nodes = Literal["all", "master", "replicas"]
+STALLED_NODES: list[Nodes] = ["all", "master", "replicas", "replicas"]
+
+
+@dataclass(frozen=True)
+class Fault:
+    kind: Literal["cut", "silent connection", "stalled disks", "crash of the master"]
+    # How long it lasts. A silent connection stays so, and a crashed node starts again at once.
+    seconds: int = 0
+    # Whose disks stall.
+    nodes: Nodes = "all"
+
+    def seconds_afterwards(self) -> int:
+        """TCP doubles its pauses, so the bytes from before a cut can take as long again to arrive."""
+        return {"cut": min(self.seconds + 3, 12), "silent connection": 8}.get(self.kind, 5)
+
+    def __str__(self) -> str:
+        nodes = f" ({self.nodes})" if self.kind == "stalled disks" else ""
+        return self.kind + nodes + (f" for {self.seconds} s" if self.seconds else "")
+
+
+@dataclass(frozen=True)
+class Situation:
+    seed: int
+    route: Route
+    nodes: int
+    # The time of a sync of the log.
+    sync_ms: float
+    has_little_memory: bool
+    link: Quality
+    fault: Fault | None
+    groups: list[Group]
+
+    def has(self, kind: type[Group]) -> bool:
+        return any(isinstance(it, kind) for it in self.groups)
+
+    def has_heavy_setup(self) -> bool:
+        return self.has(misbehaving.StuckSubscribers) or self.has(traffic.ColdKeys)
+
+    def seconds(self) -> int:
+        if not self.fault:
+            return SECONDS_WITHOUT_FAULT
+        return SECONDS_BEFORE_FAULT + self.fault.seconds + self.fault.seconds_afterwards()
+
+    def conditions(self) -> str:
+        parts = [self.route, "three nodes" if self.nodes == 3 else "one node", f"syncs of {self.sync_ms:g} ms"]
+        parts += ["little memory"] * self.has_little_memory + [str(self.link), str(self.fault or "no fault")]
+        return ", ".join(parts)
+
+
+def draw_fault(generator: random.Random, trouble: str, nodes: int) -> Fault | None:
+    faults = [
+        Fault("cut", generator.randint(1, 15)),
+        Fault("stalled disks", generator.randint(3, 8), generator.choice(STALLED_NODES) if nodes > 1 else "all"),
+        Fault("crash of the master"),
+        Fault("silent connection"),
+    ]
+    return next((it for it in faults if it.kind == trouble), None)
+
+
+def draw(seed: int) -> Situation:
+    block, part = divmod(seed - 1, SEEDS_FOR_TROUBLE)
+    is_direct, trouble = TROUBLES[block % len(TROUBLES)]
+    kinds = random.Random(f"block {block}").sample(KINDS, len(KINDS))[part::SEEDS_FOR_TROUBLE]
+    generator = random.Random(seed)
+    route = "direct" if is_direct else generator.choice(PROXIES)
+    # The master's own proxy does not cross the link, so a replica's is used.
+    nodes = 3 if route == "a node's own proxy" else generator.choice([1, 3])
+    sync_ms, has_little_memory = generator.choice([0.2, 2, 2, 8]), generator.random() < 0.5
+    links = generator.choice([*TROUBLED_LINKS.values()]) if trouble == "any link" else TROUBLED_LINKS.get(trouble)
+    link, fault = generator.choice(links or NEAR_LINKS), draw_fault(generator, trouble, nodes)
+    kinds += [kind for kind, probability in RARE_KINDS.items() if generator.random() < probability]
+    kinds += [misbehaving.Corrections] if fault else []
+    groups = [observers.Observers.draw(generator), *(kind.draw(generator) for kind in kinds)]
+    return Situation(seed, route, nodes, sync_ms, has_little_memory, link, fault, groups)
