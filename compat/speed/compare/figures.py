@@ -21,10 +21,10 @@ class Measure:
     slack: float
     is_more_better: bool = False
 
-    def is_worse(self, old: Sequence[float], new: Sequence[float]) -> bool:
-        """Compares the best run of the new program with the worst run of the old one."""
+    def excess(self, old: Sequence[float], new: Sequence[float]) -> float:
+        """Compares the new program's best run with the old one's worst. The result is above 1 if it is worse."""
         high, low = (old, new) if self.is_more_better else (new, old)
-        return min(high) > self.factor * max(low) + self.slack
+        return min(high) / (self.factor * max(low) + self.slack)
 
 
 OPERATIONS = Measure("operations", 1.25, 5, is_more_better=True)
@@ -36,7 +36,7 @@ ALL_SERVED = Measure("ms until all are served after the fault", 1.5, 500)
 ENTRIES = Measure("log entries for each operation", 1.25, 0.03)
 PROCESSOR = Measure("processor µs for each operation", 1.3, 20)
 MEMORY = Measure("MiB of the largest process", 1.5, 64)
-WRONG = Measure("count", 3, 0)
+WRONG = Measure("count", 3, 0.1)
 MEASURES = {
     it.name: it
     for it in (
@@ -99,8 +99,8 @@ class Difference:
     old: list[float]
     new: list[float]
 
-    def is_worse(self) -> bool:
-        return self.measure.is_worse(self.old, self.new)
+    def excess(self) -> float:
+        return self.measure.excess(self.old, self.new)
 
     def __str__(self) -> str:
         old, new = (

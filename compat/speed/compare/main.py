@@ -8,6 +8,7 @@ there is one, and 2 if a situation could not be judged. Build both programs with
 import argparse
 import contextlib
 import json
+import math
 import os
 import resource
 import shlex
@@ -33,6 +34,8 @@ from speed.processes import install
 MINUTES = 20
 # The runs of a situation that confirm a difference. With fewer, chance would do so among thousands of figures.
 RUNS = 4
+# For the order of the repeats, no figure counts as further beyond its limit than this.
+EXCESS_MAX = 10
 # The time between the word to start and the start.
 START_SECONDS = 0.3
 # A proxy needs two for each of thousands of clients.
@@ -50,7 +53,7 @@ class Comparison:
     seconds: float = 0
 
     def worse(self) -> list[Difference]:
-        return [it for it in figures.differences(self.old, self.new) if it.is_worse()]
+        return [it for it in figures.differences(self.old, self.new) if it.excess() > 1]
 
     def is_suspected(self) -> bool:
         return len(self.old) < RUNS and bool(self.worse())
@@ -60,12 +63,6 @@ class Comparison:
 
     def is_unjudged(self) -> bool:
         return all(it == figures.FAILED for it in self.old)
-
-    def symptoms(self) -> set[tuple[object, ...]]:
-        """Returns what is worse, together with the conditions that most often explain it."""
-        fault, link = self.situation.fault, self.situation.link
-        condition = fault.kind if fault else (bool(link.loss_percent), bool(link.megabits))
-        return {(it.subject, it.measure, self.situation.route == "direct", condition) for it in self.worse()}
 
 
 def seed_range(text: str) -> range:
@@ -176,26 +173,27 @@ def run_both(comparison: Comparison, arguments: argparse.Namespace) -> None:
 
 
 def compare(comparisons: Sequence[Comparison], arguments: argparse.Namespace, deadline: float) -> None:
-    """Runs each situation once, and then repeats the suspected ones, those with new symptoms first."""
+    """Runs each situation once, and then repeats the suspected ones, beginning with the gravest of each trouble."""
     setup_seconds_max = 0.0
     for comparison in comparisons:
         if time.monotonic() + comparison.situation.seconds() + setup_seconds_max < deadline:
             run_both(comparison, arguments)
             setup_seconds_max = max(setup_seconds_max, comparison.seconds - comparison.situation.seconds())
-    confirmed: Counter[tuple[object, ...]] = Counter()
+    confirmed: Counter[tuple[bool, str]] = Counter()
 
     def fits(comparison: Comparison) -> bool:
         return time.monotonic() + (RUNS - len(comparison.old)) * comparison.seconds + setup_seconds_max < deadline
 
-    def novelty(comparison: Comparison) -> tuple[bool, float]:
-        has_wrong_data = any(it[1] == figures.WRONG and not confirmed[it] for it in comparison.symptoms())
-        return has_wrong_data, sum(0.25 ** confirmed[it] for it in comparison.symptoms()) / comparison.seconds
+    def urgency(comparison: Comparison) -> float:
+        """A figure just beyond its limit is often chance, and a confirmed trouble often has the same cause again."""
+        excess = min(EXCESS_MAX, max(it.excess() for it in comparison.worse()))
+        return math.log(excess) / (1 + confirmed[comparison.situation.trouble]) ** 2
 
     while suspected := [it for it in comparisons if it.old and it.is_suspected() and fits(it)]:
-        comparison = max(suspected, key=novelty)
+        comparison = max(suspected, key=urgency)
         while comparison.is_suspected():
             run_both(comparison, arguments)
-        confirmed.update(comparison.symptoms())
+        confirmed[comparison.situation.trouble] += comparison.is_confirmed()
 
 
 def describe(situation: Situation) -> str:

@@ -29,8 +29,8 @@ KINDS: list[type[Group]] = [
     misbehaving.StuckSubscribers,
     programs.BullMQ,
 ]
-# These take long to set up, so a situation has each only with this probability.
-RARE_KINDS: dict[type[Group], float] = {programs.Celery: 0.06, traffic.ManyClients: 0.15, traffic.ColdKeys: 0.08}
+# These take long to set up, so only the multiples of these numbers have them.
+RARE_KINDS: dict[type[Group], int] = {programs.Celery: 17, traffic.ManyClients: 7, traffic.ColdKeys: 13}
 NEAR_LINKS = [Quality(), Quality(2), Quality(5)]
 TROUBLED_LINKS = {
     "long link": [Quality(10), Quality(20)],
@@ -74,6 +74,7 @@ class Fault:
 @dataclass(frozen=True)
 class Situation:
     seed: int
+    trouble: tuple[bool, str]
     route: Route
     nodes: int
     # The time of a sync of the log.
@@ -100,10 +101,13 @@ class Situation:
         return ", ".join(parts)
 
 
-def draw_fault(generator: random.Random, trouble: str, nodes: int) -> Fault | None:
+def draw_fault(generator: random.Random, trouble: str, part: int, nodes: int) -> Fault | None:
+    """The seeds of one trouble get a short, a medium and a long fault, by their `part`."""
     faults = [
-        Fault("cut", generator.randint(1, 15)),
-        Fault("stalled disks", generator.randint(3, 8), generator.choice(STALLED_NODES) if nodes > 1 else "all"),
+        Fault("cut", 5 * part + generator.randint(1, 5)),
+        Fault(
+            "stalled disks", 2 * part + generator.randint(3, 4), generator.choice(STALLED_NODES) if nodes > 1 else "all"
+        ),
         Fault("crash of the master"),
         Fault("silent connection"),
     ]
@@ -120,8 +124,8 @@ def draw(seed: int) -> Situation:
     nodes = 3 if route == "a node's own proxy" else generator.choice([1, 3])
     sync_ms, has_little_memory = generator.choice([0.2, 2, 2, 8]), generator.random() < 0.5
     links = generator.choice([*TROUBLED_LINKS.values()]) if trouble == "any link" else TROUBLED_LINKS.get(trouble)
-    link, fault = generator.choice(links or NEAR_LINKS), draw_fault(generator, trouble, nodes)
-    kinds += [kind for kind, probability in RARE_KINDS.items() if generator.random() < probability]
+    link, fault = generator.choice(links or NEAR_LINKS), draw_fault(generator, trouble, part, nodes)
+    kinds += [kind for kind, period in RARE_KINDS.items() if seed % period == 0]
     kinds += [misbehaving.Corrections] if fault else []
     groups = [observers.Observers.draw(generator), *(kind.draw(generator) for kind in kinds)]
-    return Situation(seed, route, nodes, sync_ms, has_little_memory, link, fault, groups)
+    return Situation(seed, (is_direct, trouble), route, nodes, sync_ms, has_little_memory, link, fault, groups)

@@ -24,6 +24,8 @@ REQUESTS: list[list[Command]] = [
     [["WAIT", 0, 10]],
 ]
 BACKLOG_MESSAGE_BYTES = 50_000
+# The seconds that a client waits before each attempt at a correction, and whether it reconnects after an error.
+HABITS = [(0.1, False), (0.1, True), (1, True)]
 PATIENCE_SECONDS = {"an error": None, "its own timeout": 1}
 
 
@@ -100,45 +102,40 @@ CORRECTIONS = [
 class Corrections(Group):
     """Clients that take back each write that fails. Half wait for the server's error, and half give up sooner."""
 
-    # Whether a client opens a new connection after an error.
-    reconnects: bool = choice(False, True)
-    # How long it waits before each attempt at the correction.
-    backoff_seconds: float = choice(0.1, 1, 3)
-
     async def prepare(self, driver: Driver) -> None:
         corrected: list[tuple[str, Correction, Command]] = []
 
-        async def succeeds(client: Client, patience: str, command: Command) -> bool:
+        async def succeeds(client: Client, patience: str, reconnects: bool, command: Command) -> bool:
             try:
                 async with asyncio.timeout(PATIENCE_SECONDS[patience]):
                     await client.call(*command)
             except TimeoutError:
                 client.reset()
             except RequestError:
-                if self.reconnects:
+                if reconnects:
                     client.reset()
             else:
                 return True
             return False
 
-        async def write(client: Client, patience: str, kind: Correction) -> None:
+        async def write(client: Client, patience: str, kind: Correction, backoff: float, reconnects: bool) -> None:
             first, correction, read = kind.on(f"corrected:{next(driver.numbers)}")
-            if not await succeeds(client, patience, first):
-                await asyncio.sleep(self.backoff_seconds)
-                while not await succeeds(client, patience, correction):
-                    await asyncio.sleep(self.backoff_seconds)
+            if not await succeeds(client, patience, reconnects, first):
+                await asyncio.sleep(backoff)
+                while not await succeeds(client, patience, reconnects, correction):
+                    await asyncio.sleep(backoff)
                 corrected.append((patience, kind, read))
 
         async def check(client: Client) -> dict[str, int]:
-            replaced = {kind.name(patience): 0 for patience, kind in cases}
+            replaced = {kind.name(patience): 0 for patience, kind, *_ in cases}
             for patience, kind, read in corrected:
                 replaced[kind.name(patience)] += await client.call(*read) != kind.expected
             # Chance can decide which kinds a fault hits.
             return replaced | {"corrections undone": sum(replaced.values())}
 
-        cases = [(patience, kind) for patience in PATIENCE_SECONDS for kind in CORRECTIONS] * 2
+        cases = [(patience, kind, *it) for patience in PATIENCE_SECONDS for kind in CORRECTIONS for it in HABITS]
         steps = [
             partial(write, client, *it) for client, it in zip(await driver.connect(len(cases)), cases, strict=True)
         ]
-        driver.repeat("corrected writes", steps, 100)
+        driver.repeat("corrected writes", steps, 120)
         driver.checks.append(check)
