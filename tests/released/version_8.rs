@@ -2,14 +2,20 @@
 //!
 //! `tests/fixtures/make-release-8` has made these fixtures:
 //!
-//! - `release-0.8.0-sled` has the first paragraph of `cluster-version-8.txt` in a snapshot, the first two in its
-//!   store, and the third only in the log. It ends as those of version 5 do.
-//! - `release-0.8.0-backup` is a backup of it.
+//! - `release-0.8.0-sled` and `-sled-rows` have the first paragraph of `cluster-version-8.txt` in a snapshot, the
+//!   first two in their store, and the third only in the log. They end as those of version 5 do.
+//! - `release-0.8.0-backup` is a backup of the first of them.
 //! - `release-0.8.0-from-7` continues `release-0.7.0-sled` with the fourth paragraph, which has the raise.
+//! - `release-0.8.0-bundles` has later bundles, in which n4 has replaced n2.
 
+use std::path::Path;
+
+use arakoon_replication::config::Config;
+use arakoon_tools::admin::init::bundle::{Bundle, CONFIG};
+use tempfile::TempDir;
 use test_support::Cluster;
 
-use crate::common::{files, open, start, unpack_backup, unpack_node};
+use crate::common::{extract, files, open, start, unpack_backup, unpack_node};
 use crate::reopening::{Expected, assert_reply, check_replay, remove_store};
 use crate::rows::{rows, values};
 use crate::tool::succeeds;
@@ -60,11 +66,13 @@ impl Expected for Contents {
 }
 
 #[test]
-fn the_store_opens_as_it_is_and_gets_the_unflushed_entries() {
-    let mut cluster = open(SLED, "sled");
-    check_replay(&cluster, SLED);
-    assert!(!cluster.log(0).contains("rebuilding the store"), "{}", cluster.log(0));
-    Contents::check_and_continue(&mut cluster);
+fn the_store_of_each_engine_opens_as_it_is_and_gets_the_unflushed_entries() {
+    for (fixture, engine) in [(SLED, "sled"), ("release-0.8.0-sled-rows", "sled-rows")] {
+        let mut cluster = open(fixture, engine);
+        check_replay(&cluster, fixture);
+        assert!(!cluster.log(0).contains("rebuilding the store"), "{}", cluster.log(0));
+        Contents::check_and_continue(&mut cluster);
+    }
 }
 
 #[test]
@@ -96,4 +104,21 @@ fn the_backup_is_restored() {
     succeeds(&cluster, "restore --from backup --config cluster.toml --node n1", &["Restored"]);
     cluster.start_all();
     Contents::check_and_continue(&mut cluster);
+}
+
+#[test]
+fn the_later_bundles_are_read() {
+    let dir = TempDir::new().expect("create a directory");
+    extract("release-0.8.0-bundles", dir.path());
+    for (host, purpose) in
+        [("127.0.0.6", "the node n4"), ("127.0.0.4", "a backup"), ("127.0.0.5", "a proxy")]
+    {
+        let bytes = std::fs::read(dir.path().join("bundles").join(host)).expect("read the bundle");
+        let bundle = Bundle::decode(&bytes).expect("a bundle");
+        assert_eq!((&*bundle.purpose(), bundle.updated_ms.is_some()), (purpose, true));
+        assert!(bundle.servers.contains(&"127.0.0.6:4000".to_owned()), "{:?}", bundle.servers);
+        let parse = |text: &String| Config::parse(Path::new(CONFIG), text).expect("a config");
+        let has_n2 = bundle.files.get(CONFIG).map(|text| parse(text).node("n2").is_some());
+        assert_eq!(has_n2, (purpose != "a proxy").then_some(false));
+    }
 }
