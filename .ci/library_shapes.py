@@ -204,6 +204,9 @@ def function(syntax: Syntax, path: str, it: Json, *outer: Json) -> str:
     if is_plain and "'own" not in syntax.own and not has_unnamed(pointer):
         binder = "for<'it> " if "'it" in pointer else ""
         return f"let _: {binder}{pointer} = {path};"
+    # No value can be written for a bound on a type without a public path. An earlier pin has the public type.
+    if any("impl " in text and has_unnamed(text) for text in inputs):
+        return ""
     given = [name for name in parameters(it["generics"]) if not name.startswith("'")]
     values = [f"any::<{text}>()" if has_unnamed(text) else f"a{at}" for at, text in enumerate(inputs)]
     call = f"{path}{'::' * bool(given)}{angled(given)}({', '.join(values)})" + ".await" * ("async" in prefix)

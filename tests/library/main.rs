@@ -19,6 +19,8 @@ mod shapes_0_5_0;
 mod shapes_0_6_0;
 #[allow(warnings, clippy::all, reason = "the code is generated, and is only compiled")]
 mod shapes_0_7_0;
+#[allow(warnings, clippy::all, reason = "the code is generated, and is only compiled")]
+mod shapes_0_8_0;
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
