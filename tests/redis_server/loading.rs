@@ -60,6 +60,15 @@ fn the_users_of_the_directives_log_in_during_a_load() {
 }
 
 #[test]
+fn a_long_restart_opens_the_ports_of_the_directives() {
+    let site = Site::new();
+    drop(site.start(""));
+    site.sh("trust=$(echo */log)/store.trust; rm -f $trust; mkfifo $trust");
+    let _node = site.arakoon("redis-server", "");
+    site.expect_all(&[("GET key", "-LOADING"), ("INFO persistence", "loading:1")]);
+}
+
+#[test]
 fn stored_users_log_in_during_a_load() {
     let site = Site::new();
     let config = format!(

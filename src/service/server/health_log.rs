@@ -1,4 +1,4 @@
-//! The tasks that log a node's problems, and its progress while it joins.
+//! The tasks that log a node's problems, and its progress while it replays its log or joins.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -22,6 +22,7 @@ const LOG_INTERVAL_MAX: Duration = Duration::from_secs(600);
 const DISAGREEMENTS_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a starting node checks whether it knows the users.
 const USERS_POLL_INTERVAL: Duration = Duration::from_millis(100);
+const REPLAY_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 const JOIN_PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Logs why the node cannot work normally: first after a few seconds, then at growing intervals.
@@ -31,6 +32,9 @@ pub async fn trouble(backend: Arc<NodeBackend>) {
     let mut logged: Option<String> = None;
     loop {
         sleep(TROUBLE_POLL_INTERVAL).await;
+        if backend.replay_progress().is_some() {
+            continue;
+        }
         let Some(trouble) = backend.trouble() else {
             if logged.take().is_some() {
                 tracing::info!("node is healthy; writes can be acknowledged");
@@ -80,6 +84,15 @@ pub async fn open_ports(shared: Arc<Shared>) {
     }
     if shared.unauthenticated_ports().clients {
         tracing::warn!("{CLIENT_PORT_WARNING}");
+    }
+}
+
+/// Logs the progress while this node replays its log.
+pub async fn replay_progress(backend: Arc<NodeBackend>) {
+    loop {
+        sleep(REPLAY_PROGRESS_INTERVAL).await;
+        let Some((done, all)) = backend.replay_progress() else { return };
+        tracing::info!("replaying the log: {done} of {all} entries");
     }
 }
 

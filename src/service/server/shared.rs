@@ -80,6 +80,8 @@ pub struct Shared {
     pub(super) restrictions: OnceLock<Restrictions>,
     /// The part of the reply to AK.MEMBER DESCRIBE that is fixed at the start.
     pub(super) description: OnceLock<Description>,
+    /// The applied and the chosen index at the start. The replay of the log leads from one to the other.
+    pub(super) replayed: OnceLock<std::ops::Range<u64>>,
     pub(super) long_reads: Arc<LongReads>,
     pub(super) query_cursors: QueryCursors,
     pub(super) pause: Pause,
@@ -95,6 +97,12 @@ pub struct Shared {
 }
 
 impl Shared {
+    /// Returns the numbers of replayed entries and of all, unless a node at the index `applied` has replayed all.
+    pub(super) fn replay_at(&self, applied: u64) -> Option<(u64, u64)> {
+        let indexes = self.replayed.get().filter(|it| it.contains(&applied))?;
+        Some((applied - indexes.start, indexes.end - indexes.start))
+    }
+
     /// Creates the shared state. `seed` should differ between nodes and between starts.
     pub fn new(seed: u64) -> Shared {
         Shared {
@@ -120,6 +128,7 @@ impl Shared {
             rewriter: OnceLock::new(),
             restrictions: OnceLock::new(),
             description: OnceLock::new(),
+            replayed: OnceLock::new(),
             long_reads: Arc::default(),
             query_cursors: QueryCursors::new(seed),
             pause: Pause::default(),

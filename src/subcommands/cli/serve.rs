@@ -187,7 +187,7 @@ async fn serve(
     let server = Server::start(loaded, host).await?;
     drop(exit_guard);
     on_ready();
-    notify::ready(server.info_source());
+    notify::ready(server.supervision(), server.info_source());
     let stop_requested = async || {
         stop_signals.receive().await;
         notify::stopping();

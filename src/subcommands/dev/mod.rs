@@ -30,8 +30,10 @@ mod layout;
 
 use children::Children;
 
-/// How long to wait for a master to be elected before the table of nodes is printed anyway.
+/// How long to wait for a master, once the data is loaded, before the table of nodes is printed anyway.
 const MASTER_WITHIN: Duration = Duration::from_secs(15);
+/// How long the nodes' log lines are held back while they load their data.
+const QUIET_LOAD: Duration = Duration::from_secs(5);
 /// How long a process stays down, so that the user can see the cluster without it.
 const RESTART_AFTER: Duration = Duration::from_secs(3);
 /// How long a restarted node is watched until it has caught up.
@@ -69,6 +71,8 @@ enum Event {
     /// The status of each node. It is sent once, when the cluster [`is_ready`], when all nodes refuse
     /// the query, or when the wait for a master times out.
     Roles(Vec<Result<Report, ClientError>>),
+    /// A node has been loading its data for longer than [`QUIET_LOAD`].
+    Loading,
     /// A signal, such as Ctrl-C.
     Stop,
 }
@@ -158,6 +162,8 @@ impl Dev {
             match events.recv_timeout(POLL_EVERY) {
                 Ok(Event::Line { index, line }) => self.show(index, &line),
                 Ok(Event::Roles(roles)) => self.show_table(&roles, children),
+                // The log shows the progress.
+                Ok(Event::Loading) => self.print_buffered(),
                 Ok(Event::Stop) => break,
                 Err(RecvTimeoutError::Timeout) => {}
                 // The channel cannot disconnect, because this value holds a sender.
@@ -351,10 +357,10 @@ fn is_ready(roles: &[Result<Report, ClientError>]) -> bool {
     use NodeState::{Learner, Master, Replica, Witness};
 
     let serves = |Report { status, .. }: &Report| {
-        !status.loading && matches!(status.state, Some(Master | Replica | Witness | Learner))
+        matches!(status.state, Some(Master | Replica | Witness | Learner))
     };
     roles.iter().flatten().any(|role| role.status.is_master())
-        && roles.iter().all(|role| role.as_ref().is_ok_and(serves))
+        && roles.iter().all(|role| role.as_ref().is_ok_and(serves) && !query::is_loading(role))
 }
 
 fn port_of(address: &str) -> &str {
@@ -378,9 +384,15 @@ fn forward_lines(index: usize, output: Box<dyn Read + Send>, events: Sender<Even
 /// Polls for a master on another thread, so that signals and exits are handled meanwhile.
 fn watch_roles(connector: Connector, members: Vec<MemberInfo>, events: Sender<Event>) {
     std::thread::spawn(move || {
-        let deadline = Instant::now() + MASTER_WITHIN;
+        let (began, mut deadline) = (Instant::now(), Instant::now() + MASTER_WITHIN);
         loop {
             let roles = query::fetch_all(&connector, &members, query::REPLY_TIMEOUT);
+            if roles.iter().any(query::is_loading) {
+                deadline = Instant::now() + MASTER_WITHIN;
+                if began.elapsed() > QUIET_LOAD && events.send(Event::Loading).is_err() {
+                    return;
+                }
+            }
             if is_ready(&roles) || roles.iter().all(is_refused) || Instant::now() >= deadline {
                 // The receiver is gone if the cluster was stopped meanwhile.
                 let _ = events.send(Event::Roles(roles));
@@ -431,7 +443,12 @@ fn the_table_waits_for_every_node() {
         is_ready(&["part:master\n", "part:replica\n", third].map(|it| Ok(Report::parse(it))))
     };
     assert!(beside_master("part:replica\n"));
-    for third in ["loading:1\npart:loading\n", "loading:1\npart:replica\n", "part:leaderless\n"] {
+    for third in [
+        "loading:1\npart:loading\n",
+        "loading:1\npart:replica\n",
+        "part:replica\nreplay_left_entries:5\n",
+        "part:leaderless\n",
+    ] {
         assert!(!beside_master(third), "{third}");
     }
     assert!(!is_ready(&[Ok(Report::parse("part:master\n")), Err(ClientError::Closed)]));

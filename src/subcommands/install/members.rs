@@ -23,6 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long running nodes may take to elect a master, or to reach a node that has started.
 const PATIENCE: Duration = Duration::from_secs(90);
 const ELECTION_TIME: Duration = Duration::from_secs(15);
+/// A node that applies the log this long after the master can take over.
+const LAG_MAX: Duration = Duration::from_secs(1);
 const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 /// The remedy for a bundle that no longer fits its cluster.
@@ -108,7 +110,32 @@ impl Members {
 
     /// Returns the status of the node at `address`, if one answers.
     pub fn status_of(&self, address: &str) -> Option<NodeInfo> {
-        Some(Report::fetch(&self.cluster.connector, address, REPLY_TIMEOUT).ok()?.status)
+        Some(self.report_of(address).ok()?.status)
+    }
+
+    fn report_of(&self, address: &str) -> Result<Report, ClientError> {
+        Report::fetch(&self.cluster.connector, address, REPLY_TIMEOUT)
+    }
+
+    /// Returns what keeps the node at `address` from taking over, as far as it says. The master cannot tell,
+    /// because a node stores entries and votes long before it has applied them.
+    fn obstacle(&self, address: &str, goal: &mut Goal) -> Option<String> {
+        let status = match self.report_of(address) {
+            Ok(report) if !report.status.loading => report.status,
+            Ok(_) | Err(ClientError::Loading(_)) => return Some("it loads its data".into()),
+            // Behind NAT, a machine may not reach its own address.
+            Err(_) => return None,
+        };
+        if status.is_witness || status.is_master() {
+            return None;
+        }
+        // For a moment after a restart, the master still describes the previous process.
+        let Some(master) = &status.master_address else {
+            return Some("it follows no master yet".into());
+        };
+        let left =
+            goal.left(status.applied_index, || Some(self.status_of(master)?.chosen_index))?;
+        Some(format!("it has {left} log entries to apply"))
     }
 
     /// Runs `requests` against the master. The advice in an error is for other subcommands, and is dropped.
@@ -126,13 +153,15 @@ impl Members {
     pub fn check_restart(&self, name: &str) -> anyhow::Result<()> {
         let members = self.with_master(listing::fetch_from_master)?;
         let voters = Vec::from_iter(members.iter().filter(|it| it.votes()));
-        let down =
-            Vec::from_iter(voters.iter().filter(|it| !it.counts()).map(|it| it.name.as_str()));
+        // A node votes while it replays its log, but cannot lead.
+        let is_down =
+            |it: &&&Listed| !it.counts() || query::is_loading(&self.report_of(&it.client));
+        let down = Vec::from_iter(voters.iter().filter(is_down).map(|it| it.name.as_str()));
         ensure!(
             voters.len() < 3
                 || down.contains(&name)
                 || voters.len() - down.len() > voters.len() / 2 + 1,
-            "{name} must restart, which would stop the cluster; first start or replace {}",
+            "{name} must restart, which would stop the cluster; first start or replace {}, or let it load its data",
             down.join(", ")
         );
         Ok(())
@@ -157,14 +186,18 @@ impl Members {
         })
     }
 
+    /// Waits for a master. The time in which a node loads its data does not count.
     pub fn await_master(&self) -> anyhow::Result<()> {
-        let began = Instant::now();
+        let mut began = Instant::now();
         loop {
             match self.survey() {
                 Found::Nodes(node) if node.master_address.is_some() => {
                     return self.with_master(listing::fetch_from_master).map(drop);
                 }
                 Found::OtherPassword => bail!(other_password()),
+                _ if self.reports().iter().any(|(_, it)| query::is_loading(it)) => {
+                    began = Instant::now()
+                }
                 _ => ensure!(
                     began.elapsed() < PATIENCE,
                     "the cluster has no master; check that all nodes run, and reach each other's peer ports"
@@ -187,7 +220,7 @@ impl Members {
         self.await_master()
     }
 
-    /// Waits until `node` has the data and its role, and any member that it replaces has left. `grows` is as
+    /// Waits until `node` has applied the log and has its role, and any member that it replaces has left. `grows` is as
     /// for [`Members::join`].
     pub fn await_role(&self, node: &NodeConfig, grows: bool) -> anyhow::Result<()> {
         self.await_master()?;
@@ -198,16 +231,16 @@ impl Members {
                 change(master, &request("UPDATE", node))?;
             }
             let (mut heard_at, mut printed_at) = (Instant::now(), Instant::now());
+            let mut goal = Goal::default();
             loop {
                 let members = listing::fetch_from_master(master)?;
                 let member = members.iter().find(|it| it.name == *name);
                 let member = member.with_context(|| format!("{name} was removed from its cluster"))?;
-                // For a moment after a restart, the master still describes the previous process.
-                let follows = || self.status_of(&member.client).is_none_or(|it| it.is_witness || it.master_address.is_some());
-                if has_role(member) && members.iter().all(|it| it.state != "leaving" || !it.counts()) && follows() {
+                let obstacle = self.obstacle(&member.client, &mut goal);
+                if has_role(member) && members.iter().all(|it| it.state != "leaving" || !it.counts()) && obstacle.is_none() {
                     return Ok(());
                 }
-                if !member.is_silent() {
+                if !member.is_silent() || query::is_loading(&self.report_of(&member.client)) {
                     heard_at = Instant::now();
                 }
                 ensure!(
@@ -216,13 +249,33 @@ impl Members {
                      `journalctl -u {NODE_UNIT}`"
                 );
                 if printed_at.elapsed() > PROGRESS_EVERY {
-                    let note = if member.is_silent() { format!("the master must reach {peer}") } else { member.note(&members) };
+                    let note = match obstacle {
+                        Some(obstacle) if has_role(member) => obstacle,
+                        _ if member.is_silent() => format!("the master must reach {peer}"),
+                        _ => member.note(&members),
+                    };
                     print_line(&format!("Waiting for {name}, which is {}: {note}", member.state));
                     printed_at = Instant::now();
                 }
                 std::thread::sleep(POLL_INTERVAL);
             }
         })
+    }
+}
+
+/// The index that a node must apply, and when it was the master's chosen one.
+#[derive(Default)]
+struct Goal(Option<(u64, Instant)>);
+
+impl Goal {
+    /// Returns how many entries a node at the index `applied` lacks, or `None` once it has caught up. The
+    /// cluster goes on meanwhile, so a goal that took long is followed by another.
+    fn left(&mut self, applied: u64, chosen: impl FnOnce() -> Option<u64>) -> Option<u64> {
+        let is_outdated = |(index, at): (u64, Instant)| applied >= index && at.elapsed() > LAG_MAX;
+        if self.0.is_none_or(is_outdated) {
+            self.0 = chosen().map(|index| (index, Instant::now()));
+        }
+        self.0?.0.checked_sub(applied).filter(|left| *left > 0)
     }
 }
 
@@ -265,4 +318,15 @@ fn request<'a>(subcommand: &'a str, node: &'a NodeConfig) -> Vec<&'a str> {
     let mut words = vec![subcommand, &node.name, "CLIENT", node.advertised(), "PEER", &node.peer];
     words.extend(node.zone.iter().flat_map(|zone| ["ZONE", zone]));
     words
+}
+
+#[test]
+fn a_node_has_caught_up_once_it_reaches_a_recent_index() {
+    let mut goal = Goal::default();
+    assert_eq!(goal.left(10, || Some(500)), Some(490));
+    goal.0 = goal.0.map(|(index, at)| (index, at - 2 * LAG_MAX));
+    assert_eq!(goal.left(400, || Some(800)), Some(100));
+    assert_eq!(goal.left(500, || Some(900)), Some(400));
+    goal.0 = goal.0.map(|(index, at)| (index, at + 60 * LAG_MAX));
+    assert_eq!(goal.left(900, || Some(950)), None);
 }

@@ -33,3 +33,11 @@ pub fn fetch_all(
         results.map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
     })
 }
+
+/// Returns whether the node that has replied is loading its data or replaying its log.
+pub fn is_loading(reply: &Result<Report, ClientError>) -> bool {
+    match reply {
+        Ok(report) => report.status.loading || report.replay_left().is_some(),
+        Err(error) => matches!(error, ClientError::Loading(_)),
+    }
+}

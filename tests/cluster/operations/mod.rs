@@ -9,6 +9,7 @@ pub mod membership;
 mod monitoring;
 mod name_servers;
 mod raising;
+mod readiness;
 pub mod recover;
 mod service;
 mod signals;

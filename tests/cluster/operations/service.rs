@@ -9,11 +9,13 @@ use resp::Reply;
 use test_support::{Cluster, WAIT_TIMEOUT, eventually, free_ports, program, run};
 
 /// The socket on which a service manager receives the notifications of one node.
-struct Manager(UnixDatagram);
+pub struct Manager(UnixDatagram);
 
 impl Manager {
-    fn start_node(cluster: &mut Cluster, member: usize) -> Manager {
+    pub fn start_node(cluster: &mut Cluster, member: usize) -> Manager {
         let path = cluster.file().with_file_name(format!("notify-{member}"));
+        // An earlier start leaves its socket.
+        let _ = std::fs::remove_file(&path);
         let socket = UnixDatagram::bind(&path).expect("create the socket");
         socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
         cluster.set_environment(&[("NOTIFY_SOCKET", path.to_str().expect("the path is UTF-8"))]);
@@ -24,7 +26,7 @@ impl Manager {
 
     /// Returns the messages up to the first one that begins with `start`.
     #[track_caller]
-    fn read_until(&self, start: &str) -> Vec<String> {
+    pub fn read_until(&self, start: &str) -> Vec<String> {
         let (mut messages, mut buffer) = (Vec::<String>::new(), [0; 4096]);
         while !messages.last().is_some_and(|last| last.starts_with(start)) {
             let Ok(length) = self.0.recv(&mut buffer) else { panic!("no {start} in {messages:?}") };
@@ -38,7 +40,7 @@ impl Manager {
 fn a_node_is_ready_without_a_quorum_and_reports_its_state() {
     let mut cluster = Cluster::stopped(2, "lease = \"2s\"");
     let manager = Manager::start_node(&mut cluster, 0);
-    assert_eq!(manager.read_until("READY=1"), ["STATUS=loading the data", "READY=1"]);
+    assert_eq!(manager.read_until("READY=1")[0], "STATUS=loading the data");
     assert_eq!(cluster.call(0, &["PING"]).expect("the port is open"), Reply::Simple("PONG".into()));
     manager.read_until("STATUS=n1 of test: joining; ");
     cluster.start_node(1);

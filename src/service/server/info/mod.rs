@@ -322,7 +322,8 @@ fn persistence(facts: &Facts, add: Add) {
         for name in ["loading_total_bytes", "loading_rdb_used_mem", "loading_loaded_bytes"] {
             add(name, &0);
         }
-        add("loading_loaded_perc", &"0.00");
+        let (done, all) = facts.shared.replay_at(node.applied_index).unwrap_or_default();
+        add("loading_loaded_perc", &percent(done, all).trim_end_matches('%'));
         // The remaining time is unknown. Clients wait for the reported time before they retry, so
         // report one second.
         add("loading_eta_seconds", &1);
@@ -462,6 +463,9 @@ fn arakoon(facts: &Facts, add: Add) {
     };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
     redundancy(facts, add);
+    if let Some((done, all)) = facts.shared.replay_at(node.applied_index) {
+        add("replay_left_entries", &(all - done));
+    }
     if let Some(check) = facts.shared.snapshots.get().map(CheckStatus::of) {
         add("check_part", &check.part.unwrap_or("none"));
         add("check_bytes", &check.checked_bytes);

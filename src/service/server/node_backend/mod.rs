@@ -4,6 +4,7 @@ mod collect_status;
 mod frozen_views;
 mod members;
 pub mod outcomes;
+mod replay;
 pub(super) mod space;
 
 use std::path::PathBuf;
@@ -15,6 +16,7 @@ use tokio::sync::{Notify, oneshot};
 
 use self::frozen_views::FrozenViews;
 use self::outcomes::Outcomes;
+use self::replay::Replay;
 use super::backend::{Backend, ClientSubmission, Synced};
 use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
 use crate::directory::ServerOptions;
@@ -83,6 +85,7 @@ pub struct NodeBackend {
     last_master: LastMaster,
     observer: Mutex<Observer>,
     frozen_views: FrozenViews,
+    replay: Option<Replay>,
     shutdown: Notify,
     /// Ends the process after a read from the store has failed.
     fatal: Fatal,
@@ -113,6 +116,7 @@ impl NodeBackend {
             last_master: LastMaster::default(),
             observer: Mutex::default(),
             frozen_views: FrozenViews::default(),
+            replay: None,
             shutdown: Notify::new(),
             fatal,
         }
@@ -224,11 +228,11 @@ impl Backend for NodeBackend {
     }
 
     fn lease(&self, view_index: u64) -> Result<(), ClientRefusal> {
-        self.handle.serves(view_index).map_err(ClientRefusal::from)
+        self.handle.serves(view_index).map_err(|refusal| self.explain(refusal))
     }
 
     fn confirms_read(&self, view_index: u64) -> Result<bool, ClientRefusal> {
-        self.handle.confirms_read(view_index).map_err(ClientRefusal::from)
+        self.handle.confirms_read(view_index).map_err(|refusal| self.explain(refusal))
     }
 
     fn await_read_lease(&self, reader: ReplySlot<()>) {
@@ -240,7 +244,9 @@ impl Backend for NodeBackend {
             Some(status) if status.has_diverged || self.handle.counts().is_unconfirmed() => {
                 Err(ClientRefusal::Loading)
             }
-            Some(status) if !self.is_leaderless(&status) => Ok(()),
+            Some(status) if !self.is_leaderless(&status) && self.replay_progress().is_none() => {
+                Ok(())
+            }
             _ => Err(ClientRefusal::Loading),
         }
     }
@@ -324,7 +330,7 @@ impl Backend for NodeBackend {
     }
 
     fn may_write(&self) -> Result<(), ClientRefusal> {
-        self.handle.may_write().map_err(ClientRefusal::from)
+        self.handle.may_write().map_err(|refusal| self.explain(refusal))
     }
 
     fn stamp_ms(&self) -> u64 {

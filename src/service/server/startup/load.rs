@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
-use super::mode::{Mode, RedisMode};
-use super::{CLIENT_SHUTDOWN_TIMEOUT, Host, addresses, logins_file};
+use super::loading_ports::LoadingPorts;
+use super::mode::Mode;
+use super::{Host, addresses, logins_file};
 use crate::command::acl::{PasswordHash, User};
 use crate::command::users::{Seed, has_manager};
 use crate::config::Config;
@@ -19,15 +21,13 @@ use crate::directory::ServerOptions;
 use crate::directory::users_marker::UsersMarker;
 use crate::directory::{data_directory, lost_log, open};
 use crate::disk::RealDisk;
-use crate::node::startup::{OpenedNode, StartError, finish_switch};
+use crate::node::startup::{CLUSTER_FILE, OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, NodeId};
-use crate::server::clients::registry::Client;
-use crate::server::connection::listener::ClientListener;
 use crate::server::connection::socket::Socket;
 use crate::server::dumps;
 use crate::server::http::HttpServer;
 use crate::server::parameters::directives::check_settings;
-use crate::server::startup::loading::{Loading, Logins};
+use crate::server::startup::loading::Logins;
 use crate::server::threads::io_threads::{self, IoThreads};
 use crate::server::tls::NodeTls;
 use crate::server::users::read_seed;
@@ -35,6 +35,8 @@ use crate::status::exposure::UnauthenticatedPorts;
 
 /// How long the ports stay closed while Redis' files are loaded.
 const SILENT_LOAD: Duration = Duration::from_millis(250);
+/// How long they stay closed while the node's own files are loaded. A small node needs less even on a busy machine.
+const SILENT_RESTART: Duration = Duration::from_secs(2);
 
 /// The result of [`super::Server::load`].
 pub enum LoadOutcome {
@@ -56,8 +58,7 @@ pub struct LoadedNode {
     /// The cluster that the data belongs to, if that is known.
     pub(super) stored: Option<ClusterIdentity>,
     pub(super) mode: Mode,
-    /// The sockets for clients. The mode for Redis' arguments may not have opened them yet.
-    pub(super) sockets: Vec<Socket>,
+    pub(super) ports: LoadingPorts,
     pub(super) http: Option<HttpServer>,
     pub(super) tls: NodeTls,
     /// The ports that neither loopback nor TLS protects.
@@ -85,11 +86,9 @@ pub async fn load(
     };
     let count = options.node().io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
-    let mut sockets = match &mut mode {
-        Mode::Redis(redis) => load_redis_files(options, redis, host, &tls, &threads).await?,
-        _ => Vec::new(),
-    };
     let directory = &options.node().dir;
+    let is_restart = directory.join(CLUSTER_FILE).exists();
+    let mut sockets = load_redis_files(options, &mut mode, host, &tls, &threads).await?;
     data_directory::create(&RealDisk, directory)?;
     let lock = data_directory::lock(directory)?;
     finish_switch(&RealDisk, directory)?;
@@ -160,12 +159,13 @@ pub async fn load(
         _ => Logins::open(),
     };
     sockets.extend(clients.map(Socket::Tcp));
-    let listener = reply_loading(&options, host, &sockets, &tls, &threads, logins)?;
+    let mut ports = LoadingPorts::start(&options, host, &tls, &threads, logins)?;
+    ports.add(sockets)?;
+    ports.opens_at = is_restart.then(|| Instant::now() + SILENT_RESTART);
     let (copied, early_stop) = (options.clone(), host.early_stop.clone());
     // This thread must stay free to receive signals.
     let opened = spawn_blocking(move || open::open(&copied, Incarnation(0), &early_stop));
-    let opened = opened.await.context("cannot open the data directory")?;
-    listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+    let opened = ports.during(&mode, opened).await?.context("cannot open the data directory")?;
     let opened = match opened {
         Err(error) if matches!(error.downcast_ref(), Some(StartError::Stopped)) => {
             return Ok(LoadOutcome::Stopped);
@@ -205,7 +205,7 @@ pub async fn load(
         mode,
         opened,
         stored: recovered.or(stored),
-        sockets,
+        ports,
         http,
         tls,
         exposed,
@@ -257,42 +257,15 @@ fn read_user_seed(config: &Config) -> anyhow::Result<Seed> {
 /// Runs the mode's loader, if it has one. Returns the sockets if they were opened meanwhile.
 async fn load_redis_files(
     options: &ServerOptions,
-    redis: &mut RedisMode,
+    mode: &mut Mode,
     host: &Host,
     tls: &NodeTls,
     threads: &Arc<IoThreads>,
 ) -> anyhow::Result<Vec<Socket>> {
-    let Some(mut loading) = redis.loader.take().map(spawn_blocking) else { return Ok(Vec::new()) };
-    if let Ok(loaded) = tokio::time::timeout(SILENT_LOAD, &mut loading).await {
-        return loaded?.map(|()| Vec::new());
-    }
-    let sockets = redis.ports.open()?;
-    let listener = reply_loading(options, host, &sockets, tls, threads, redis.logins())?;
-    loading.await??;
-    listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
-    Ok(sockets)
-}
-
-/// Replies LOADING to the clients of `sockets`, which stay open when the listener shuts down.
-fn reply_loading(
-    options: &ServerOptions,
-    host: &Host,
-    sockets: &[Socket],
-    tls: &NodeTls,
-    threads: &Arc<IoThreads>,
-    logins: Logins,
-) -> anyhow::Result<ClientListener> {
-    let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
-    let loading = Arc::new(loading.with_logins(logins));
-    let handler =
-        move |client: Arc<Client>, _| loading.clone().handler(client.id(), client.address().ip());
-    let tls = tls.clients.clone();
-    let mut listener =
-        ClientListener::start_on(Vec::new(), host.limits, tls, threads.clone(), handler.clone())?;
-    for socket in sockets {
-        let added =
-            socket.try_clone().and_then(|socket| listener.add_socket(socket, handler.clone()));
-        added.context("cannot listen for clients")?;
-    }
-    Ok(listener)
+    let Mode::Redis(redis) = mode else { return Ok(Vec::new()) };
+    let Some(loading) = redis.loader.take().map(spawn_blocking) else { return Ok(Vec::new()) };
+    let mut ports = LoadingPorts::start(options, host, tls, threads, redis.logins())?;
+    ports.opens_at = Some(Instant::now() + SILENT_LOAD);
+    ports.during(mode, loading).await???;
+    Ok(ports.finish().await)
 }

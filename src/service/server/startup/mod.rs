@@ -2,8 +2,8 @@
 //!
 //! A node starts in two phases. [`Server::load`] locks the data directory and recovers the log and
 //! the store, while clients get LOADING. [`Server::start`] then starts the threads, connects to the
-//! other nodes and accepts clients. Signals, logging and the exit code belong to the program, which
-//! passes what the server needs as a [`Host`].
+//! other nodes and accepts clients, which get LOADING until the log is replayed. Signals, logging
+//! and the exit code belong to the program, which passes what the server needs as a [`Host`].
 
 pub mod addresses;
 mod callbacks;
@@ -11,12 +11,14 @@ mod description;
 mod dump_writer;
 mod load;
 mod loading;
+mod loading_ports;
 mod logins_file;
 pub mod mode;
 pub mod open_files;
 mod own_proxy;
 mod peer_links;
 pub mod redis_ports;
+pub mod supervision;
 
 use std::fs::File;
 use std::sync::Arc;
@@ -30,6 +32,7 @@ use self::callbacks::ClusterListeners;
 pub use self::load::{LoadOutcome, LoadedNode, load};
 use self::mode::Mode;
 use self::peer_links::PeerLinks;
+use self::supervision::Supervision;
 use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::cluster_identity::ClusterFile;
@@ -118,10 +121,11 @@ impl Server {
     }
 
     async fn start_parts(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
-        let LoadedNode { options, opened, user_seed, threads, .. } = loaded;
+        let LoadedNode { options, opened, user_seed, threads, mut ports, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
         let log = opened.log.reader();
+        let replayed = opened.start.applied.index.0..opened.start.recovered.chosen.0;
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
         let shared =
             start_shared(&options.config, incarnation, loaded.tls, users, loaded.exposed, host)?;
@@ -187,7 +191,9 @@ impl Server {
             read_failed,
             services,
         );
-        let backend = Arc::new(backend);
+        let backend = Arc::new(backend.replaying(replayed.clone()));
+        shared.replayed.get_or_init(|| replayed);
+        tasks::spawn(health_log::replay_progress(backend.clone()));
         if !options.membership.own().is_witness() {
             let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
             super::events::attach_broker(
@@ -198,8 +204,8 @@ impl Server {
             );
         }
         master_events.attach(backend.clone(), shared.clone());
-        loaded.mode.apply(&shared, &backend).await?;
-        let (mut sockets, mut config_file) = (loaded.sockets, None);
+        ports.during(&loaded.mode, loaded.mode.apply(&shared, &backend)).await??;
+        let (mut sockets, mut config_file) = (ports.finish().await, None);
         if let Mode::Redis(redis) = loaded.mode {
             let redis = *redis;
             for (name, value) in redis.directives {
@@ -264,7 +270,11 @@ impl Server {
             }
             ticked.backup_source().into_iter().for_each(Source::close_idle_files);
         }));
-        tracing::info!(address = options.node().client, "ready for clients");
+        let (supervision, address) = (Supervision::of(&backend), options.node().client.clone());
+        tasks::spawn(async move {
+            supervision.replayed().await;
+            tracing::info!(address, "ready for clients");
+        });
         tasks::spawn(health_log::disagreements(backend.clone()));
         tasks::spawn(health_log::trouble(backend.clone()));
         diagnosis::time_threads(&threads, &shared);
@@ -289,6 +299,12 @@ impl Server {
     pub fn info_source(&self) -> impl Fn() -> crate::status::NodeInfo + Send + use<> {
         let backend = self.backend.clone();
         move || backend.info()
+    }
+
+    /// Returns the handle with which the program watches the node.
+    #[doc(hidden)]
+    pub fn supervision(&self) -> Supervision {
+        Supervision::of(&self.backend)
     }
 
     /// Serves clients until the node ends, then closes the node. The node stops gracefully when

@@ -1,6 +1,6 @@
 //! Reports a node's state to systemd. Without `NOTIFY_SOCKET`, nothing is sent.
 //!
-//! A node reports that it is ready once its data is loaded and its ports are open. It does not wait
+//! A node reports that it is ready once its data is loaded and its log is replayed. It does not wait
 //! for a quorum, because `systemctl start` on the first machine would then wait for the others.
 //! `NOTIFY_SOCKET` stays in the environment, so a node that restarts itself with `exec` goes on
 //! reporting.
@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use sd_notify::NotifyState;
 
+use crate::server::startup::supervision::Supervision;
 use crate::status::NodeInfo;
 
 /// How often the status line is compared with the node's state.
@@ -20,13 +21,18 @@ pub fn status(text: &str) {
     send(&[NotifyState::Status(&text.replace('\n', " "))]);
 }
 
-/// Reports that the node is ready, and then keeps its status line current in a task.
-pub fn ready(info: impl Fn() -> NodeInfo + Send + 'static) {
+/// Starts a task that reports when the node is ready, and keeps its status line current.
+pub fn ready(node: Supervision, info: impl Fn() -> NodeInfo + Send + 'static) {
     if std::env::var_os("NOTIFY_SOCKET").is_none() {
         return;
     }
-    send(&[NotifyState::Ready]);
     tokio::spawn(async move {
+        while tokio::time::timeout(POLL_INTERVAL, node.replayed()).await.is_err() {
+            if let Some((done, all)) = node.replay_progress() {
+                status(&format!("replaying the log: {done} of {all} entries"));
+            }
+        }
+        send(&[NotifyState::Ready]);
         let mut shown = String::new();
         loop {
             let line = status_line(&info());

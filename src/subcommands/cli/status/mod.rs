@@ -114,6 +114,10 @@ fn summary(cluster: &ClusterStatus) -> String {
                 .to_owned()
         }
         None if let Some(why) = cluster.unknown_master() => format!("\n{why}.\n"),
+        None if cluster.nodes.iter().all(QueriedNode::is_loading) => {
+            "\nNo master: clients get LOADING until the data is loaded. The log shows the progress.\n"
+                .to_owned()
+        }
         None if cluster.is_empty() => {
             "\nNo master: the nodes that answer have no data yet. A new cluster serves once all of its \
              nodes have started.\nAfter `arakoon restore` or `recover`, one of them must start from the directory \
@@ -190,6 +194,11 @@ fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
         Err(error @ ClientError::Refused(_)) => ("refused", error.to_string()),
         Err(error @ ClientError::Loading(_)) => ("loading", error.to_string()),
         Err(error) => ("unreachable", error.to_string()),
+        Ok(report) if let Some(left) = report.replay_left() => {
+            let text =
+                format!("replaying its log, with {left} entries left; {}", note(&report.status));
+            ("loading", cluster.objection(node).unwrap_or(text.trim_end_matches("; ").to_owned()))
+        }
         Ok(Report { status, .. }) => (
             status.state.as_ref().map_or("-", NodeState::name),
             cluster.objection(node).unwrap_or_else(|| note(status)),

@@ -23,6 +23,12 @@ impl QueriedNode {
     pub fn status(&self) -> Option<&NodeInfo> {
         self.report.as_ref().ok().map(|report| &report.status)
     }
+
+    /// Returns whether the node is loading its data or replaying its log.
+    #[doc(hidden)]
+    pub fn is_loading(&self) -> bool {
+        query::is_loading(&self.report)
+    }
 }
 
 /// The reports of all nodes, taken at about the same time.

@@ -82,7 +82,7 @@ pub fn of_machines(status: &ClusterStatus) -> Vec<String> {
 
 /// Returns whether the node would vote and store entries without `master`.
 fn works(node: &QueriedNode, master: &NodeInfo) -> bool {
-    let Some(status) = node.status() else { return false };
+    let Some(status) = node.status().filter(|_| !node.is_loading()) else { return false };
     let keeps_up = master.followers.iter().any(|it| {
         it.name == node.member.name
             && it.votes
@@ -208,6 +208,7 @@ mod tests {
             ("a b c,down", "n1 or n2 would leave no majority; first start, repair or replace n3"),
             ("a b c,behind", "replace n3"),
             ("a b c,trouble:STALLED", "replace n3"),
+            ("a b c,replay_left_entries:9", "replace n3"),
             ("a b c d,down", "replace n4"),
             ("a b,unreachable_peers:n3 c", "the link between n2 and n3 is cut"),
             ("a,zone=x b,zone=x c,zone=y", "of n3 would leave a zone without a voter"),

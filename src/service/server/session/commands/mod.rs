@@ -277,9 +277,11 @@ pub fn info(cx: Context, sections: &[Bytes]) -> Reply {
     let loading =
         matches!(cx.check_serves_reads(), Err(ClientRefusal::Loading)) || databases.is_none();
     let node = match info::shows_process(sections) {
-        true => NodeInfo { loading, ..cx.backend.info_with_process() },
-        false => NodeInfo { loading, ..cx.backend.info() },
+        true => cx.backend.info_with_process(),
+        false => cx.backend.info(),
     };
+    let loading = loading || cx.shared.replay_at(node.applied_index).is_some();
+    let node = NodeInfo { loading, ..node };
     let presentation = Presentation {
         is_cluster_enabled: cx.is_cluster_enabled(),
         hidden_replicas: if cx.client.is_proxied() {

@@ -1,0 +1,31 @@
+//! What the program around a node asks of it, in order to report to a service manager.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use crate::server::node_backend::NodeBackend;
+
+/// A short replay ends within milliseconds, and clients may be waiting for the report.
+const REPLAY_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// A handle to a running node. It does not keep the node's files open.
+#[derive(Clone)]
+pub struct Supervision(Weak<NodeBackend>);
+
+impl Supervision {
+    pub(super) fn of(backend: &Arc<NodeBackend>) -> Supervision {
+        Supervision(Arc::downgrade(backend))
+    }
+
+    /// Returns the numbers of replayed log entries and of all, or `None` once the replay is over.
+    pub fn replay_progress(&self) -> Option<(u64, u64)> {
+        self.0.upgrade()?.replay_progress()
+    }
+
+    /// Waits until the replay is over. A node without other voters then serves.
+    pub async fn replayed(&self) {
+        while self.replay_progress().is_some() {
+            tokio::time::sleep(REPLAY_POLL_INTERVAL).await;
+        }
+    }
+}
