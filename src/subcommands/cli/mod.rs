@@ -309,6 +309,7 @@ fn run(program: Program) -> anyhow::Result<ExitCode> {
             }
         }
     }
+    serve::watchdog::start()?;
     match program.command {
         Command::Serve(args) => serve::run(&args),
         Command::RedisServer(args) => redis_server::run(&args, program.log.as_deref()),

@@ -4,6 +4,7 @@
 pub(super) mod notify;
 mod restart;
 pub(super) mod signals;
+pub(super) mod watchdog;
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -187,6 +188,7 @@ async fn serve(
     let server = Server::start(loaded, host).await?;
     drop(exit_guard);
     on_ready();
+    watchdog::watch(server.supervision());
     notify::ready(server.supervision(), server.info_source());
     let stop_requested = async || {
         stop_signals.receive().await;

@@ -13,12 +13,17 @@ pub struct Manager(UnixDatagram);
 
 impl Manager {
     pub fn start_node(cluster: &mut Cluster, member: usize) -> Manager {
+        Manager::start_with(cluster, member, &[])
+    }
+
+    fn start_with(cluster: &mut Cluster, member: usize, variables: &[(&str, &str)]) -> Manager {
         let path = cluster.file().with_file_name(format!("notify-{member}"));
         // An earlier start leaves its socket.
         let _ = std::fs::remove_file(&path);
         let socket = UnixDatagram::bind(&path).expect("create the socket");
         socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
-        cluster.set_environment(&[("NOTIFY_SOCKET", path.to_str().expect("the path is UTF-8"))]);
+        let socket_variable = ("NOTIFY_SOCKET", path.to_str().expect("the path is UTF-8"));
+        cluster.set_environment(&[&[socket_variable], variables].concat());
         cluster.start_node(member);
         cluster.set_environment(&[]);
         Manager(socket)
@@ -52,6 +57,24 @@ fn a_node_is_ready_without_a_quorum_and_reports_its_state() {
     cluster.signal(0, rustix::process::Signal::TERM);
     manager.read_until("STOPPING=1");
     assert!(cluster.wait_for_exit(0).success());
+}
+
+#[test]
+fn the_watchdog_hears_from_a_node_that_serves_or_loads() {
+    let (mut cluster, watchdog) = (Cluster::stopped(1, ""), [("WATCHDOG_USEC", "200000")]);
+    let manager = Manager::start_with(&mut cluster, 0, &watchdog);
+    manager.read_until("READY=1");
+    (0..3).for_each(|_| drop(manager.read_until("WATCHDOG=1")));
+    drop(manager);
+    cluster.stop(0);
+
+    // Opening a pipe without a writer blocks the load.
+    let trust = cluster.dir(0).join("log/store.trust");
+    std::fs::remove_file(&trust).expect("remove the file");
+    assert!(run(Command::new("mkfifo").arg(trust)).status.success());
+    let manager = Manager::start_with(&mut cluster, 0, &watchdog);
+    let messages = Vec::from_iter((0..10).flat_map(|_| manager.read_until("WATCHDOG=1")));
+    assert!(!messages.iter().any(|it| it == "READY=1"), "{messages:?}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use crate::server::node_backend::NodeBackend;
+use crate::status::probes;
 
 /// A short replay ends within milliseconds, and clients may be waiting for the report.
 const REPLAY_POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -15,6 +16,11 @@ pub struct Supervision(Weak<NodeBackend>);
 impl Supervision {
     pub(super) fn of(backend: &Arc<NodeBackend>) -> Supervision {
         Supervision(Arc::downgrade(backend))
+    }
+
+    /// Fails with the reason if `/livez` fails.
+    pub fn liveness(&self) -> Result<(), &'static str> {
+        probes::liveness(self.0.upgrade().and_then(|it| it.observe()).as_ref()).map(drop)
     }
 
     /// Returns the numbers of replayed log entries and of all, or `None` once the replay is over.

@@ -50,6 +50,11 @@ pub fn started() {
     send(&[NotifyState::Ready]);
 }
 
+/// Resets the timer of the service's watchdog.
+pub fn alive() {
+    send(&[NotifyState::Watchdog]);
+}
+
 /// Reports that the node has been asked to stop. It must not be called before a restart by `exec`,
 /// because systemd would kill the node once the stop timeout has passed.
 pub fn stopping() {
