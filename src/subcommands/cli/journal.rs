@@ -1,39 +1,31 @@
-//! Gives log lines their priority in systemd's journal, which takes a line without one as `info`.
+//! Gives the lines of the log their priority, if the log goes to systemd's journal.
 
-use std::sync::LazyLock;
+use std::sync::OnceLock;
 
 use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-/// A process whose stderr is redirected inherits the variable too, so the file must be compared.
-static IS_STDERR: LazyLock<bool> = LazyLock::new(|| {
-    let (Ok(stream), Ok(file)) =
-        (std::env::var("JOURNAL_STREAM"), rustix::fs::fstat(std::io::stderr()))
-    else {
-        return false;
-    };
-    stream == format!("{}:{}", file.st_dev, file.st_ino)
-});
+use crate::terminal::journal;
 
-/// Returns the prefix of sd-daemon(3), or nothing if stderr is not the journal.
-fn prefix(level: Level) -> &'static str {
-    match level {
-        _ if !*IS_STDERR => "",
-        Level::ERROR => "<3>",
-        Level::WARN => "<4>",
-        Level::INFO => "<6>",
-        _ => "<7>",
-    }
+static HAS_LOG: OnceLock<bool> = OnceLock::new();
+
+/// Records whether the journal receives a log that does not go to stderr.
+pub fn set_has_log(has_log: bool) {
+    HAS_LOG.get_or_init(|| has_log);
+}
+
+fn has_log() -> bool {
+    *HAS_LOG.get_or_init(|| journal::receives(std::io::stderr()))
 }
 
 /// Gives each line of `text` the priority of `level`.
 pub fn mark(level: Level, text: &str) -> String {
-    text.split_inclusive('\n').flat_map(|line| [prefix(level), line]).collect()
+    if has_log() { journal::mark(level, text) } else { text.to_owned() }
 }
 
-/// A format that begins each event with its priority.
+/// A format that begins each line of an event with its priority.
 pub struct WithPriority<F>(pub F);
 
 impl<S, N, F> FormatEvent<S, N> for WithPriority<F>
@@ -48,7 +40,11 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> std::fmt::Result {
-        writer.write_str(prefix(*event.metadata().level()))?;
-        self.0.format_event(context, writer, event)
+        if !has_log() {
+            return self.0.format_event(context, writer, event);
+        }
+        let mut text = String::new();
+        self.0.format_event(context, Writer::new(&mut text), event)?;
+        writer.write_str(&journal::mark(*event.metadata().level(), &text))
     }
 }

@@ -12,12 +12,12 @@ use std::time::SystemTime;
 use anyhow::Context;
 use clap::Args;
 
-use super::{allocator, logging, make_new_files_private, serve};
+use super::{allocator, journal, logging, make_new_files_private, serve};
 use crate::redis_server::{Plan, first_start, reader};
 use crate::server::startup::mode::Mode;
 use crate::status::hello::REDIS_VERSION;
 use crate::terminal::progress::print_line;
-use crate::terminal::{one_line, print};
+use crate::terminal::{self, one_line, print};
 
 const NAME: &str = "redis-server";
 const VALKEY_NAME: &str = "valkey-server";
@@ -107,6 +107,7 @@ pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode
     std::env::set_current_dir(&files.dir)
         .with_context(|| format!("cannot enter {}", files.dir.display()))?;
     let has_log_file = plan.log_file.is_some();
+    journal::set_has_log(!has_log_file && terminal::journal::receives(io::stdout()));
     match plan.log_file.take() {
         Some(path) => {
             let file = LogFile { path, mode: files.mode };

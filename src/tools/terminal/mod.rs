@@ -2,6 +2,7 @@
 //! files that those remove.
 
 pub mod background_writer;
+pub mod journal;
 pub mod progress;
 pub mod stop_signals;
 pub mod table;

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use indicatif::{HumanBytes, HumanCount, HumanDuration, ProgressBar, ProgressStyle};
 
+use super::journal;
+
 /// How often the bar is redrawn.
 const REDRAW_EVERY: Duration = Duration::from_millis(200);
 /// How often a plain line is printed.
@@ -123,9 +125,13 @@ impl Drop for Progress {
     }
 }
 
-/// Prints a line to stderr. A closed stderr does not stop the work.
+/// Prints a line to stderr. A closed stderr does not stop the work. In the journal, a warning has that priority.
 pub fn print_line(line: &str) {
-    let _ = writeln!(std::io::stderr(), "{line}");
+    let mut text = format!("{line}\n");
+    if journal::is_warning(line) && journal::receives(std::io::stderr()) {
+        text = journal::mark(tracing::Level::WARN, &text);
+    }
+    let _ = std::io::stderr().write_all(text.as_bytes());
 }
 
 fn style(unit: Unit, has_total: bool) -> ProgressStyle {
