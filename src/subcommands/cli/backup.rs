@@ -10,8 +10,8 @@ use clap::{ArgGroup, Args};
 use rustix::process::{Resource, Rlimit, setrlimit};
 
 use super::cluster_args::ClusterArgs;
-use super::path_parser;
 use super::serve::notify;
+use super::{owner, path_parser};
 use crate::backup::write::{self, STALL_AFTER, Watchdog, Written};
 use crate::backup::{
     Backup, BackupError, Coverage, Location, PrivateKeys, Recipients, format_time, open, verify,
@@ -233,6 +233,9 @@ fn recipients(args: &BackupArgs) -> anyhow::Result<Recipients> {
 
 /// Writes or extends the backup at `location`, and prints a summary.
 fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
+    if let Location::Directory(path) = location {
+        owner::keep(path)?;
+    }
     if args.follow {
         stop_signals::run_as_service()?;
     }

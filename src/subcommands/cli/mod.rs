@@ -42,6 +42,7 @@ mod logging;
 mod manual;
 mod member;
 mod modes;
+mod owner;
 mod proxy;
 mod recover;
 mod redis_server;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::client_args::ClientArgs;
-use super::path_parser;
+use super::{owner, path_parser};
 use crate::admin::recover::{self, Request};
 use crate::config::Config;
 use crate::directory::ServerOptions;
@@ -43,6 +43,7 @@ pub struct RecoverArgs {
 
 /// Runs the recovery. The exit code indicates success only if the node starts a new cluster.
 pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
+    options(args).map_or(Ok(()), |options| owner::keep(&options.node().dir))?;
     let is_recovered = recover::run(&Request {
         config: args.config.clone(),
         node: args.node.clone(),
@@ -57,7 +58,11 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<ExitCode> {
 
 /// Returns the memory of the node that is recovered, or `None` if that is not known in advance.
 pub fn memory_bytes(args: &RecoverArgs) -> Option<u64> {
+    options(args).map(|options| open::memory_bytes(&options))
+}
+
+fn options(args: &RecoverArgs) -> Option<ServerOptions> {
     // A config in a pipe can be read only once.
     let config = args.config.is_file().then(|| Config::load(&args.config))?.ok()?;
-    Some(open::memory_bytes(&ServerOptions::for_node(config, &args.node, &args.config).ok()?))
+    ServerOptions::for_node(config, &args.node, &args.config).ok()
 }

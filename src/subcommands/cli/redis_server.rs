@@ -12,7 +12,7 @@ use std::time::SystemTime;
 use anyhow::Context;
 use clap::Args;
 
-use super::{allocator, journal, logging, make_new_files_private, serve};
+use super::{allocator, journal, logging, make_new_files_private, owner, serve};
 use crate::redis_server::{Plan, first_start, reader};
 use crate::server::startup::mode::Mode;
 use crate::status::hello::REDIS_VERSION;
@@ -103,6 +103,7 @@ pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode
         // Init scripts look for this name, which the allocator's `exec` has replaced.
         let _ = rustix::thread::set_name(c"redis-server");
     }
+    owner::keep(&plan.options.node().dir)?;
     let files = &plan.mode.files;
     std::env::set_current_dir(&files.dir)
         .with_context(|| format!("cannot enter {}", files.dir.display()))?;

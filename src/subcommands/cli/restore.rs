@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::backup::{KeyArgs, location_parser};
-use super::path_parser;
+use super::{owner, path_parser};
 use crate::admin::{first_start, new_cluster};
 use crate::backup::restore::{self, Restored};
 use crate::backup::{Location, Until};
@@ -66,6 +66,7 @@ pub struct RestoreArgs {
 /// Restores the backup into an empty data directory, and says how to start the cluster.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     let options = options(args)?;
+    owner::keep(&options.node().dir)?;
     if args.first_start
         && let Some(objection) = first_start::objection(&options)?
     {

@@ -14,7 +14,7 @@ use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, getppid, set_parent_process_death_signal};
 
 use self::signals::ExitWhileLoading;
-use super::{ServeArgs, logging};
+use super::{ServeArgs, logging, owner};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
 use crate::config::{ClientTlsMode, Config};
@@ -36,10 +36,12 @@ const REMOVED_STATUS: &str = "removed from its cluster; disable this service";
 
 /// Runs a node until SIGTERM or Ctrl-C, then stops it gracefully.
 pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
-    if let Some(parent) = args.exit_with_parent {
-        exit_with_parent(parent)?;
-    }
+    // A change of the credentials clears the parent death signal, so that is set afterwards.
+    let keep_owner = |dir: &Path| {
+        owner::keep(dir).and_then(|()| args.exit_with_parent.map_or(Ok(()), exit_with_parent))
+    };
     if let (Some(server), Some(name)) = (&args.join, &args.node) {
+        keep_owner(&options(args).map_or(args.dir.clone(), |it| it.node().dir.clone()))?;
         notify::status("joining the cluster");
         join::prepare(&Join {
             server,
@@ -51,6 +53,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         })?;
     }
     let mut options = options(args)?;
+    keep_owner(&options.node().dir)?;
     if args.config.is_some() && args.join.is_none() {
         check_protection(args, &options)?;
         options = rejoin::prepare(options, args.rejoin)?;

@@ -7,6 +7,7 @@ mod export;
 mod growing;
 mod import_file;
 mod open_clusters;
+mod owners;
 mod recover;
 mod restore;
 mod securing;

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use rustix::thread;
 
-use crate::cli::logging;
+use crate::cli::{logging, owner};
 
 /// Refers to the running executable, even if its file was replaced or deleted.
 const RUNNING: &str = "/proc/self/exe";
@@ -14,6 +14,7 @@ const RUNNING: &str = "/proc/self/exe";
 /// Re-executes the running program. It returns only on failure.
 pub fn exec_self() -> std::io::Error {
     logging::finish();
+    owner::resume();
     let mut arguments = std::env::args_os();
     let mut command = Command::new(program(Path::new(RUNNING)));
     if let Some(name) = arguments.next() {

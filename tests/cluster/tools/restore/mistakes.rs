@@ -325,15 +325,19 @@ fn files_that_root_has_written_stop_the_node_until_their_owner_is_changed() {
         .expect("copy the program");
     std::fs::set_permissions(home, PermissionsExt::from_mode(0o755)).expect("open the directory");
     cluster.set_program(0, &own);
-    for line in [&format!("{RESTORE} n1"), "recover --config cluster.toml --node n1 --yes"] {
-        arakoon(&cluster, line).succeeds_with(&[]);
-        let refused =
-            Outcome::of(cluster.serve(0).uid(NOBODY).stderr(std::process::Stdio::piped()));
-        refused.fails_with(&["The data is intact"]);
-        let advice = refused.text.split_once("run as root: ").expect("there is a command").1;
-        Outcome::of(Command::new("sh").args(["-c", advice])).succeeds_with(&[]);
+    // The new directory gets the owner of its parent, which is root.
+    arakoon(&cluster, &format!("{RESTORE} n1")).succeeds_with(&[]);
+    let refused = Outcome::of(cluster.serve(0).uid(NOBODY).stderr(std::process::Stdio::piped()));
+    refused.fails_with(&["The data is intact"]);
+    let advice = refused.text.split_once("run as root: ").expect("there is a command").1;
+    Outcome::of(Command::new("sh").args(["-c", advice])).succeeds_with(&[]);
+    let serves = |cluster: &mut Cluster| {
         cluster.spawn(0, cluster.serve(0).uid(NOBODY));
-        assert_eq!(ask(&cluster, "GET key"), Reply::bulk("saved"));
+        assert_eq!(ask(cluster, "GET key"), Reply::bulk("saved"));
         cluster.stop(0);
-    }
+    };
+    serves(&mut cluster);
+    // From now on, root keeps the owner.
+    arakoon(&cluster, "recover --config cluster.toml --node n1 --yes").succeeds_with(&[]);
+    serves(&mut cluster);
 }

@@ -1,0 +1,62 @@
+//! Lets root write into the directory of a node or a backup without taking it away from its service.
+//!
+//! The process takes the owner's user and group as its effective ones, so all that it creates belongs to them, even
+//! if it is killed. It keeps root's capabilities, so it still reads root's files and binds any port. Linux has these
+//! credentials for each thread, and a new thread inherits them.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+
+use anyhow::Context;
+use rustix::process::{Gid, Uid, geteuid, getgid, getuid};
+use rustix::thread::{capabilities, set_capabilities, set_thread_res_gid, set_thread_res_uid};
+
+/// If root runs this process, makes the owner of `directory` own the files of this thread and of later ones.
+pub fn keep(directory: &Path) -> anyhow::Result<()> {
+    if !getuid().is_root() || !geteuid().is_root() {
+        return Ok(());
+    }
+    // The lock belongs to the user that has worked here, and the directory may be anybody's mount point.
+    let lock = directory.join("lock").metadata().ok();
+    let is_used = lock.is_some();
+    let Some(model) = lock.or_else(|| nearest(directory)).filter(|it| it.uid() != 0) else {
+        return Ok(());
+    };
+    match act_as(Uid::from_raw(model.uid()), Gid::from_raw(model.gid())) {
+        // In a container, root may lack the right. Without a lock, there is no service to harm.
+        Err(_) if !is_used => Ok(()),
+        result => result.with_context(|| {
+            format!(
+                "nothing was changed: {} belongs to the user {}, so run this command as that user",
+                directory.display(),
+                model.uid()
+            )
+        }),
+    }
+}
+
+/// Returns `directory`, or else the one in which it will be created. A home directory does not count, because
+/// its owner is no service, and must not get root's data.
+fn nearest(directory: &Path) -> Option<Metadata> {
+    let path = std::path::absolute(directory).ok()?;
+    let existing = path.ancestors().find(|it| it.exists())?;
+    existing.metadata().ok().filter(|_| existing == path || !existing.starts_with("/home"))
+}
+
+fn act_as(user: Uid, group: Gid) -> rustix::io::Result<()> {
+    let held = capabilities(None)?;
+    set_thread_res_gid(getgid(), group, getgid())?;
+    // The real user stays root, so the capabilities stay permitted.
+    let changed = set_thread_res_uid(Uid::ROOT, user, Uid::ROOT);
+    changed.and_then(|()| set_capabilities(None, held)).inspect_err(|_| resume())
+}
+
+/// Undoes [`keep`] for this thread. An `exec` would otherwise drop the capabilities.
+pub fn resume() {
+    if getuid().is_root() {
+        // A thread may always return to its real ids.
+        let _ = set_thread_res_uid(Uid::ROOT, Uid::ROOT, Uid::ROOT);
+        let _ = set_thread_res_gid(getgid(), getgid(), getgid());
+    }
+}

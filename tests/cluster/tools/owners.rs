@@ -1,0 +1,38 @@
+//! What root writes into the directory of a service belongs to the service's user.
+
+use std::os::unix::fs::chown;
+use std::process::Command;
+
+use test_support::{Cluster, report_skipped, run};
+
+use super::arakoon;
+
+const SERVICE: u32 = 4321;
+
+#[test]
+fn root_keeps_the_owner_of_a_node_and_of_a_backup() {
+    if !rustix::process::geteuid().is_root() {
+        return report_skipped("only root can create files for another user");
+    }
+    let mut cluster = Cluster::stopped(1, "lease = \"10s\"");
+    let (node, backup) = (cluster.dir(0).to_owned(), cluster.file().with_file_name("backup"));
+    for dir in [&node, &backup] {
+        std::fs::create_dir_all(dir).expect("create the directory");
+        chown(dir, Some(SERVICE), Some(SERVICE)).expect("give it away");
+    }
+    let assert_owned = |step: &str| {
+        let foreign = format!("! -uid {SERVICE} -o ! -gid {SERVICE}");
+        let found = run(Command::new("find").args([&node, &backup]).args(foreign.split(' ')));
+        assert_eq!(String::from_utf8_lossy(&found.stdout), "", "after {step}");
+    };
+    cluster.start_node(0);
+    cluster.call(cluster.master(), &["SET", "key", "value"]).expect("a reply");
+    cluster.call(0, &["SAVE"]).expect("a reply");
+    arakoon(&cluster, "backup --config cluster.toml --to backup").succeeds_with(&[]);
+    cluster.stop(0);
+    assert_owned("serve and backup");
+    arakoon(&cluster, "recover --config cluster.toml --node n1 --yes").succeeds_with(&[]);
+    assert_owned("recover");
+    arakoon(&cluster, "restore --from backup --dir backup/new/node").succeeds_with(&["1 key"]);
+    assert_owned("restore");
+}
