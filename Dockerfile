@@ -44,6 +44,8 @@ RUN groupadd --gid 10001 arakoon \
 USER 10001:10001
 WORKDIR /var/lib/arakoon
 VOLUME /var/lib/arakoon
+# With this, a standalone node finds the volume's data although its arguments replace CMD, and reads ARAKOON_PASSWORD.
+ENV ARAKOON_IMAGE_DIR=/var/lib/arakoon/single
 # The ports for clients, for other nodes, for the proxy, and for probes and metrics.
 EXPOSE 4000 4500 6379 8000
 ENTRYPOINT ["arakoon"]

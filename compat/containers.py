@@ -180,7 +180,8 @@ class Engine:
             machine.write(path, text)
         user, group = spec.user or image("USER")[0].split(":")
         expect(user != "0", f"{spec.host_name} runs as root")
-        process = machine.start(spec.command, user, group, spec.volume or "/mnt", spec.environment)
+        environment = dict(line.split("=", 1) for line in image("ENV")) | spec.environment
+        process = machine.start(spec.command, user, group, spec.volume or "/mnt", environment)
         self.running[spec.host_name] = machine, process
 
     def install_image(self, machine: Machine, mount_point: str, volume: Path) -> None:

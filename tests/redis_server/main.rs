@@ -4,6 +4,7 @@ mod data;
 mod directives;
 mod growth;
 mod histories;
+mod image;
 mod loading;
 mod logins;
 mod page;

@@ -54,6 +54,9 @@ mod status;
 mod tls;
 mod top;
 
+/// The data directory of a node without a config.
+const DIR_DEFAULT: &str = "arakoon-data";
+
 const EXAMPLES: &str = "\
 Examples:
   Three nodes on this machine, clients on ports 4000 to 4002:
@@ -230,7 +233,7 @@ pub struct ServeArgs<E: EngineArgument = Engine> {
     /// The data directory of a node without --config.
     #[arg(
         long,
-        default_value = "arakoon-data",
+        default_value = DIR_DEFAULT,
         conflicts_with = "config",
         value_parser = path_parser()
     )]

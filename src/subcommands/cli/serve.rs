@@ -1,6 +1,7 @@
 //! `arakoon serve`: runs a [`Server`] in this process, and handles signals, panics and the exit
 //! code.
 
+mod image;
 pub(super) mod notify;
 mod restart;
 pub(super) mod signals;
@@ -58,6 +59,7 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
         check_protection(args, &options)?;
         options = rejoin::prepare(options, args.rejoin)?;
     }
+    image::warn(args);
     warn_of_redis_files(&options.node().dir);
     let mode = password(args)?.map_or(Mode::Configured, Mode::Password);
     run_node(&options, mode, || ()).or_else(|error| {
@@ -106,7 +108,8 @@ pub(super) fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
     if args.join.is_some() || args.config.is_some() {
         return Ok(None);
     }
-    let password = args.client.options().password_option()?.map(|(it, _)| it.expose().to_vec());
+    let given = image::with_password(args, args.client.options())?;
+    let password = given.password_option()?.map(|(it, _)| it.expose().to_vec());
     if password.as_ref().is_some_and(Vec::is_empty) {
         tracing::warn!("--pass has no effect, because the password is empty");
         return Ok(None);
@@ -219,7 +222,7 @@ pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let mut options = match (&file, &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
         _ => {
-            let mut config = Config::single(args.bind, args.port, &args.dir);
+            let mut config = Config::single(args.bind, args.port, &image::directory(args));
             config.nodes[0].memory_bytes = args.memory;
             config.nodes[0].advertise = args.advertise.clone();
             ServerOptions::standalone(config)

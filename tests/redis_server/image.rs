@@ -1,0 +1,60 @@
+//! A standalone node in the container image, whose arguments replace the default command.
+
+use super::*;
+
+impl Site {
+    /// Runs `serve` with these flags and variables, as the image does. The site is the volume.
+    fn run_image(&self, flags: &str, variables: &[(&str, &str)]) -> Running {
+        let mut command = isolated_command(program());
+        command.args(format!("serve --port {} {flags}", self.port).split_whitespace());
+        command.env("ARAKOON_IMAGE_DIR", self.path("single")).envs(variables.iter().copied());
+        self.await_line(self.spawn(&mut command), "ready for clients")
+    }
+}
+
+#[test]
+fn the_data_of_a_volume_is_found_whatever_the_arguments() {
+    for (first, later) in [("--dir single", "--memory 1GiB"), ("--memory 1GiB", "--dir single")] {
+        let site = Site::new();
+        let node = site.run_image(first, &[]);
+        site.expect("SET key tea", "+OK");
+        node.stop();
+        let _node = site.run_image(later, &[]);
+        site.expect("GET key", "tea");
+        assert_eq!(site.names("single").len() + site.names("arakoon-data").len(), 1);
+    }
+}
+
+#[test]
+fn each_of_two_directories_keeps_its_arguments_and_the_log_names_both() {
+    let (site, flags) = (Site::new(), ["--dir single", "--memory 1GiB"]);
+    for flags in flags {
+        let _node = site.await_line(site.arakoon("serve", flags), "ready for clients");
+        site.expect(&format!("SET key '{flags}'"), "+OK");
+    }
+    for flags in flags {
+        let _node = site.run_image(flags, &[]);
+        site.expect("GET key", flags);
+        assert!(site.read("output").contains("the volume has two databases"));
+    }
+}
+
+#[test]
+fn only_the_image_takes_the_password_from_the_environment() {
+    let site = Site::new();
+    let mut outside = isolated_command(program());
+    outside.args(["serve", "--port", &site.port.to_string()]).env("ARAKOON_PASSWORD", "other");
+    let node = site.await_line(site.spawn(&mut outside), "ready for clients");
+    site.expect("SET key tea", "+OK");
+    drop(node);
+    site.write("secret", "second\n");
+    for (flags, variable, password) in [
+        ("", ("ARAKOON_PASSWORD", "first"), "first"),
+        ("", ("ARAKOON_PASSWORD_FILE", "secret"), "second"),
+        ("--pass third", ("ARAKOON_PASSWORD", "first"), "third"),
+    ] {
+        let _node = site.run_image(flags, &[variable]);
+        site.expect("GET key", "-NOAUTH");
+        site.expect(&format!("AUTH {password}; GET key"), "tea");
+    }
+}
