@@ -138,7 +138,7 @@ fn run_node(mut plan: Plan, is_daemon: bool) -> anyhow::Result<ExitCode> {
             Err(error) => tracing::warn!(%error, "cannot write the pidfile {}", path.display()),
         }
     }
-    let ended = serve::run_node(&options, Mode::Redis(Box::new(mode)), || {
+    let ended = serve::run_node(&options, Mode::Redis(Box::new(mode)), |_| {
         created.extend(socket.map(|(path, _)| path));
         let time = humantime::format_rfc3339_millis(SystemTime::now());
         logging::write_line(&format!("{pid}:M {time} * Server initialized"));
@@ -146,6 +146,7 @@ fn run_node(mut plan: Plan, is_daemon: bool) -> anyhow::Result<ExitCode> {
         if is_daemon {
             print_line(READY);
         }
+        Ok(())
     });
     // The next start replaces a file that is left.
     created.iter().for_each(|path| drop(std::fs::remove_file(path)));

@@ -1,13 +1,14 @@
 //! `arakoon serve`: runs a [`Server`] in this process, and handles signals, panics and the exit
 //! code.
 
+mod config_file;
 mod image;
 pub(super) mod notify;
 mod restart;
 pub(super) mod signals;
 pub(super) mod watchdog;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -26,6 +27,7 @@ use crate::node::{EarlyStop, Ended, clock};
 use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::mode::Mode;
+use crate::server::startup::supervision::Supervision;
 use crate::server::startup::{Host, LoadOutcome, Server, load, open_files};
 use crate::store::engine_panic_is_caught;
 use crate::terminal::one_line;
@@ -62,7 +64,8 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     image::warn(args);
     warn_of_redis_files(&options.node().dir);
     let mode = password(args)?.map_or(Mode::Configured, Mode::Password);
-    run_node(&options, mode, || ()).or_else(|error| {
+    let follow = |node| file_of(args).map_or(Ok(()), |file| config_file::follow(file, node));
+    run_node(&options, mode, follow).or_else(|error| {
         // A supervisor would otherwise keep starting a removed node after a reboot.
         let Some(code) = removed_exit_code().filter(|_| is_removed(&options)) else {
             return Err(error);
@@ -135,7 +138,7 @@ fn warn_of_redis_files(directory: &Path) {
 pub(super) fn run_node(
     options: &ServerOptions,
     mode: Mode,
-    on_ready: impl FnOnce(),
+    on_ready: impl FnOnce(Supervision) -> anyhow::Result<()>,
 ) -> anyhow::Result<ExitCode> {
     for warning in options.config.warnings() {
         tracing::warn!("{warning}");
@@ -178,7 +181,7 @@ async fn serve(
     options: &ServerOptions,
     mode: Mode,
     host: &Host,
-    on_ready: impl FnOnce(),
+    on_ready: impl FnOnce(Supervision) -> anyhow::Result<()>,
 ) -> anyhow::Result<Ended> {
     let mut stop_signals = Signals::stopping()?;
     signals::ignore_other_signals()?;
@@ -193,7 +196,7 @@ async fn serve(
     let exit_guard = awaits_log.then_some(exit_guard);
     let server = Server::start(loaded, host).await?;
     drop(exit_guard);
-    on_ready();
+    on_ready(server.supervision())?;
     watchdog::watch(server.supervision());
     notify::ready(server.supervision(), server.info_source());
     let stop_requested = async || {
@@ -212,14 +215,15 @@ pub fn memory_bytes(args: &ServeArgs) -> Option<u64> {
     Some(open::memory_bytes(&options(args).ok()?))
 }
 
+/// Returns the node's config file. A standalone node has none.
+fn file_of(args: &ServeArgs) -> Option<PathBuf> {
+    let joined = args.join.as_ref().map(|_| join::config_file(args.config.as_deref(), &args.dir));
+    joined.or(args.config.clone())
+}
+
 /// Reads the config file, or builds the config of a standalone node from the flags.
 pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
-    let file = args
-        .join
-        .as_ref()
-        .map(|_| join::config_file(args.config.as_deref(), &args.dir))
-        .or(args.config.clone());
-    let mut options = match (&file, &args.node) {
+    let mut options = match (&file_of(args), &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
         _ => {
             let mut config = Config::single(args.bind, args.port, &image::directory(args));
@@ -287,8 +291,6 @@ pub(super) fn exit_with_parent(parent: i32) -> anyhow::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::path::PathBuf;
-
     use super::*;
     use crate::paxos::NodeId;
 

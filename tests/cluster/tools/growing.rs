@@ -132,6 +132,9 @@ fn a_secured_cluster_grows_by_the_printed_commands() {
         "cluster.toml",
         &[config, by_config.2.clone(), by_variables.2.clone()].concat(),
     );
+    eventually("the warning ends without a restart", || {
+        cluster.report(0).filter(|report| report.text("config_differs") == "0")
+    });
     cluster.stop(0);
     cluster.start_node(0);
     eventually("status has no warning", || {

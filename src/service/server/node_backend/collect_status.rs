@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::NodeBackend;
+use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta};
 use crate::node::timings::{PeerTimings, Timings};
@@ -139,6 +140,7 @@ impl NodeBackend {
             handover: status.handover.name(),
             lacks_nodes_for_writes: !status.missing_voters.is_empty(),
             followers: status.followers.iter().map(|it| follower(&status, it)).collect(),
+            config_differs: self.file_differs(&status).unwrap_or(base.config_differs),
             suspended_zones: status.suspended_zones.join(","),
             versions: self.versions(&status),
             log_base_index: status.base.0,
@@ -159,6 +161,18 @@ impl NodeBackend {
             ..base
         };
         self.with_snapshots(node, &status)
+    }
+
+    /// Records which members the node's config file lists now.
+    pub(in crate::server) fn note_config(&self, config: &Config) {
+        *self.members_in_file.lock() = config.membership(&self.members_at_start.own().name);
+    }
+
+    /// Returns whether the file now differs from the members in the log, if both are known.
+    fn file_differs(&self, Status { membership, .. }: &Status) -> Option<bool> {
+        let in_file = self.members_in_file.lock();
+        let merged = in_file.as_ref()?.with_list(membership.list()?, membership.own_id())?;
+        Some(merged.differs_from_config())
     }
 
     /// Implements [`crate::server::Backend::topology`].

@@ -72,6 +72,8 @@ pub struct NodeBackend {
     config: Config,
     /// The members until the consensus loop has published its first status.
     members_at_start: Arc<Membership>,
+    /// The members that the config file lists, once it has been read again.
+    members_in_file: Mutex<Option<Membership>>,
     /// The address on which this node listens for clients.
     listen_address: String,
     /// The absolute path of the data directory.
@@ -105,6 +107,7 @@ impl NodeBackend {
             handle,
             services,
             members_at_start: options.membership.clone(),
+            members_in_file: Mutex::default(),
             listen_address: own.client.clone(),
             directory: own.dir.canonicalize().unwrap_or_else(|_| own.dir.clone()),
             config: options.config.clone(),

@@ -1,8 +1,9 @@
-//! What the program around a node asks of it, in order to report to a service manager.
+//! What the program around a node asks of it and tells it, while it runs.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use crate::config::Config;
 use crate::server::node_backend::NodeBackend;
 use crate::status::probes;
 
@@ -26,6 +27,11 @@ impl Supervision {
     /// Returns the numbers of replayed log entries and of all, or `None` once the replay is over.
     pub fn replay_progress(&self) -> Option<(u64, u64)> {
         self.0.upgrade()?.replay_progress()
+    }
+
+    /// Records what the node's config file holds now.
+    pub fn note_config(&self, config: &Config) {
+        self.0.upgrade().inspect(|backend| backend.note_config(config));
     }
 
     /// Waits until the replay is over. A node without other voters then serves.
