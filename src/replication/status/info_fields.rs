@@ -151,6 +151,10 @@ const OPTIONAL_FIELDS: &[Field] = &[
     field!("origin", origin),
 ];
 
+/// The numeric fields that are left out while they are unknown. Monitoring tools would take an empty
+/// value for a text, and databases refuse a field that changes its type.
+pub const OMITTED_NUMBERS: [&str; 3] = ["history_conflict", "engine_cache_bytes", "backup_stalled"];
+
 /// Returns the field names and values of the `arakoon` section of INFO, in order.
 pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = if node.has_opened_log() { FIELDS } else { LOADING_FIELDS };
@@ -162,6 +166,8 @@ pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = table.chain(if has_list { MEMBER_FIELDS } else { &[] });
     let table = table.chain(OPTIONAL_FIELDS.iter().filter(|it| !(it.encode)(node).is_empty()));
     let fields = table.map(|field| (field.name.to_owned(), (field.encode)(node)));
+    let fields =
+        fields.filter(|(name, text)| !text.is_empty() || !OMITTED_NUMBERS.contains(&&**name));
     let members = (1..).zip(&node.members).map(|(number, member)| {
         let MemberInfo { name, client, peer, zone, role, state, replaces } = member;
         let mut value = format!("name={name},client={client},peer={peer}");
@@ -471,9 +477,10 @@ mod tests {
     fn absent_values_have_their_released_text() {
         let node = NodeInfo { ballot: "1.n1".to_owned(), ..NodeInfo::default() };
         let reply = text(&node);
-        for line in ["read_only:no", "catch_up:none", "trouble:", "history_conflict:"] {
+        for line in ["read_only:no", "catch_up:none", "trouble:"] {
             assert!(reply.lines().any(|it| it == line), "{line} is not in {reply}");
         }
+        assert!(OMITTED_NUMBERS.iter().all(|name| !reply.contains(name)), "{reply}");
         assert_eq!(decode(&split(&reply)), node);
     }
 

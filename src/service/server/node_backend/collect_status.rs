@@ -320,7 +320,7 @@ impl NodeBackend {
                 total_bytes: it.size_bytes,
             }),
             snapshot_index: status.snapshot.map_or(0, |it| it.index.0),
-            snapshot_hash: status.snapshot.map(|it| it.short_hash()),
+            snapshot_hash: status.snapshot.map(|it| hash_text(&it.hash)),
             snapshot_stamp_ms: newest
                 .map_or(0, |it| it.stamp_ms.saturating_add_signed(-status.ahead_ms)),
             snapshot_in_progress: directory.is_some_and(|it| it.is_writing()),
@@ -402,6 +402,13 @@ fn follower(status: &Status, follower: &FollowerStatus) -> FollowerInfo {
     }
 }
 
+/// Returns the first 16 digits of a hash, or more if monitoring tools would take those for a number.
+fn hash_text(hash: &[u8; 32]) -> String {
+    let digits = blake3::Hash::from_bytes(*hash).to_hex();
+    let length = (16..digits.len()).find(|length| digits[..*length].parse::<f64>().is_err());
+    digits[..length.unwrap_or(digits.len())].to_owned()
+}
+
 /// Returns the backlog of a job with its name in INFO.
 fn named((job, backlog): (&str, Backlog)) -> (String, u64) {
     match backlog {
@@ -433,4 +440,13 @@ fn job_warning(status: &Status) -> Option<String> {
             names.join(", ")
         )
     })
+}
+
+#[test]
+fn a_hash_never_looks_like_a_number() {
+    let mut hash = [0x12; 32];
+    hash[9] = 0xab;
+    assert_eq!(hash_text(&hash), "121212121212121212a");
+    hash[0] = 0xf0;
+    assert_eq!(hash_text(&hash), "f012121212121212");
 }

@@ -19,6 +19,7 @@ use crate::admin::top;
 use crate::client::{ClientError, Report};
 use crate::status::diagnosis::RESTARTING;
 use crate::status::disagreements::describe_claim;
+use crate::status::info_fields::OMITTED_NUMBERS;
 use crate::status::{MemberInfo, NodeInfo, NodeState};
 use crate::terminal::print;
 use crate::terminal::table;
@@ -267,7 +268,10 @@ fn to_json(cluster: &ClusterStatus) -> Value {
 fn info_json(report: &Report) -> Map<String, Value> {
     let value = |text: &str| text.parse::<u64>().map_or_else(|_| json!(text), Value::from);
     let fields = report.fields.iter().filter(|(name, _)| !name.starts_with("member"));
-    fields.map(|(name, text)| (name.clone(), value(text))).collect()
+    // Scripts find these keys even if the numbers are unknown.
+    let unknown = OMITTED_NUMBERS.iter().filter(|_| report.status.has_opened_log());
+    let unknown = unknown.map(|name| (name.to_string(), json!("")));
+    unknown.chain(fields.map(|(name, text)| (name.clone(), value(text)))).collect()
 }
 
 /// Returns what an operator should know about a node: its problems, or else the meaning of an
