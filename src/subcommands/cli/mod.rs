@@ -221,7 +221,7 @@ pub struct ServeArgs<E: EngineArgument = Engine> {
     #[arg(long, default_value_t = 4000, conflicts_with = "cluster")]
     pub port: u16,
     /// The address that a standalone node names to Sentinel and cluster clients, for use behind NAT
-    /// or in a container. Defaults to --bind and --port.
+    /// or in a container. Defaults to --bind and --port, or for 0.0.0.0 to the address that the client has reached.
     #[arg(
         long,
         value_name = "HOST:PORT",

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixDatagram;
 use std::process::Command;
 
 use resp::Reply;
-use test_support::{Cluster, WAIT_TIMEOUT, eventually, free_ports, program, run};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, free_ports, program, run, text};
 
 /// The socket on which a service manager receives the notifications of one node.
 pub struct Manager(UnixDatagram);
@@ -154,4 +154,27 @@ fn a_standalone_node_advertises_the_address_in_its_environment() {
     cluster.wait_until_healthy();
     let master = cluster.redis_cli(0, &["sentinel", "get-master-addr-by-name", "single"]);
     assert_eq!(master, "db.invalid\n7000");
+}
+
+#[test]
+fn a_standalone_node_on_all_addresses_names_the_one_that_a_client_has_reached() {
+    let mut cluster = Cluster::stopped(1, "");
+    let (port, dir) = (cluster.port(0).to_owned(), cluster.dir(0).display().to_string());
+    cluster.set_arguments(0, &["--bind", "0.0.0.0", "--port", &port, "--dir", &dir]);
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut client = Client::connect(&format!("127.0.0.2:{port}"), WAIT_TIMEOUT).expect("connect");
+    for line in [
+        "CLUSTER SLOTS",
+        "CLUSTER SHARDS",
+        "CLUSTER NODES",
+        "SENTINEL GET-MASTER-ADDR-BY-NAME single",
+        "SENTINEL MASTERS",
+        "AK.MASTER",
+        "CLIENT INFO",
+        "INFO",
+    ] {
+        let reply = text::of(&client.call(&Vec::from_iter(line.split(' '))).expect("a reply"));
+        assert!(reply.contains("127.0.0.2") && !reply.contains("0.0.0.0"), "{line}: {reply}");
+    }
 }

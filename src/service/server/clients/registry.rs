@@ -57,6 +57,8 @@ pub struct Client {
     via: Option<Arc<str>>,
     created: Instant,
     is_tls: OnceLock<bool>,
+    /// The address that the client has connected to, if it has a TCP connection of its own.
+    pub(in crate::server) reached: OnceLock<SocketAddr>,
     /// Whether the client was seen to close its sending side during a long read.
     has_closed: AtomicBool,
     is_from_node: AtomicBool,
@@ -473,6 +475,7 @@ impl ClientRegistry {
             is_from_node: AtomicBool::new(false),
             is_tool: AtomicBool::new(false),
             loss: OnceLock::new(),
+            reached: OnceLock::new(),
             loading: Mutex::default(),
             has_stalled_on_output: AtomicBool::new(false),
             last_used_ms: AtomicU64::new(coarse_ms()),

@@ -231,6 +231,12 @@ impl ClientState {
         self.origin().map_or(&self.local_address, |origin| &origin.local_address)
     }
 
+    /// Returns the IP address that the client has connected to, unless it uses a Unix socket.
+    pub(in crate::server) fn reached_address(&self) -> Option<std::net::IpAddr> {
+        let address: std::net::SocketAddr = self.local_address().parse().ok()?;
+        Some(address.ip().to_canonical()).filter(|it| !it.is_unspecified())
+    }
+
     pub fn connection(&self) -> Option<&Arc<Client>> {
         self.connection.get()
     }

@@ -211,6 +211,9 @@ async fn accept_one<H: ConnectionHandler>(
         return Ok(());
     };
 
+    if let Ok(local) = socket.local_addr() {
+        registration.client().reached.get_or_init(|| local);
+    }
     let thread = threads.next_for_client();
     let handler = (port.make_handler)(Arc::clone(registration.client()), thread);
     if let Some(idle) = handler.keepalive() {

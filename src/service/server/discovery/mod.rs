@@ -9,3 +9,4 @@ pub mod sentinel;
 pub mod sentinel_events;
 pub mod sentinel_port;
 pub mod topology;
+pub(super) mod wildcard;

@@ -90,9 +90,15 @@ impl Context<'_> {
         self.shared.parameters.cluster_enabled() && !self.client.is_proxied()
     }
 
+    /// Returns the node's status with addresses that this client can connect to.
+    pub fn addressed(&self, node: NodeInfo) -> NodeInfo {
+        crate::server::discovery::wildcard::resolve(node, self.client.reached_address())
+    }
+
     /// Returns the node's status for INFO, ROLE and HELLO. To the client of a proxy, it is always that of
     /// a master without replicas.
     pub fn presented(&self, node: NodeInfo) -> Result<NodeInfo, Reply> {
+        let node = self.addressed(node);
         if !self.client.is_proxied() {
             return Ok(node);
         }

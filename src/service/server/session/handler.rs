@@ -15,6 +15,7 @@ use tokio::time::{Sleep, sleep};
 use crate::client_memory::{Buffer, Urgency};
 use crate::command::spec::Flag;
 use crate::config::OutputLimit;
+use crate::config::is_unspecified;
 use crate::node::{self, Outcome};
 use crate::server::backend::ClientSubmission;
 use crate::server::backend::refusal::ClientRefusal;
@@ -70,7 +71,8 @@ impl SessionHandler {
         backend: Arc<NodeBackend>,
         thread: usize,
     ) -> Self {
-        let local = backend.own_address().to_owned();
+        let reached = client.reached.get().filter(|_| is_unspecified(backend.own_address()));
+        let local = reached.map_or_else(|| backend.own_address().to_owned(), ToString::to_string);
         let mut session =
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
                 .connected(client.clone());

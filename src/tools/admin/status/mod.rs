@@ -58,6 +58,13 @@ impl ClusterStatus {
     /// Queries the members that `contact` lists.
     pub fn of_contact(connector: &Connector, contact: Contact) -> ClusterStatus {
         let Contact { address, mut status } = contact;
+        // A standalone node in a container knows only its address inside.
+        if let [only] = &mut status.members[..]
+            && only.peer.is_empty()
+            && !only.client.starts_with("127.")
+        {
+            only.client.clone_from(&address);
+        }
         if status.members.is_empty() {
             let name = status.name.clone();
             status.members.push(MemberInfo { name, client: address, ..MemberInfo::default() });

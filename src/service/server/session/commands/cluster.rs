@@ -32,9 +32,9 @@ pub fn cluster(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         "countkeysinslot" => count_keys_in_slot(cx, rest)?,
         "getkeysinslot" => keys_in_slot(cx, rest)?,
         "failover" => cluster_failover(rest, backend),
-        "slots" => cluster::slots(&backend.info()),
-        "shards" => cluster::shards(&backend.info()),
-        "nodes" => cluster::nodes(&backend.info()),
+        "slots" => cluster::slots(&cx.addressed(backend.info())),
+        "shards" => cluster::shards(&cx.addressed(backend.info())),
+        "nodes" => cluster::nodes(&cx.addressed(backend.info())),
         "info" => cluster::info(&backend.info()),
         "myid" => cluster::my_id(&backend.info()),
         "myshardid" => cluster::my_shard_id(&backend.info()),
@@ -110,7 +110,7 @@ fn read_slot(
 pub fn sentinel(cx: Context, port: Option<&SentinelPort>, args: &[Bytes]) -> Reply {
     let (backend, rest) = (cx.backend, &args[2..]);
     let subcommand = String::from_utf8_lossy(&args[1]).to_ascii_lowercase();
-    let info = backend.info();
+    let info = cx.addressed(backend.info());
     // Libraries read from every listed replica, and most send no READONLY in Sentinel mode.
     let lists_replicas = cx.is_read_only() || backend.sentinel_port().lists_replicas;
     match subcommand.as_str() {

@@ -116,7 +116,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Time => Ok(time(backend.real_time_us())),
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
-        Connection::Master => Ok(arakoon::master(&backend.info())),
+        Connection::Master => Ok(arakoon::master(&cx.addressed(backend.info()))),
         // This upgrade request was held back until the cluster version was upgraded, so only the
         // reply is left to send.
         Connection::Upgrade => Ok(Reply::Integer(CLUSTER_VERSION.into())),

@@ -70,7 +70,7 @@ pub(super) fn reply(
         Connection::Role => Ok(sentinel::role(&cx.backend.info())),
         Connection::Sentinel => Ok(cluster::sentinel(cx, Some(&port()), args)),
         Connection::Info => {
-            let node = cx.backend.info_with_process();
+            let node = cx.addressed(cx.backend.info_with_process());
             let text = info::sentinel::text(&args[1..], &node, cx.shared, &port());
             Ok(Reply::Verbatim(*b"txt", Bytes::from(text)))
         }
