@@ -163,9 +163,9 @@ fn describe_problem(member: &Member, own: &Member, problem: &AddressProblem) -> 
                 false => "in the config files".to_owned(),
             };
             format!(
-                "{name} is running, but {own} cannot reach it at {address} ({}); see in its log whether \
-                 it has too many open files, check the network, or correct the address {remedy}. \
-                 If that process is an old machine, stop it",
+                "{name} is running, but {own} cannot reach it at {address} ({}); if its address has changed, \
+                 correct it {remedy}. Otherwise check the network, and see in its log whether it has too \
+                 many open files. If that process is an old machine, stop it",
                 printable(error)
             )
         }

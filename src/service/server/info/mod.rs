@@ -11,6 +11,7 @@ use bytes::Bytes;
 
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
+use crate::config::Engine;
 use crate::keyspace::{ImportRecord, Meta, ReadError, View, mean_ttl_ms, script_count};
 use crate::node::check::CheckStatus;
 use crate::server::Shared;
@@ -463,6 +464,10 @@ fn arakoon(facts: &Facts, add: Add) {
     };
     info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
     redundancy(facts, add);
+    if let Some(description) = facts.shared.description.get().filter(|_| !node.is_witness) {
+        let named = description.node.get("engine").map(|it| it.trim_matches('"'));
+        add("engine", &named.unwrap_or(Engine::DEFAULT.name()));
+    }
     if let Some((done, all)) = facts.shared.replay_at(node.applied_index) {
         add("replay_left_entries", &(all - done));
     }

@@ -8,6 +8,7 @@ mod security;
 mod usage;
 mod versions;
 
+use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use clap::Args;
@@ -17,6 +18,7 @@ use super::cluster_args::ClusterArgs;
 use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks};
 use crate::admin::top;
 use crate::client::{ClientError, Report};
+use crate::node::clock::wall_ms;
 use crate::status::diagnosis::RESTARTING;
 use crate::status::disagreements::describe_claim;
 use crate::status::info_fields::OMITTED_NUMBERS;
@@ -51,8 +53,8 @@ pub struct StatusArgs {
     #[arg(long)]
     json: bool,
     /// Also exit with 1 unless the cluster survives the loss of any one machine and its backup is current,
-    /// and while requests fail or wait, connections or keys are lost, a node keeps restarting, or dump.rdb
-    /// cannot be written.
+    /// and while requests fail or wait, connections or keys are lost, a node keeps restarting, a certificate
+    /// expires within a week, or dump.rdb cannot be written.
     #[arg(long)]
     strict: bool,
     /// The cluster to query.
@@ -169,14 +171,32 @@ fn summary(cluster: &ClusterStatus) -> String {
     if !cluster.is_empty() {
         text += &versions::describe(&nodes.collect::<Vec<_>>());
     }
-    text.extend(risks::of_machines(cluster).iter().map(|risk| format!("Risk: {risk}.\n")));
+    text += &engines(cluster);
+    text.extend(outage_risks(cluster).map(|risk| format!("Risk: {risk}.\n")));
     text.extend(copy_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
 }
 
 /// Returns what fails `--strict`, besides the findings.
 fn risks(cluster: &ClusterStatus) -> Vec<String> {
-    risks::of_machines(cluster).into_iter().chain(copy_warnings(cluster)).collect()
+    outage_risks(cluster).chain(copy_warnings(cluster)).collect()
+}
+
+fn outage_risks(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
+    let expiry = risks::of_certificates(cluster, wall_ms() / 1000);
+    risks::of_machines(cluster).into_iter().chain(expiry)
+}
+
+/// Returns the line that names the storage engines. Releases up to 0.8.0 do not report theirs.
+fn engines(cluster: &ClusterStatus) -> String {
+    let mut users: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for node in &cluster.nodes {
+        if let Some(engine) = node.report.as_ref().ok().and_then(|it| it.fields.get("engine")) {
+            users.entry(engine).or_default().push(&node.member.name);
+        }
+    }
+    let line = |(engine, names): (_, Vec<_>)| format!("Engine {engine} on {}.\n", names.join(", "));
+    users.into_iter().map(line).collect()
 }
 
 fn copy_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
@@ -441,6 +461,21 @@ The cluster of n1 has 0 keys, and serves clients. To keep it:
             Ok(report("node:n1\npart:leaderless\nwitness:1\ncluster_identity:aa"));
         let text = to_text(&status);
         assert!(text.contains("only the witness answers") && !text.contains("Stop n2"), "{text}");
+    }
+
+    #[test]
+    fn the_engines_are_named_and_a_certificate_in_its_last_week_is_a_risk() {
+        for (days, field, is_risk) in
+            [(8, "tls_cert", false), (6, "tls_cert", true), (6, "tls_peer_cert", true)]
+        {
+            let (mut status, until_s) = (cluster(1), wall_ms() / 1000 + days * 86_400);
+            let report = format!("part:replica\nengine:sled-rows\n{field}_expires:{until_s}\n");
+            status.nodes[1].report = Ok(Report::parse(&report));
+            let text = to_text(&status);
+            assert!(text.contains("\nEngine sled-rows on n2.\n"), "{text}");
+            assert_eq!(text.contains("Risk: a certificate of n2 expires"), is_risk, "{text}");
+            assert_eq!(risks(&status).len(), usize::from(is_risk));
+        }
     }
 
     #[test]

@@ -1,4 +1,5 @@
-//! Finds out whether a cluster survives the loss of any one machine, and whether its backup is current.
+//! Finds out whether a cluster survives the loss of any one machine, and whether its certificates and its backup
+//! are current.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -78,6 +79,24 @@ pub fn of_machines(status: &ClusterStatus) -> Vec<String> {
         format!("losing the machine of {} would {cause}; {remedy}", names.join(" or "))
     }));
     risks
+}
+
+/// Returns a sentence if a node's certificate, or one of its issuers, is in its last week at the time `now_s`.
+pub fn of_certificates(status: &ClusterStatus, now_s: u64) -> Option<String> {
+    const WEEK_S: u64 = 7 * 86_400;
+    let expires = |NodeInfo { tls, .. }: &NodeInfo| {
+        [&tls.client_port, &tls.peer_port]
+            .iter()
+            .any(|it| (1..now_s + WEEK_S).contains(&it.expires_s))
+    };
+    let nodes = status.reachable().filter(|(_, node)| expires(node));
+    let names = Vec::from_iter(nodes.map(|(member, _)| member.name.as_str())).join(", ");
+    (!names.is_empty()).then(|| {
+        format!(
+            "a certificate of {names} expires within a week, or has expired; renew it as in \
+             docs/operate/certificates.md#renew-the-certificates"
+        )
+    })
 }
 
 /// Returns whether the node would vote and store entries without `master`.
