@@ -441,6 +441,7 @@ fn redundancy(facts: &Facts, add: Add) {
         ("unreachable_peers", Vec::from_iter(unreachable).join(",")),
         ("backups_locked_out", shared.stats.locked_out.proven(shared.clock.now_us())),
         ("backups_refused", shared.stats.locked_out.refused(shared.clock.now_us())),
+        ("backups_failing", shared.stats.failing_backups.describe(shared.clock.now_us())),
         ("zone", own.and_then(|member| member.zone.clone()).unwrap_or_default()),
         ("on_zone_loss", setting("on_zone_loss")),
         ("expected_backups", setting("expected_backups")),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::acl_log::AclLog;
 use super::counters::Counters;
 use super::experience::Waits;
+use super::failing_backups::FailingBackups;
 use super::findings::Findings;
 use super::histogram::Histogram;
 use super::latency::LatencyMonitor;
@@ -36,6 +37,7 @@ pub struct Statistics {
     pub(in crate::server) long_calls: LongCalls,
     pub(in crate::server) findings: Findings,
     pub(in crate::server) locked_out: LockedOut,
+    pub(in crate::server) failing_backups: FailingBackups,
     pub(in crate::server) waits: Waits,
     pub(in crate::server) proxies: ProxyReports,
 }

@@ -5,6 +5,7 @@ mod collected;
 pub(super) mod costs;
 pub mod counters;
 pub(super) mod experience;
+pub(super) mod failing_backups;
 pub(super) mod findings;
 pub(super) mod hot_keys;
 pub mod latency;

@@ -135,9 +135,21 @@ fn machine(member: &MemberInfo) -> &str {
 
 /// Returns the items that any node lists in this field of INFO.
 fn values<'a>(status: &'a ClusterStatus, field: &str) -> BTreeSet<&'a str> {
+    texts(status, field).flat_map(|list| list.split(',')).collect()
+}
+
+/// Returns this field of INFO from each node that has it.
+fn texts<'a>(status: &'a ClusterStatus, field: &str) -> impl Iterator<Item = &'a String> {
     let members = status.nodes.iter().filter(|node| status.objection(node).is_none());
-    let lists = members.filter_map(|node| node.report.as_ref().ok()?.fields.get(field));
-    lists.flat_map(|list| list.split(',')).collect()
+    members.filter_map(move |node| node.report.as_ref().ok()?.fields.get(field))
+}
+
+/// Returns a sentence for the backups that have reported why they cannot save.
+fn failing_backups(status: &ClusterStatus) -> Option<String> {
+    let reports = texts(status, "backups_failing").flat_map(|list| list.split(" | "));
+    let causes: BTreeMap<&str, &str> = reports.filter_map(|it| it.split_once(": ")).collect();
+    let describe = |(host, cause)| format!("the backup on {host} cannot save: {cause}");
+    (!causes.is_empty()).then(|| Vec::from_iter(causes.into_iter().map(describe)).join("; "))
 }
 
 /// Returns whether the backup that follows the cluster is stalled, if there is one. All nodes that know
@@ -163,7 +175,10 @@ pub fn of_backup(status: &ClusterStatus) -> Option<String> {
     }
     if hosts.is_empty() {
         let remedy = "check that each `arakoon backup --follow` runs, and read its output";
-        return problem.map(|problem| format!("{problem}; {remedy}"));
+        return match (problem, failing_backups(status)) {
+            (Some(problem), Some(cause)) => Some(format!("{problem}: {cause}")),
+            (problem, cause) => cause.or(problem.map(|problem| format!("{problem}; {remedy}"))),
+        };
     }
     Some(format!(
         "{}the backup on {} is locked out, because the nodes refuse its password or its rights. If it is \

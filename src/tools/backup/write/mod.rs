@@ -24,7 +24,7 @@ use crate::node::backup::SourceStatus;
 use crate::node::clock::wall_ms;
 use crate::paxos::Index;
 use crate::terminal::progress::{Progress, Unit, print_line};
-use crate::terminal::stop_signals;
+use crate::terminal::{one_line, stop_signals};
 
 /// The pause after a step that had nothing to fetch, and after a node has failed.
 const POLL_EVERY: Duration = Duration::from_millis(100);
@@ -96,12 +96,29 @@ pub fn run_watched(
     options: Options,
     watchdog: Arc<Watchdog>,
 ) -> anyhow::Result<Written> {
+    let written =
+        write(connector.clone(), addresses, location, recipients, options, watchdog.clone());
+    if written.is_err() && options.follows {
+        watchdog.report_end(&connector, location);
+    }
+    written
+}
+
+fn write(
+    connector: Connector,
+    addresses: Vec<String>,
+    location: &Location,
+    recipients: Recipients,
+    options: Options,
+    watchdog: Arc<Watchdog>,
+) -> anyhow::Result<Written> {
     let Options { follows, keep, snapshot_every, on_started, .. } = options;
     let (nodes, stop) = (Nodes::new(connector, addresses), stop_signals::watch()?);
     if follows {
         watchdog.start(&nodes, location)?;
     }
-    let (storage, lock) = location.write(follows)?;
+    let (storage, lock) =
+        location.write(follows).inspect_err(|error| watchdog.note_failure(&one_line(error)))?;
     let medium = storage.medium().clone();
     let ms = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let archiver_options = ArchiverOptions {

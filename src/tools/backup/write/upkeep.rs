@@ -210,6 +210,7 @@ impl Run {
                 true => format!("{error}; free some space there, or lower --keep"),
                 false => error.cause(),
             };
+            self.watchdog.note_failure(&text);
             if !can_pass || !is_patient && self.upkeep.failures >= RECOVERIES_MAX {
                 anyhow::bail!(text);
             }

@@ -20,6 +20,9 @@ use crate::terminal::progress::print_line;
 pub const STALL_AFTER: Duration = Duration::from_secs(120);
 /// The longest pause between two reports to the nodes.
 const REPORT_EVERY: Duration = Duration::from_secs(20);
+/// A failure of the storage is reported once it has kept the backup from saving for this long.
+const FAILING_AFTER: Duration = Duration::from_secs(3);
+const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// Watches one run of a backup.
 pub struct Watchdog {
@@ -36,6 +39,8 @@ struct State {
     /// The time of the last moment that was saved, or 0.
     covered_ms: u64,
     is_damaged: bool,
+    /// The last failure of the storage since the last save, and the time of the first.
+    failure: Option<(String, Instant)>,
     addresses: Vec<String>,
 }
 
@@ -43,7 +48,14 @@ impl Watchdog {
     /// Creates a watchdog that takes `patience` without a save for a stall.
     pub fn new(patience: Duration) -> Arc<Watchdog> {
         let (idle_since, addresses) = (Instant::now(), Vec::new());
-        let state = State { idle_since, saved_ms: 0, covered_ms: 0, is_damaged: false, addresses };
+        let state = State {
+            idle_since,
+            saved_ms: 0,
+            covered_ms: 0,
+            is_damaged: false,
+            failure: None,
+            addresses,
+        };
         Arc::new(Watchdog { patience, state: Mutex::new(state) })
     }
 
@@ -63,19 +75,25 @@ impl Watchdog {
         nodes: &Nodes,
         location: &Location,
     ) -> anyhow::Result<()> {
-        let id = match location {
-            Location::Directory(path) => requests::place_id(path.clone(), true),
-            Location::Bucket(url) => requests::place_id(format!("{url:?}").into(), false),
-        };
-        let (connector, weak) = (nodes.connector().clone(), Arc::downgrade(self));
-        let (pause, mut was_stalled) = (REPORT_EVERY.min(self.patience / 4), false);
+        let (id, connector) = (id_of(location), nodes.connector().clone());
+        let (weak, pause) = (Arc::downgrade(self), REPORT_EVERY.min(self.patience / 4));
+        let (mut was_stalled, mut reported, mut reported_at) =
+            (false, (false, false), Instant::now());
         self.note_nodes(nodes);
-        self.report(&connector, id);
+        self.report(&connector, id, None);
         spawn("watchdog", move || {
             loop {
-                std::thread::sleep(pause);
+                std::thread::sleep(POLL_EVERY.min(pause));
                 let Some(watchdog) = weak.upgrade() else { return };
-                watchdog.report(&connector, id);
+                let cause = watchdog.cause();
+                // The first save ends a failure that an earlier process has reported.
+                let state = (cause.is_some(), watchdog.state.lock().saved_ms != 0);
+                if std::mem::replace(&mut reported, state) != state
+                    || reported_at.elapsed() >= pause
+                {
+                    watchdog.report(&connector, id, cause);
+                    reported_at = Instant::now();
+                }
                 let (stall, time) = (watchdog.stall(), format_time(wall_ms()));
                 match (std::mem::replace(&mut was_stalled, stall.is_some()), stall) {
                     (false, Some(stall)) => {
@@ -98,6 +116,30 @@ impl Watchdog {
         let mut state = self.state.lock();
         (state.idle_since, state.saved_ms) = (Instant::now(), wall_ms());
         (state.covered_ms, state.is_damaged) = (moment.time_ms, false);
+        state.failure = None;
+    }
+
+    /// Records a failure of the storage.
+    pub(super) fn note_failure(&self, cause: &str) {
+        let failure = &mut self.state.lock().failure;
+        let since = failure.as_ref().map_or_else(Instant::now, |(_, since)| *since);
+        *failure = Some((cause.to_owned(), since));
+    }
+
+    /// Tells the nodes of the failure of the storage that ends this run, if there is one.
+    pub(super) fn report_end(&self, connector: &Connector, location: &Location) {
+        let failure = self.state.lock().failure.take();
+        if let Some((cause, _)) = failure {
+            self.report(connector, id_of(location), Some(cause));
+        }
+    }
+
+    /// Returns why the backup does not save, as far as it knows.
+    fn cause(&self) -> Option<String> {
+        let failure = self.state.lock().failure.clone();
+        let lasting = failure.filter(|(_, since)| since.elapsed() >= FAILING_AFTER);
+        let stall = || self.stall().map(|stall| format!("it {stall}; see its output"));
+        lasting.map(|(cause, _)| cause).or_else(stall)
     }
 
     pub(super) fn note_damage(&self) {
@@ -109,13 +151,18 @@ impl Watchdog {
         (idle > self.patience).then(|| format!("has saved nothing for {} s", idle.as_secs()))
     }
 
-    fn report(&self, connector: &Connector, id: u64) {
+    fn report(&self, connector: &Connector, id: u64, cause: Option<String>) {
         let state = self.state.lock();
         let (saved_ms, addresses) = (state.saved_ms, state.addresses.clone());
         drop(state);
         let patience_ms = self.patience.as_millis().min(i64::MAX as u128) as u64;
         let command = Request::Following { id, patience_ms, saved_ms }.command();
-        requests::tell_all(connector, &addresses, &|client: &mut Client| client.call(&command));
+        // A release before 0.9.0 refuses the second request.
+        requests::tell_all(connector, &addresses, &|client: &mut Client| {
+            let reply = client.call(&command)?;
+            let Some(cause) = &cause else { return Ok(reply) };
+            client.call(&["AK.BACKUP", "FAILING", &id.to_string(), &saved_ms.to_string(), cause])
+        });
     }
 }
 
@@ -152,6 +199,14 @@ impl Probes for Watchdog {
             format!("# HELP {name} {help}\n# TYPE {name} gauge\n{name} {value}\n")
         };
         gauges.map(lines).concat()
+    }
+}
+
+/// Returns the number by which the nodes know the backup at `location`.
+fn id_of(location: &Location) -> u64 {
+    match location {
+        Location::Directory(path) => requests::place_id(path.clone(), true),
+        Location::Bucket(url) => requests::place_id(format!("{url:?}").into(), false),
     }
 }
 

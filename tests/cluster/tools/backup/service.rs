@@ -86,6 +86,29 @@ fn a_backup_that_saves_nothing_shows_in_its_probe_and_on_the_nodes() {
 }
 
 #[test]
+fn a_backup_that_cannot_save_reports_its_host_and_the_cause_long_before_it_is_stalled() {
+    let cluster = Cluster::single_node();
+    let follower = Follower::start(&cluster, &format!("{BACK_UP} --follow"));
+    wait_until_saved(&cluster, "before");
+    let lacks_field = || cluster.report(0).filter(|it| !it.has("backups_failing"));
+    let info = cluster.report(0).expect("a report");
+    assert!(!info.has("backups_failing") && !info.has("history_conflict"));
+    // No new manifest can be written while a directory has its name.
+    let obstacle = cluster.file().with_file_name("backup/manifest.new");
+    eventually("the name is free", || std::fs::create_dir(&obstacle).ok());
+    ask(&cluster, &["SET", "during", "1"]);
+    eventually("status names the cause", || {
+        let status = arakoon(&cluster, "status --config cluster.toml --strict");
+        let is_named = status.has(&["the backup on 127.0.0.1 cannot save", "Is a directory"]);
+        (is_named && !status.succeeded).then_some(())
+    });
+    assert_eq!(cluster.report(0).expect("a report").text("backup_stalled"), "0");
+    std::fs::remove_dir(&obstacle).expect("remove the directory");
+    eventually("the report ends", lacks_field);
+    follower.stop();
+}
+
+#[test]
 fn a_backup_outlasts_signals_and_follows_a_new_authority_and_password() {
     let mut cluster = secured();
     let mut status = command(&cluster, "status --config cluster.toml");

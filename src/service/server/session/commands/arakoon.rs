@@ -30,7 +30,14 @@ pub fn at_least(cx: Context, index: &[u8]) -> Result<Reply, Reply> {
 
 /// Implements AK.BACKUP.
 pub(super) fn backup(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
+    let failing = &cx.shared.stats.failing_backups;
+    if failing.note(args, cx.client.address(), cx.shared.clock.now_us()) {
+        return Ok(Reply::OK);
+    }
     let request = Request::parse(&args[1..]).ok_or(SYNTAX)?;
+    if let Request::Following { id, saved_ms, .. } = request {
+        failing.note_saved(id, saved_ms);
+    }
     let source = cx.backend.backup_source().ok_or_else(|| ClientRefusal::Loading.reply(None))?;
     cx.shared.stats.locked_out.note(args, cx.client.address(), false, cx.shared.clock.now_us());
     Ok(source.serve(&request))
