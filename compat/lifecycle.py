@@ -302,6 +302,28 @@ def restore(site: Site) -> None:
     site.follow("backup.md", "until arakoon status")
 
 
+def restore_with_witness(site: Site) -> None:
+    """Restores with the layouts that the manual suggests: a witness with any name, and a backup on a mount point."""
+    hosts, name = site.shuffled(), f"w{site.writes}"
+    witness, archive, backup = hosts[3], site.managers[BACKUP], "/var/lib/arakoon-backup"
+    wipe(site, witness)
+    site.run("arakoon init --bundles")
+    addresses = f"--client {witness}:4000 --peer {witness}:4500"
+    site.run(f"arakoon member add {name} --role witness {addresses} --config cluster.toml")
+    site.run(f"arakoon init --bundles; ssh root@{witness} arakoon install <bundles/{witness}")
+    refuses(site.desk, site.managers[witness], f"--offline --empty-node <bundles/{witness}", "still runs")
+    archive.machine.shell(f"mount --bind {backup} {backup}")
+    edits = {'"\nssh': f' {witness}"\nssh'}
+    site.follow("backup.md", "arakoon restore --from /var/lib", hosts, **edits)
+    site.follow("backup.md", "until arakoon status")
+    site.managers[witness].machine.shell(f"test -d /var/lib/arakoon/{name}/old-1/log")
+    archive.machine.shell(f"arakoon backup --verify {backup}/old-1; umount --lazy {backup}")
+    # The service still has the directory through the former mount.
+    archive.execute("restart", "arakoon-backup")
+    site.run(f"arakoon member remove {name} --yes --config cluster.toml; arakoon init --bundles")
+    site.managers[witness].running["arakoon"].process.wait(STEP_SECONDS_MAX)
+
+
 def recover(site: Site) -> None:
     """Loses two machines for good. Only the survivor's log has to hold the last write."""
     hosts = site.shuffled()
@@ -363,7 +385,7 @@ def leave_release(site: Site) -> None:
 
 # With the default seed, the restore follows both kinds of replacement.
 SHORT_TASKS = [restore, join_by_hand, replace, cut_link]
-MEMBER_TASKS = [add_and_remove, add_learner, replace_witness, rebuild, recover, reboot]
+MEMBER_TASKS = [add_and_remove, add_learner, replace_witness, restore_with_witness, rebuild, recover, reboot]
 ALL_TASKS = [*SHORT_TASKS, *MEMBER_TASKS, renew, upgrade, edit_settings, change_password, lose_directory]
 
 

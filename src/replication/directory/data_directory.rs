@@ -17,6 +17,8 @@ use crate::node::startup::{CLUSTER_FILE, KEPT, STAGING};
 const DATA: [&str; 7] = ["log", "heads", "store", "spill", "has-users", STAGING, KEPT];
 /// The other entries that a node opens.
 const SMALL_FILES: [&str; 2] = ["lock", CLUSTER_FILE];
+/// The start of the names of the subdirectories with former data. A number follows.
+const SET_ASIDE: &str = "old-";
 /// The permissions of the group and of all other users.
 const OTHERS: u32 = 0o077;
 
@@ -88,6 +90,38 @@ pub fn delete_data(disk: &dyn Disk, directory: &Path) -> anyhow::Result<()> {
         removed.with_context(context)?;
     }
     disk.sync_directory(directory).with_context(context)
+}
+
+/// Returns whether [`set_aside`] has made the entry `name` of a directory.
+pub fn is_set_aside(name: &str) -> bool {
+    name.strip_prefix(SET_ASIDE).is_some_and(|number| number.parse::<u32>().is_ok())
+}
+
+/// Durably moves the files of a node or a backup into a new subdirectory, and returns that if there were any. The
+/// directory itself stays, because it may be a mount point. A repeat completes an interrupted move.
+pub fn set_aside(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<PathBuf>> {
+    let (_lock, unfinished) = (lock(directory)?, format!("{SET_ASIDE}moving"));
+    let moving = directory.join(&unfinished);
+    let run = || -> std::io::Result<Option<PathBuf>> {
+        let entries = fs::read_dir(directory)?.map(|entry| entry.map(|it| it.file_name()));
+        let mut names = entries.collect::<Result<Vec<_>, _>>()?;
+        let stays =
+            |name: &str| ["lock", "lost+found", &unfinished].contains(&name) || is_set_aside(name);
+        names.retain(|name| !stays(&name.to_string_lossy()));
+        if names.is_empty() && !moving.exists() {
+            return Ok(None);
+        }
+        // The log goes first, so that a node which starts in between does not vote on a part of its data.
+        names.sort_by_key(|name| name != "log");
+        disk.create_directory(&moving)?;
+        names.iter().try_for_each(|name| disk.rename(&directory.join(name), &moving.join(name)))?;
+        disk.sync_directory(&moving)?;
+        let mut paths = (1..u32::MAX).map(|number| directory.join(format!("{SET_ASIDE}{number}")));
+        let kept = paths.find(|path| !path.exists()).ok_or(std::io::ErrorKind::AlreadyExists)?;
+        disk.rename(&moving, &kept)?;
+        disk.sync_directory(directory).map(|()| Some(kept))
+    };
+    run().with_context(|| format!("cannot move the files of {} aside", directory.display()))
 }
 
 /// Returns whether a node opens the entry `name` of its directory.

@@ -45,6 +45,13 @@ pub struct InstallArgs {
     /// service is started or stopped.
     #[arg(long, conflicts_with = "stop")]
     offline: bool,
+    /// Move the stopped node's data into a subdirectory old-NUMBER of its directory, as before a restore.
+    #[arg(long, requires = "offline", conflicts_with_all = ["stop", "new_backup"])]
+    empty_node: bool,
+    /// Move the backup's files into a subdirectory old-NUMBER of its directory, and begin a new backup, as after
+    /// a restore or a recovery.
+    #[arg(long, conflicts_with = "offline")]
+    new_backup: bool,
 }
 
 /// Installs the bundle, and waits until its services run.
@@ -67,6 +74,8 @@ pub fn run(args: &InstallArgs) -> anyhow::Result<ExitCode> {
         replaces: args.replace,
         is_behind_nat: args.behind_nat,
         is_offline: args.offline,
+        empties_node: args.empty_node,
+        begins_backup: args.new_backup,
     };
     install::run(&Bundle::decode(&bytes)?, &options)?;
     Ok(ExitCode::SUCCESS)

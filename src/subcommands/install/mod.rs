@@ -11,7 +11,8 @@ mod present;
 mod services;
 
 use std::net::TcpListener;
-use std::path::Path;
+use std::os::unix::fs::lchown;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use rustix::process::geteuid;
@@ -22,12 +23,14 @@ use self::files::Files;
 use self::members::{Found, Members};
 use self::present::Present;
 use self::services::{
-    Account, NODE_ARGS, NODE_UNIT, PROXY_ARGS, PROXY_UNIT, Service, is_active, systemctl,
+    Account, BACKUP_UNIT, NODE_ARGS, NODE_UNIT, PROXY_ARGS, PROXY_UNIT, Service, is_active,
+    systemctl,
 };
 use crate::admin::init::bundle::{Bundle, CONFIG};
 use crate::check::{self, Finding};
 use crate::config::Config;
-use crate::directory::ServerOptions;
+use crate::directory::{ServerOptions, data_directory};
+use crate::disk::RealDisk;
 use crate::status::description::Ports;
 use crate::terminal::print;
 use crate::terminal::progress::print_line;
@@ -42,6 +45,10 @@ pub struct Options<'a> {
     pub is_behind_nat: bool,
     /// Whether only the files are put in place.
     pub is_offline: bool,
+    /// Whether the node's data is set aside.
+    pub empties_node: bool,
+    /// Whether the backup's files are set aside.
+    pub begins_backup: bool,
 }
 
 /// An installation that has passed its checks.
@@ -53,6 +60,8 @@ struct Plan<'a> {
     stopped: Vec<&'static str>,
     data: Option<Data<'a>>,
     entry: Entry,
+    /// The directory whose files are set aside.
+    emptied: Option<PathBuf>,
 }
 
 /// Installs `bundle` on this machine.
@@ -115,7 +124,8 @@ fn prepare<'a>(bundle: &'a Bundle, options: &Options) -> anyhow::Result<Plan<'a>
                 || it.needs_restart
                 || (it.unit == NODE_UNIT && files.changes_settings))
     };
-    let stopped: Vec<&str> = services.iter().filter(is_outdated).map(|it| it.unit).collect();
+    let emptied = directory_to_empty(bundle, options, &present, data.as_ref())?;
+    let mut stopped: Vec<&str> = services.iter().filter(is_outdated).map(|it| it.unit).collect();
     for unit in stopped.iter().filter(|unit| is_active(unit)) {
         ensure!(
             !options.is_offline,
@@ -129,7 +139,43 @@ fn prepare<'a>(bundle: &'a Bundle, options: &Options) -> anyhow::Result<Plan<'a>
             members.check_restart(name)?;
         }
     }
-    Ok(Plan { account, files, services, stopped, data, entry })
+    stopped.extend(options.begins_backup.then_some(BACKUP_UNIT));
+    Ok(Plan { account, files, services, stopped, data, entry, emptied })
+}
+
+/// Returns the directory whose files `options` set aside, or fails if they cannot be.
+fn directory_to_empty(
+    bundle: &Bundle,
+    options: &Options,
+    present: &Present,
+    data: Option<&Data>,
+) -> anyhow::Result<Option<PathBuf>> {
+    if options.begins_backup {
+        ensure!(bundle.has_backup, "this bundle has no backup; leave out --new-backup");
+        return services::backup_directory(present).map(Some);
+    }
+    if !options.empties_node {
+        return Ok(None);
+    }
+    let dir = &data.context("this bundle has no node; leave out --empty-node")?.node.dir;
+    ensure!(
+        !is_active(NODE_UNIT) && !check::is_in_use(dir),
+        "the node still runs; stop it before you empty it"
+    );
+    Ok(Some(dir.clone()))
+}
+
+/// Moves the files in `dir` into a subdirectory.
+fn set_aside(dir: &Path, account: &Account) -> anyhow::Result<()> {
+    if !dir.exists() {
+        return Ok(());
+    }
+    if let Some(kept) = data_directory::set_aside(&RealDisk, dir)? {
+        print_line(&format!("The previous data is kept in {}.", kept.display()));
+    }
+    // The move may have created the lock file.
+    lchown(dir.join("lock"), Some(account.user), Some(account.group))
+        .with_context(|| format!("cannot give {} to the user arakoon", dir.display()))
 }
 
 fn examine_data<'a>(
@@ -223,7 +269,7 @@ fn avoid_ports(options: &mut ServerOptions, held: &Ports) {
 }
 
 fn apply(bundle: &Bundle, options: &Options, plan: &Plan) -> anyhow::Result<()> {
-    let Plan { account, files, services, stopped, data, entry } = plan;
+    let Plan { account, files, services, stopped, data, entry, emptied } = plan;
     if let Some(data) = data {
         data.create_parents()?;
         data.take_over(options.stop)?;
@@ -231,6 +277,7 @@ fn apply(bundle: &Bundle, options: &Options, plan: &Plan) -> anyhow::Result<()> 
     stopped.iter().try_for_each(|unit| systemctl(&["stop", unit]))?;
     files.install(bundle)?;
     files.protect_secrets(account)?;
+    emptied.iter().try_for_each(|dir| set_aside(dir, account))?;
     let (members, starts) = (|| Members::new(bundle, files), !options.is_offline);
     let Some(data) = data else {
         if starts && bundle.has_backup {

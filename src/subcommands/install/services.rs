@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
@@ -14,12 +14,15 @@ use crate::terminal::progress::print_line;
 
 pub const NODE_UNIT: &str = "arakoon";
 pub const PROXY_UNIT: &str = "arakoon-proxy";
+pub const BACKUP_UNIT: &str = "arakoon-backup";
 pub const NODE_ARGS: &str = "ARAKOON_ARGS";
 pub const PROXY_ARGS: &str = "ARAKOON_PROXY_ARGS";
 pub const BACKUP_ARGS: &str = "ARAKOON_BACKUP_ARGS";
 pub const CONFIG_DIR: &str = "/etc/arakoon";
 /// The only directory to which the node's unit may write by default.
 pub const STATE_DIR: &str = "/var/lib/arakoon";
+/// Where the backup's unit writes by default.
+const BACKUP_DIR: &str = "/var/lib/arakoon-backup";
 const PROXY_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 6379);
 /// The proxy's copies of the single node's TLS files, below [`CONFIG_DIR`].
 pub const PROXY_CERT: &str = "tls/proxy.crt";
@@ -98,7 +101,7 @@ fn proxy(bundle: &Bundle, present: &Present) -> Option<Service> {
 }
 
 fn backup(bundle: &Bundle, present: &Present) -> Service {
-    let default = format!("--config {CONFIG_DIR}/{CONFIG} --to {STATE_DIR}-backup --keep 7d");
+    let default = format!("--config {CONFIG_DIR}/{CONFIG} --to {BACKUP_DIR} --keep 7d");
     let old = present.kept(BACKUP_ARGS).unwrap_or(&default);
     // For `default`, the unit's own arguments fit, and so do those that the operator has set.
     let user = bundle.user.as_ref().filter(|_| !has_own_login(bundle, present));
@@ -111,7 +114,18 @@ fn backup(bundle: &Bundle, present: &Present) -> Service {
     });
     let needs_restart = arguments.as_ref().is_some_and(|it| it != old);
     let variables = Vec::from_iter(arguments.map(|it| (BACKUP_ARGS, it)));
-    Service { unit: "arakoon-backup", variables, is_wanted: true, needs_restart }
+    Service { unit: BACKUP_UNIT, variables, is_wanted: true, needs_restart }
+}
+
+/// Returns the directory of the machine's backup. Fails if the backup is in an object store.
+pub fn backup_directory(present: &Present) -> anyhow::Result<PathBuf> {
+    let place = present.option(BACKUP_ARGS, "--to").unwrap_or(BACKUP_DIR);
+    ensure!(
+        Path::new(place).is_absolute(),
+        "the backup is not in a directory; give --to in {BACKUP_ARGS} a new prefix, restart {BACKUP_UNIT}, and \
+         leave out --new-backup"
+    );
+    Ok(place.into())
 }
 
 /// Returns whether the machine's backup logs in as another user than the bundle does.

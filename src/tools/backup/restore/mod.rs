@@ -110,7 +110,7 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
         // A file that is replaced atomically has a temporary name with a suffix.
         let mut own = TEMPORARY.iter().chain(&WRITTEN).chain(&[RESTORE_MARKER]);
         let is_left_over = was_interrupted && own.any(|own| text.split('.').next() == Some(own));
-        if !is_left_over && !HARMLESS.contains(&&*text) {
+        if !is_left_over && !HARMLESS.contains(&&*text) && !data_directory::is_set_aside(&text) {
             bail!(
                 "{} is not empty (it holds {name:?}), and a restore never overwrites data; stop the node, and \
                  move that directory away, or all its contents if it is a mount point. Keep them until the \
