@@ -30,7 +30,9 @@ SEED_DEFAULT = 1
 class Site:
     """A deployed cluster, and what its operator knows of it."""
 
-    def __init__(self, boot: Callable[[str], Manager], install: Callable[[Machine], str], seed: int) -> None:
+    def __init__(
+        self, boot: Callable[[str], Manager], install: Callable[[Machine], str], seed: int, edits_config: bool
+    ) -> None:
         self.random, self.install = random.Random(seed), install
         self.managers = {host: boot(host) for host in [*NODE_HOSTS, BACKUP, APPLICATION]}
         self.desk = boot(DESK).machine
@@ -38,11 +40,17 @@ class Site:
         # The name of the node on each host.
         self.nodes = {host: f"n{number}" for number, host in enumerate(NODE_HOSTS[:3], start=1)}
         self.writes = 0
-        for words in ["arakoon init", "<bundles/10.0.0.20", "<bundles/10.0.0.10"]:
+        init, first, *rest = self.adapt(from_manual("install.md", "arakoon init")).splitlines()
+        if edits_config:
+            # The operator sets `memory` before the first node starts, and again before the second.
+            edit = "sed -i -E 's/^#?memory = .*/memory = \"{}GiB\"/' cluster.toml; arakoon init --bundles"
+            first = "\n".join([edit.format(1), first, edit.format(2), first.replace(" <", " --replace <")])
+        self.run("\n".join([init, first, *rest]))
+        for words in ["<bundles/10.0.0.20", "<bundles/10.0.0.10"]:
             self.follow("install.md", words)
         self.run("cp -r bundles first-bundles")
         # The hosts whose first bundle still has a member and trusted certificates.
-        self.first = set(self.nodes)
+        self.first = set() if edits_config else set(self.nodes)
 
     def run(self, script: str) -> str:
         return at(self.desk, script)
@@ -399,7 +407,7 @@ def choose_tasks(order: random.Random) -> list[Callable[[Site], None]]:
 def test(boot: Callable[[str], Manager], install: Callable[[Machine], str], is_released: bool) -> None:
     """`boot` gives machines with the first package, which `is_released` or else the one that `install` installs."""
     seed = int(os.environ.get("ARAKOON_SEED", SEED_DEFAULT))
-    site, tasks = Site(boot, install, seed), choose_tasks(random.Random(seed))
+    site, tasks = Site(boot, install, seed, seed % 2 == 1 and not is_released), choose_tasks(random.Random(seed))
     if is_released:
         tasks = [join_by_hand, leave_release, *tasks]
     else:

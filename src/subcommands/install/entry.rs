@@ -6,6 +6,7 @@ use super::Options;
 use super::data::Data;
 use super::members::{Found, Members, WRITE_AGAIN, not_a_member, other_password};
 use crate::admin::init::bundle::Bundle;
+use crate::admin::init::update::awaits_bootstrap;
 use crate::check::is_in_use;
 use crate::directory::ClusterIdentity;
 use crate::net::host_of;
@@ -32,9 +33,14 @@ pub fn decide(
     found: &Found,
     data: Option<&Data>,
 ) -> anyhow::Result<Entry> {
-    let is_later = bundle.updated_ms.is_some();
-    let needs_cluster = is_later || data.is_none_or(Data::is_in_cluster);
     let stored = data.map(|data| ClusterIdentity::read(&data.node.dir)).transpose()?.flatten();
+    let is_unstarted = stored.is_none()
+        && match found {
+            Found::Nodes(status) => awaits_bootstrap(status),
+            other => matches!(other, Found::Nothing),
+        };
+    let is_later = bundle.updated_ms.is_some() && !(bundle.may_bootstrap && is_unstarted);
+    let needs_cluster = is_later || data.is_none_or(Data::is_in_cluster);
     let is_empty =
         data.is_some_and(|it| stored.is_none() && !it.takes_over() && !is_in_use(&it.node.dir));
     let without_cluster = if bundle.single.is_some() { Entry::Start } else { Entry::Bootstrap };

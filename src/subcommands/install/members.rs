@@ -8,6 +8,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 use super::files::Files;
 use super::services::{CONFIG_DIR, NODE_UNIT};
 use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, LOGIN_CERT, LOGIN_KEY};
+use crate::admin::init::update::awaits_bootstrap;
 use crate::admin::init::without_options;
 use crate::admin::join::{self, Join};
 use crate::admin::members::change;
@@ -99,7 +100,9 @@ impl Members {
         loop {
             match self.survey() {
                 Found::Nodes(node)
-                    if node.master_address.is_none() && began.elapsed() < ELECTION_TIME =>
+                    if node.master_address.is_none()
+                        && !awaits_bootstrap(&node)
+                        && began.elapsed() < ELECTION_TIME =>
                 {
                     std::thread::sleep(POLL_INTERVAL)
                 }

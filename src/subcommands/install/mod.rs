@@ -134,7 +134,7 @@ fn prepare<'a>(bundle: &'a Bundle, options: &Options) -> anyhow::Result<Plan<'a>
         if let Some((members, name)) = members
             .as_ref()
             .zip(bundle.node.as_ref())
-            .filter(|_| *unit == NODE_UNIT && present.is_updated)
+            .filter(|_| *unit == NODE_UNIT && present.is_updated && entry != Entry::Bootstrap)
         {
             members.check_restart(name)?;
         }

@@ -56,6 +56,10 @@ pub struct Bundle {
     /// lacks the field, so that 0.7.0 reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub updated_ms: Option<u64>,
+    /// Whether a later bundle is for a cluster that may never have started. Like a first bundle, it then needs no
+    /// master. Other bundles lack the field, so that 0.8.0 reads them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub may_bootstrap: bool,
     /// The text of each file, by its path below the config's directory.
     pub files: BTreeMap<String, String>,
 }

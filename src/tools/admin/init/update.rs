@@ -17,12 +17,13 @@ use super::tables::ConfigText;
 use super::without_options;
 use crate::admin::certificates::{self, output};
 use crate::admin::members;
-use crate::client::{ClientOptions, Cluster, Master, Origin, Password};
+use crate::client::{ClientError, ClientOptions, Cluster, Master, Origin, Password, query};
 use crate::config::{
     AuthConfig, ClientTlsMode, Config, NodeTlsConfig, PasswordSource, TLS_DIR_DEFAULT,
 };
 use crate::net::host_of;
 use crate::node::clock::wall_ms;
+use crate::status::{NodeInfo, NodeState};
 use crate::terminal::one_line;
 
 /// What the operator asks for.
@@ -75,18 +76,31 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
         fs::read_to_string(file).with_context(|| format!("cannot read {}", file.display()))?;
     let tables = ConfigText::new(&old_text, &old)?;
     let secrets = secrets(request, &old)?;
-    let mut master = (!request.is_offline).then(|| connect(request, &old)).transpose()?;
+    let earlier = bundle::read_all(file);
+    let may_be_new = may_be_new(request, &old_text, &earlier);
+    let mut master = match request.is_offline {
+        true => None,
+        false => connect(request, &old, may_be_new)?,
+    };
+    let may_bootstrap = may_be_new && master.is_none();
     let roster = plan_members(request, &old, master.as_mut())?;
     let text = roster.config_text(&tables, None)?.to_string();
     let config = parse(file, &text)?;
-    let earlier = bundle::read_all(file);
     let bundles = assign(request, &roster, &earlier)?;
     // A member that gets no new bundle keeps its earlier one, which may have the last copy of its keys.
     let is_former = |old: &&Bundle| bundles.iter().all(|it| it.host != old.host);
     let former = Vec::from_iter(earlier.iter().filter(is_former));
 
     let mut updated = Updated { warnings: config.warnings(), ..Updated::default() };
+    if may_bootstrap && !request.is_offline {
+        updated.warnings.push(
+            "no node with data answers, so the bundles are for the cluster's first start. If it has run before, \
+             find out why before you install them"
+                .into(),
+        );
+    }
     for mut bundle in bundles {
+        bundle.may_bootstrap = may_bootstrap;
         let mut own = roster.config_text(&tables, bundle.node.as_deref())?;
         let own_config = parse(file, &own.to_string())?;
         if let Some(node) = bundle.node.as_ref().and_then(|name| own_config.node(name)) {
@@ -162,6 +176,36 @@ impl Updated {
         }
         Ok(())
     }
+}
+
+/// Returns whether the operator seems to have edited the config `text` before the cluster's first start: no
+/// bundle was ever written for a running cluster, and the members stay.
+fn may_be_new(request: &Request, text: &str, earlier: &[Bundle]) -> bool {
+    let is_first =
+        |it: &Bundle| it.single.is_none() && (it.updated_ms.is_none() || it.may_bootstrap);
+    let is_edited = |it: &Bundle| {
+        it.may_bootstrap || it.files.get(bundle::CONFIG).is_some_and(|old| old != text)
+    };
+    request.added.is_empty()
+        && request.server.is_none()
+        && earlier.iter().all(is_first)
+        && earlier.iter().any(is_edited)
+}
+
+/// Returns whether the node is empty, and waits for the other nodes of a new cluster.
+pub fn awaits_bootstrap(node: &NodeInfo) -> bool {
+    node.state == Some(NodeState::Joining) && node.cluster_identity.is_none()
+}
+
+/// Returns whether each node is unreachable or awaits the bootstrap.
+fn is_unstarted(cluster: &Cluster, config: &Config) -> bool {
+    let members = query::config_members(config);
+    query::fetch_all(&cluster.connector, &members, query::REPLY_TIMEOUT).iter().all(|reply| {
+        match reply {
+            Ok(report) => awaits_bootstrap(&report.status),
+            Err(error) => matches!(error, ClientError::Unreachable(_)),
+        }
+    })
 }
 
 fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
@@ -240,8 +284,9 @@ fn secrets(request: &Request, config: &Config) -> anyhow::Result<BTreeMap<String
     Ok(files)
 }
 
-/// Connects with the login that the bundles get, which proves that it works.
-fn connect(request: &Request, config: &Config) -> anyhow::Result<Master> {
+/// Connects with the login that the bundles get, which proves that it works. Returns `None` for a cluster that
+/// `may_be_new` and shows no sign of having started.
+fn connect(request: &Request, config: &Config, may_be_new: bool) -> anyhow::Result<Option<Master>> {
     let (source, mut client) = (login_source(request, config), request.client.clone());
     if let Some(PasswordSource::File(path)) = source.password {
         client.password_file = Some(path);
@@ -254,7 +299,10 @@ fn connect(request: &Request, config: &Config) -> anyhow::Result<Master> {
     let servers: Vec<&str> = request.server.map_or_else(configured, |server| vec![server]);
     let cluster = Cluster::of_servers(&servers, &client, Origin::Option("--from"))?;
     let cluster = Cluster { config: Some(config.clone()), ..cluster };
-    members::connect(&cluster, false).map_err(|error| explain(&error))
+    if may_be_new && is_unstarted(&cluster, config) {
+        return Ok(None);
+    }
+    members::connect(&cluster, false).map(Some).map_err(|error| explain(&error))
 }
 
 /// Gives an error of the cluster the remedy that suits `init`.
