@@ -60,6 +60,29 @@ fn the_users_of_the_directives_log_in_during_a_load() {
 }
 
 #[test]
+fn the_reported_version_can_be_set_and_holds_during_a_load() {
+    let site = Site::new();
+    site.refuses("--arakoon-redis-version 8", "a version such as");
+    let node = site.start("--arakoon-redis-version 8.2");
+    site.expect_all(&[
+        ("INFO server", "redis_version:8.2.0"),
+        ("HELLO 2", "8.2.0"),
+        ("CONFIG SET arakoon-redis-version 8.x", "-ERR"),
+        ("CONFIG SET arakoon-redis-version 8.0.3; INFO server", "redis_version:8.0.3"),
+        ("CONFIG GET arakoon-redis-version", "8.0.3"),
+    ]);
+    drop(node);
+    let site = Site::new();
+    site.sh("mkfifo dump.rdb");
+    let _node = site.arakoon("redis-server", "--arakoon-redis-version 8.2.1");
+    site.expect_all(&[
+        ("INFO", "loading:1"),
+        ("INFO", "redis_version:8.2.1"),
+        ("HELLO 3", "8.2.1"),
+    ]);
+}
+
+#[test]
 fn a_long_restart_opens_the_ports_of_the_directives() {
     let site = Site::new();
     drop(site.start(""));

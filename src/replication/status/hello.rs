@@ -33,11 +33,16 @@ pub fn host_and_port(address: &str) -> (&str, &str) {
 
 /// Returns the reply to HELLO.
 pub fn hello(node: &NodeInfo, client: u64, protocol: Protocol) -> Reply {
+    hello_as(REDIS_VERSION, node, client, protocol)
+}
+
+/// Like [`hello`], for a node that reports this `version`.
+pub fn hello_as(version: &str, node: &NodeInfo, client: u64, protocol: Protocol) -> Reply {
     let protocol = if protocol == Protocol::Resp3 { 3 } else { 2 };
     let role = if node.role == NodeRole::Master { "master" } else { "replica" };
     let pairs = [
         ("server", Reply::bulk("redis")),
-        ("version", Reply::bulk(REDIS_VERSION)),
+        ("version", Reply::bulk(version.to_owned())),
         ("proto", Reply::Integer(protocol)),
         ("id", Reply::Integer(client as i64)),
         ("mode", Reply::bulk("standalone")),

@@ -38,6 +38,8 @@ use crate::status::{NodeInfo, NodeRole};
 /// The default of `tcp-keepalive`, as in Redis. It is below the usual idle timeouts of load
 /// balancers and NAT.
 const KEEPALIVE_DEFAULT_S: i64 = 300;
+/// The setting for programs that refuse to start below some version of Redis.
+pub(super) const REDIS_VERSION_SETTING: &str = "arakoon-redis-version";
 
 /// The settings that CONFIG SET can change, and some values that are set at startup.
 #[derive(Debug)]
@@ -59,6 +61,8 @@ pub struct Parameters {
     memory_bytes: AtomicU64,
     /// The thresholds for Redis' internal encodings, which have no effect here; see [`ENCODINGS`].
     encodings: [AtomicI64; ENCODINGS.len()],
+    /// The version of Redis that the node reports.
+    redis_version: Mutex<String>,
     /// The node presents itself as part of a Redis cluster. It is set once, from the config file.
     cluster_enabled: AtomicBool,
     /// The highest allowed `maxclients`, which follows from the limit on open files at startup.
@@ -89,6 +93,7 @@ impl Default for Parameters {
             client_memory: Mutex::new(ClientMemory::Bytes(0)),
             memory_bytes: AtomicU64::new(u64::MAX),
             encodings: ENCODINGS.map(AtomicI64::new),
+            redis_version: Mutex::new(hello::REDIS_VERSION.to_owned()),
             cluster_enabled: AtomicBool::new(true),
             clients_allowed: AtomicU64::new(0),
             io_threads: AtomicU64::new(1),
@@ -159,6 +164,11 @@ impl Parameters {
         self.cluster_enabled.store(enabled, Ordering::Relaxed);
     }
 
+    /// Returns the version of Redis that INFO and HELLO report.
+    pub(super) fn redis_version(&self) -> String {
+        self.redis_version.lock().clone()
+    }
+
     /// Returns how many times per second rates are sampled and idle clients are checked.
     pub fn hz(&self) -> u64 {
         // Redis also accepts values outside of this range.
@@ -195,6 +205,7 @@ enum Change {
     ClientMemory,
     OutputLimits,
     LogLevel,
+    RedisVersion,
 }
 
 struct Setting {
@@ -247,6 +258,16 @@ const fn busy_threshold(name: &'static str) -> Setting {
         |sources| sources.parameters.busy_threshold_ms().to_string(),
         |it| &it.busy_threshold_ms,
     )
+}
+
+/// Parses a version such as 8.2 or 8.2.1, and returns it with the three numbers that clients expect.
+fn redis_version(value: &[u8]) -> Result<String, String> {
+    let text = String::from_utf8_lossy(value);
+    match text.split('.').map(|it| it.parse().ok()).collect::<Option<Vec<u8>>>().as_deref() {
+        Some([major, minor]) => Ok(format!("{major}.{minor}.0")),
+        Some([major, minor, patch]) => Ok(format!("{major}.{minor}.{patch}")),
+        _ => Err("argument must be a version such as 8.2.0".to_owned()),
+    }
 }
 
 fn nothing(_: &Sources) -> String {
@@ -303,6 +324,11 @@ static SETTINGS: &[Setting] = &[
     fixed("aof-use-rdb-preamble", yes),
     fixed("appendfsync", |_| "always".to_owned()),
     fixed("appendonly", yes),
+    Setting {
+        name: REDIS_VERSION_SETTING,
+        value: |sources| sources.parameters.redis_version(),
+        change: Change::RedisVersion,
+    },
     fixed("bind", |sources| hello::host_and_port(&sources.node.address).0.to_owned()),
     busy_threshold("busy-reply-threshold"),
     Setting {
@@ -494,6 +520,7 @@ enum Validated {
     ClientMemory(ClientMemory),
     OutputLimits(OutputLimits),
     LogLevel(String),
+    RedisVersion(String),
 }
 
 impl Parameters {
@@ -594,6 +621,7 @@ impl Parameters {
             }
             Change::Switch(_) => Ok(Validated::Switch(setting, directives::switch(value)?)),
             Change::LogLevel => Ok(Validated::LogLevel(log_level::parse(value)?)),
+            Change::RedisVersion => redis_version(value).map(Validated::RedisVersion),
             Change::Percentiles => percentiles(value).map(Validated::Percentiles),
             Change::OutputLimits => {
                 let limits = self.output_limits.get().with(&String::from_utf8_lossy(value))?;
@@ -622,6 +650,7 @@ impl Parameters {
             Validated::Same => (),
             Validated::Directive(name, value) => self.set_directive(name, value),
             Validated::LogLevel(level) => log_level::set(level),
+            Validated::RedisVersion(version) => *self.redis_version.lock() = version,
             Validated::Number(setting, value) => {
                 if let Change::Number(_, _, field) = setting.change {
                     field(self).store(value, Ordering::Relaxed);

@@ -178,7 +178,7 @@ fn line(text: &mut String, line: &str) {
 
 fn server(facts: &Facts, add: Add) {
     let Facts { node, shared, .. } = facts;
-    add("redis_version", &hello::REDIS_VERSION);
+    add("redis_version", &shared.parameters.redis_version());
     add("redis_mode", &"standalone");
     add("arakoon_version", &env!("CARGO_PKG_VERSION"));
     let system = rustix::system::uname();

@@ -26,6 +26,7 @@ use crate::server::backend::refusal::ClientRefusal;
 use crate::server::clients::login::{WRONG_PASSWORD, authenticate};
 use crate::server::connection::{ConnectionHandler, Step};
 use crate::server::info;
+use crate::server::parameters::REDIS_VERSION_SETTING;
 use crate::server::session::handler::LOCAL;
 use crate::server::tls::NodeTls;
 use crate::status::process::with_process;
@@ -84,6 +85,10 @@ impl Loading {
         };
         let shared = Shared::new(0).with_clocks(clock::boot_us, clock::wall_ms).with_tls(tls);
         shared.parameters.set_cluster_enabled(cluster.redis_cluster);
+        if let Some(version) = cluster.parameters.get(REDIS_VERSION_SETTING) {
+            // The start has validated the value.
+            let _ = shared.parameters.configure(REDIS_VERSION_SETTING, version, None);
+        }
         Loading { node, shared, started_us: clock::boot_us(), logins: Logins::open() }
     }
 
@@ -176,7 +181,8 @@ impl Visit {
         }
         self.user.as_ref()?;
         self.protocol = protocol;
-        Some(hello::hello(&self.loading.node, self.id, protocol))
+        let version = self.loading.shared.parameters.redis_version();
+        Some(hello::hello_as(&version, &self.loading.node, self.id, protocol))
     }
 
     /// Returns the reply to a request, or `None` for LOADING.

@@ -261,7 +261,7 @@ fn hello(cx: Context, place: DeniedIn, args: &[Bytes]) -> Result<Reply, Reply> {
     if let Some(name) = name {
         cx.client.labels().name = name;
     }
-    Ok(hello::hello(&node, cx.client.id(), protocol))
+    Ok(hello::hello_as(&cx.shared.parameters.redis_version(), &node, cx.client.id(), protocol))
 }
 
 /// Implements INFO.
