@@ -94,6 +94,34 @@ fn compare_long_rows(open: Open) {
     assert_eq!(rows(&*engine, (b"", None), false, 10), []);
 }
 
+#[test]
+fn rows_with_runs_of_the_highest_byte_are_read_backwards() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("engine");
+    let (mut engine, memory) = (open_rows(&path), MemoryEngine::new());
+    let mut random = fastrand::Rng::with_seed(1);
+    // The groups differ in size, so that sled's leaves also begin exactly where a group does.
+    let group = |first: u8| {
+        (0..40 + first).map(move |last| [first, 255, 255, 255, 255, 255, 255, last].to_vec().into())
+    };
+    let all: Vec<Bytes> = (0..30).flat_map(group).collect();
+    for kept_share in [1.0, 0.5, 0.02, 0.0] {
+        let change = |row: &Bytes| (row.clone(), (random.f32() < kept_share).then(|| row.clone()));
+        let changes = Vec::from_iter(all.iter().map(change));
+        engine.apply(&changes).expect("applies");
+        memory.apply(&changes).expect("applies");
+        engine.close().expect("closes");
+        engine = open_rows(&path);
+        for step in 0..50 {
+            let mut bound = || &all[random.usize(..all.len())][..random.usize(..9)];
+            let range = if step == 0 { (&b""[..], None) } else { (bound(), Some(bound())) };
+            let (ours, theirs) =
+                (rows(&engine, range, true, 5000), rows(&memory, range, true, 5000));
+            assert!(ours == theirs, "{range:?}: {} rows, {}", ours.len(), theirs.len());
+        }
+    }
+}
+
 /// Ingested changes shadow older ones and are shadowed by newer ones, also after compaction and
 /// reopening.
 #[test]

@@ -4,6 +4,7 @@
 //! back and loses track of some files, so the rows are copied into the next number once the files are
 //! several times their size. The lowest number is the current one.
 
+mod backwards;
 mod database;
 mod view;
 
