@@ -240,3 +240,31 @@ fn setting_the_allocators_purge_delay_keeps_the_pid_name_and_arguments() {
     let arguments = file("cmdline");
     assert!(arguments.split(|byte| *byte == 0).nth(1) == Some(b"serve"));
 }
+
+#[test]
+fn a_master_without_descriptors_waits_to_read_old_entries_for_a_replica() {
+    let mut cluster = Cluster::start_with("lease = \"10s\"\nlog_segment = \"1MiB\"");
+    let (master, replica) = (cluster.master(), cluster.replica());
+    let mut client = cluster.connect(master).expect("connect to the master");
+    client.set_timeout(test_support::WAIT_TIMEOUT);
+    cluster.stall(replica);
+    // This is more than the master's cache of entries and the buffers of the connection hold.
+    for _ in 0..60 {
+        assert_eq!(client.call(&["SET", "key", &"x".repeat(900_000)]).expect("a reply"), Reply::OK);
+    }
+    // A write of the log or the store would not survive the limit.
+    let size = || cluster.report(master).and_then(|it| it.number("disk_used_bytes"));
+    eventually("the master has no file to create", || {
+        let before = size();
+        std::thread::sleep(Duration::from_secs(1));
+        (size() == before).then_some(())
+    });
+    let pid = rustix::process::Pid::from_raw(cluster.pid(master) as i32);
+    let set_limit = |limit| rustix::process::prlimit(pid, Resource::Nofile, limit).expect("set it");
+    let before = set_limit(Rlimit { current: Some(3), ..getrlimit(Resource::Nofile) });
+    cluster.resume(replica);
+    cluster.wait_for_log(master, "until a file descriptor is free");
+    set_limit(before);
+    cluster.wait_until_caught_up(replica);
+    assert_eq!(cluster.exit_status(master), None);
+}

@@ -76,6 +76,11 @@ impl<T> JobQueue<T> {
         queue.iter().all(is_wanted).then(|| std::mem::take(queue))
     }
 
+    /// Returns whether [`JobQueue::close`] has been called.
+    pub(super) fn is_closed(&self) -> bool {
+        self.state.lock().closed
+    }
+
     /// Rejects further jobs. Queued jobs can still be taken.
     pub fn close(&self) {
         self.state.lock().closed = true;

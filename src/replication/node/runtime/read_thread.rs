@@ -1,6 +1,8 @@
 //! The read thread: reads old log entries, and serves and stores snapshot chunks.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+use rustix::io::Errno;
 
 use super::outbox::Outbox;
 use super::shared::{ReadJob, ThreadContext};
@@ -8,13 +10,15 @@ use crate::node::check::read_entries;
 use crate::node::environment::{Input, ReadPurpose};
 use crate::node::message::{PeerMessage, SnapshotChunk};
 use crate::node::snapshot::SnapshotFileError;
+use crate::paxos::Entry;
 use crate::store::DiskBudget;
-use crate::transaction_log::Reader;
+use crate::transaction_log::{LogError, Reader};
 
 /// The approximate number of bytes that one read of the log returns.
 const READ_BYTES: usize = 1 << 20;
 /// The reads for a node that lacks this much of the log do not pause.
 const LAG_BYTES_MAX: f64 = 2e9;
+const OPEN_AGAIN_AFTER: Duration = Duration::from_millis(50);
 
 pub(super) fn run(
     reader: &Reader,
@@ -54,9 +58,9 @@ fn read(
 ) -> Result<(), String> {
     match job {
         ReadJob::Log(purpose) => {
-            let entries = read_entries(reader, &context.store, purpose, READ_BYTES)
+            let entries = read_log(reader, context, purpose)
                 .map_err(|error| format!("the transaction log cannot be read: {error}"))?;
-            context.inbox.enqueue(Input::Read(purpose, entries));
+            entries.into_iter().for_each(|it| context.inbox.enqueue(Input::Read(purpose, it)));
         }
         ReadJob::Serve { to, partial, offset_bytes } => {
             match context.snapshots.serve(to, partial, offset_bytes) {
@@ -84,6 +88,32 @@ fn read(
         }
     }
     Ok(())
+}
+
+/// Reads entries. An older segment must be opened, so this waits while the process has no descriptor left.
+/// Returns `None` if the node stops meanwhile.
+fn read_log(
+    reader: &Reader,
+    context: &ThreadContext,
+    purpose: ReadPurpose,
+) -> Result<Option<Vec<Entry>>, LogError> {
+    let mut has_warned = false;
+    loop {
+        match read_entries(reader, &context.store, purpose, READ_BYTES) {
+            Err(LogError::Io { source, .. })
+                if matches!(Errno::from_io_error(&source), Some(Errno::MFILE | Errno::NFILE)) => {}
+            read => return read.map(Some),
+        }
+        if context.read_jobs.is_closed() {
+            return Ok(None);
+        }
+        if !std::mem::replace(&mut has_warned, true) {
+            tracing::warn!(
+                "older log entries cannot be read until a file descriptor is free; raise the limit on open files"
+            );
+        }
+        std::thread::park_timeout(OPEN_AGAIN_AFTER);
+    }
 }
 
 /// Stores a chunk of a fetched snapshot. A snapshot that does not fit must not stop the node, which
