@@ -142,6 +142,10 @@ fn fewer_than_16_databases_are_enforced_and_hide_no_key() {
         site.expect(&format!("SELECT 3; {call}"), "-ERR DB index is out of range");
         site.expect(&format!("MULTI; {call}; EXEC"), "-");
     }
+    for call in ["SELECT 4", "MOVE k 4", "COPY k c DB 15", "SWAPDB 0 4"] {
+        let reply = site.ask(&format!("SELECT 3; MULTI; {call}; GET k; EXEC"));
+        assert!(reply.contains("out of range") && reply.contains(r#""v""#), "{call}: {reply}");
+    }
     site.expect("CONFIG SET databases 16", "change the directive databases");
     site.expect("CONFIG SET databases 20; SELECT 7; SET k v", "+OK");
     site.expect("CONFIG GET databases", r#""20""#);

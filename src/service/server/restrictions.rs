@@ -95,14 +95,21 @@ impl Restrictions {
             let pairs = call.args()[2..].as_chunks::<2>().0;
             pairs.iter().find_map(|[name, value]| self.refusal_of_setting(name, value))
         } else {
-            let is_missing = |count: &usize| names_database_from(call, *count);
-            let count = self.databases.filter(is_missing);
-            count.filter(|count| self.databases(stored()) == *count).map(|_| DB_OUT_OF_RANGE)
+            // As in Redis, such a command is queued, and fails alone.
+            let is_queued = matches!(origin, Origin::Client(mode, ..) if mode.in_transaction);
+            if is_queued { None } else { self.hidden_database(call, stored) }
         };
         let reason = Reason::Malformed;
         refusal.map_or(Ok(()), |reply| {
             Err(Rejection { call: Some(*call), reason, reply, denial: None })
         })
+    }
+
+    /// Returns the error of a call that names a database from `databases` on. `stored` is as for
+    /// [`Restrictions::check`].
+    pub fn hidden_database(&self, call: Admitted, stored: impl FnOnce() -> usize) -> Option<Reply> {
+        let count = self.databases.filter(|count| names_database_from(call, *count));
+        count.filter(|count| self.databases(stored()) == *count).map(|_| DB_OUT_OF_RANGE)
     }
 
     fn lacks_counterpart(&self, call: Admitted) -> bool {

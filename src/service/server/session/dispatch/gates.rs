@@ -226,9 +226,16 @@ pub fn wait_for_subscriptions(cx: Context, state: &mut SessionState, call: Admit
     Ok(())
 }
 
-/// Returns the error of a SELECT whose database could be added, but does not exist.
+/// Returns the error of a SELECT whose database could be added, but does not exist, and that of any call
+/// whose database the directive `databases` hides.
 #[inline]
 pub fn missing_database(cx: Context, call: Admitted) -> Option<Reply> {
+    let stored = || commands::stored_databases(cx).unwrap_or(crate::keyspace::DATABASES_MIN);
+    if let Some(error) =
+        cx.shared.restrictions.get().and_then(|it| it.hidden_database(call, stored))
+    {
+        return Some(error);
+    }
     let is_select = matches!(call.spec().kind, Kind::Connection(Connection::Select));
     let db = is_select.then(|| &call.args()[1]).filter(|db| commands::is_further_db(db))?;
     commands::existing_db(cx, db).err()
