@@ -1,18 +1,23 @@
 """Takes one cluster through the manual's later tasks in a seeded order, for `compat/packages`.
 
 By default it runs the short tasks once. ARAKOON_ROUNDS asks for rounds of all tasks, ARAKOON_SEED for another order,
-and ARAKOON_TASKS, a list with commas, for exactly those tasks.
+and ARAKOON_TASKS, a list with commas, for exactly those tasks. With rounds or such a list, a writer must see no error
+during the tasks that leave the cluster running.
 
 After each task, all acknowledged writes must be there, and `status` must find no risk. Most tasks leave the other
 machines without an update, so later tasks meet outdated configs.
 """
 
+import contextlib
 import json
 import os
 import random
 import re
+import subprocess
+import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import pairwise
 from typing import Any
 
 from growth import at, refuses
@@ -253,6 +258,30 @@ def edit_settings(site: Site) -> None:
     site.update()
 
 
+def change_engine(site: Site) -> None:
+    """Installs another engine on one machine after the other. Each node rebuilds its store."""
+    site.update()
+    engine = "sled" if '\nengine = "sled-rows"' in site.run("cat cluster.toml") else "sled-rows"
+    site.run(f"sed -i -E 's/^#?engine = .*/engine = \"{engine}\"/' cluster.toml; arakoon init --bundles")
+    for host in site.shuffled()[:3]:
+        site.run(f"ssh root@{host} arakoon install --replace <bundles/{host}")
+    engines = {node["info"]["engine"] for node in site.status()["nodes"]}
+    expect(engines == {engine}, f"the engines are {engines}")
+
+
+def change_address(site: Site) -> None:
+    """Gives a running machine another address, and then its first one again."""
+    site.update()
+    host = site.shuffled()[0]
+    for old, new in [(host, f"{SUBNET}.50"), (f"{SUBNET}.50", host)]:
+        site.managers[host].machine.shell(f"ip address delete {old}/16 dev eth0; ip address add {new}/16 dev eth0")
+        script = from_manual("diagnose.md", "member update").replace("n2", site.nodes[host])
+        # The stand-in for ssh knows the machine by its first address.
+        site.run(script.replace("root@10.0.0.9", f"root@{host}").replace("10.0.0.9", new))
+    site.first.discard(host)
+    site.update()
+
+
 def rebuild(site: Site) -> None:
     hosts = site.shuffled()
     site.kill(hosts[1])
@@ -345,6 +374,8 @@ def recover(site: Site) -> None:
         wipe(site, host)
         site.nodes[host] = f"n{number}"
     expect("--offline" in site.run(f"! arakoon init --bundles --from {BACKUP}:4000"), "no way without a cluster")
+    # The backup would fail once it meets the new cluster, and the stand-in takes that for a failed stop.
+    site.managers[BACKUP].execute("stop", "arakoon-backup")
     site.follow("diagnose.md", "--offline --add", hosts)
     for host in hosts[:2]:
         del site.nodes[host]
@@ -395,6 +426,28 @@ def leave_release(site: Site) -> None:
 SHORT_TASKS = [restore, join_by_hand, replace, cut_link]
 MEMBER_TASKS = [add_and_remove, add_learner, replace_witness, restore_with_witness, rebuild, recover, reboot]
 ALL_TASKS = [*SHORT_TASKS, *MEMBER_TASKS, renew, upgrade, edit_settings, change_password, lose_directory]
+ALL_TASKS += [change_engine, change_address]
+# These stop the cluster or the proxy, or end the writer's login.
+DISRUPTIVE_TASKS = [restore, restore_with_witness, recover, reboot, change_password, lose_directory, change_address]
+
+
+@contextlib.contextmanager
+def writer(site: Site) -> Iterator[None]:
+    """Counts through the application's proxy meanwhile. Each reply must be the next number."""
+    cli = ["redis-cli", "--no-auth-warning", "-a", site.run("cat password.txt").strip()]
+    command = [*site.managers[APPLICATION].machine.enter, *cli, "-r", "-1", "-i", "0.05", "incr", "counter"]
+    with tempfile.TemporaryFile("w+") as output:
+        with subprocess.Popen(command, stdout=output, stderr=output) as process:
+            try:
+                yield
+                has_ended = process.poll() is not None
+            finally:
+                process.kill()
+        output.seek(0)
+        replies = output.read().splitlines()
+    errors = [it for it in replies if not it.isdigit()]
+    expect(replies and not errors and not has_ended, f"the writer has got {errors[:3]}")
+    expect(all(int(one) + 1 == int(other) for one, other in pairwise(replies)), "a write was lost or doubled")
 
 
 def choose_tasks(order: random.Random) -> list[Callable[[Site], None]]:
@@ -413,10 +466,13 @@ def test(boot: Callable[[str], Manager], install: Callable[[Machine], str], is_r
     else:
         eventually("`--strict` passes", lambda: site.run("arakoon status --strict --config cluster.toml"), 1)
     site.check()
+    has_writer = any(os.environ.get(name) for name in ["ARAKOON_ROUNDS", "ARAKOON_TASKS"])
     for number, task in enumerate(tasks):
         began = time.monotonic()
         try:
-            task(site)
+            # A busy machine can delay a write beyond the proxy's timeout, so the short run has no writer.
+            with writer(site) if has_writer and task not in DISRUPTIVE_TASKS else contextlib.nullcontext():
+                task(site)
             site.check()
         except Failure as failure:
             raise Failure(f"seed {seed}, {', '.join(it.__name__ for it in tasks[: number + 1])}: {failure}") from None
