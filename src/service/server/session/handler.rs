@@ -96,7 +96,7 @@ impl SessionHandler {
         let kind = match step {
             Step::Submit(_) => Some(Wait::Write),
             Step::Long if is_ordinary() => Some(Wait::LongRead),
-            Step::Park(_) => (self.session.state.waits_for.and_then(|it| it.diagnosed_as()))
+            Step::Park(_) => (self.session.state.waits_for.and_then(|it| it.rules().diagnosed_as))
                 .filter(|kind| *kind != Wait::Held || is_ordinary()),
             _ => None,
         };

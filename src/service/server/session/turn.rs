@@ -295,11 +295,12 @@ fn begin_wait(cx: Context, responder: &mut Responder, wait: Wait) -> Option<Step
             // The awaited event may have happened before the client was registered to be woken by
             // it, so check again before waiting.
             let register = |event| state.parking.register(&cx.shared.waiters, cx.client, event);
-            if reason.event().is_some_and(register) {
+            let rules = reason.rules();
+            if rules.event.is_some_and(register) {
                 return None;
             }
             state.waits_for = Some(reason);
-            let longest = deadline.into_iter().chain(reason.recheck()).min();
+            let longest = deadline.into_iter().chain(rules.recheck).min();
             Step::Park(proxied::while_parked(cx, state, longest))
         }
         Wait::LongStep if state.pipeline.has_items() => submit(cx, state),

@@ -105,60 +105,53 @@ impl Reason {
         Wait::Park(self, Some(Duration::from_micros(left_us)))
     }
 
-    /// Returns the event of the node that ends the wait. For the other reasons, the request has left
-    /// its connection with whatever it waits for, or is rechecked.
-    pub fn event(self) -> Option<Awaited> {
-        match self {
-            Reason::Pause => Some(Awaited::Unpaused),
-            Reason::DeletionSlot | Reason::DeletedCount => Some(Awaited::RangeDeletionEnded),
-            Reason::Copies => Some(Awaited::Synced),
-            Reason::Snapshot => Some(Awaited::SnapshotFinished),
-            Reason::MasterChange | Reason::Master => Some(Awaited::MasterChanged),
-            _ => None,
-        }
+    /// Returns how the session treats the wait. A new reason must answer every question.
+    pub fn rules(self) -> WaitRules {
+        use Awaited::{MasterChanged, RangeDeletionEnded, SnapshotFinished, Synced, Unpaused};
+        use experience::Wait::{Copies, Held, Paused};
+        let (event, recheck, keeps_place, diagnosed_as) = match self {
+            Reason::EarlierRequest => (None, Some(SELDOM), true, Some(Held)),
+            Reason::ReadLease => (None, Some(SELDOM), true, Some(Held)),
+            Reason::ReadIndex => (None, None, false, Some(Held)),
+            Reason::Expiry => (None, Some(SOON), false, Some(Held)),
+            Reason::ColdRows => (None, None, true, Some(Held)),
+            Reason::Memory => (None, Some(SELDOM), true, Some(Held)),
+            Reason::Users => (None, Some(SOON), true, Some(Held)),
+            Reason::Output => (None, Some(Duration::ZERO), true, Some(Held)),
+            Reason::Pause => (Some(Unpaused), None, true, Some(Paused)),
+            Reason::Version => (None, Some(SOON), true, Some(Held)),
+            Reason::Counts => (None, Some(OFTEN), true, Some(Held)),
+            Reason::Subscription => (None, Some(SELDOM), true, Some(Held)),
+            Reason::Messages => (None, None, false, Some(Held)),
+            Reason::Receivers => (None, None, false, Some(Held)),
+            Reason::DeletionSlot => (Some(RangeDeletionEnded), Some(SELDOM), true, Some(Held)),
+            Reason::DeletedCount => (Some(RangeDeletionEnded), None, false, None),
+            Reason::Elements => (None, None, false, None),
+            Reason::Copies => (Some(Synced), None, false, Some(Copies)),
+            Reason::Snapshot => (Some(SnapshotFinished), None, false, None),
+            Reason::Export => (None, None, false, Some(Held)),
+            Reason::SlowClient => (None, Some(SOON), false, Some(Held)),
+            Reason::Members => (None, None, false, None),
+            Reason::Sleep => (None, None, false, None),
+            Reason::MasterChange => (Some(MasterChanged), None, false, None),
+            Reason::Master => (Some(MasterChanged), Some(OFTEN), false, None),
+            Reason::Replacement => (None, Some(SOON), false, Some(Held)),
+            Reason::Settings => (None, Some(SOON), false, Some(Held)),
+        };
+        WaitRules { event, recheck, keeps_place, diagnosed_as }
     }
+}
 
-    /// Returns after how long the request is handled again without a wake-up.
-    pub fn recheck(self) -> Option<Duration> {
-        use Reason::*;
-        match self {
-            Output => Some(Duration::ZERO),
-            Expiry | Users | Version | SlowClient | Replacement | Settings => Some(SOON),
-            Counts | Master => Some(OFTEN),
-            EarlierRequest | ReadLease | Memory | Subscription | DeletionSlot => Some(SELDOM),
-            ReadIndex | ColdRows | Pause | Messages | Receivers | DeletedCount | Elements
-            | Copies | Snapshot | Export | Members | Sleep | MasterChange => None,
-        }
-    }
-
-    /// Returns whether later requests with the same names must wait too. Otherwise the request has
-    /// taken effect, or its wait could depend on theirs.
-    pub fn keeps_place(self) -> bool {
-        use Reason::*;
-        matches!(
-            self,
-            EarlierRequest
-                | ReadLease
-                | ColdRows
-                | Memory
-                | Users
-                | Output
-                | Pause
-                | Version
-                | Counts
-                | Subscription
-                | DeletionSlot
-        )
-    }
-
-    /// Returns how the diagnosis counts the wait, unless the client has asked for it.
-    pub fn diagnosed_as(self) -> Option<experience::Wait> {
-        use Reason::*;
-        match self {
-            Copies => Some(experience::Wait::Copies),
-            Pause => Some(experience::Wait::Paused),
-            DeletedCount | Elements | Snapshot | Members | Sleep | MasterChange | Master => None,
-            _ => Some(experience::Wait::Held),
-        }
-    }
+/// How a session treats the waits for one [`Reason`].
+pub struct WaitRules {
+    /// The event of the node that ends the wait. Without one, the request has left its connection with
+    /// whatever it waits for, or is rechecked.
+    pub event: Option<Awaited>,
+    /// After how long the request is handled again without a wake-up.
+    pub recheck: Option<Duration>,
+    /// Whether later requests with the same names must wait too. Otherwise the request has taken effect, or
+    /// its wait could depend on theirs.
+    pub keeps_place: bool,
+    /// How the diagnosis counts the wait, unless the client has asked for it.
+    pub diagnosed_as: Option<experience::Wait>,
 }

@@ -368,7 +368,7 @@ pub fn would_overtake(cx: Context, channel: &[u8]) -> bool {
 pub fn before_wait(cx: Context, state: &mut SessionState, wait: &Wait) {
     let (keeps_place, extra) = match wait {
         Wait::Park(Reason::Pause, left) => (true, *left),
-        Wait::Park(reason, _) => (reason.keeps_place(), None),
+        Wait::Park(reason, _) => (reason.rules().keeps_place, None),
         Wait::ReplicatedClock | Wait::LongStep => (true, None),
         Wait::Submission | Wait::NewRound | Wait::Output(_) => (false, None),
     };
