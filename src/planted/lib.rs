@@ -123,6 +123,8 @@ pub enum Bug {
     WaiterTimeoutLost,
     /// A pop that follows a push takes the element that a blocked client was waiting for.
     WaiterOvertaken,
+    /// An entry serves a blocked client that an earlier entry in flight has served.
+    ListedWaiterServedAgain,
     /// The last of several stream entries delivered to a consumer is not added to its pending list.
     DeliveredEntryNotPending,
     /// A stream entry that another consumer claims also stays pending for its previous owner.
@@ -458,6 +460,14 @@ pub enum Bug {
     ReturnedWriteOvertaken,
     /// A write that would change nothing passes an earlier one that seemed to change nothing either.
     NoOpOvertakesNoOp,
+    /// A write is answered without the log, although an uncertain one to its key may still be applied.
+    UncertainWriteOutlivesNext,
+    /// A write that the log has returned holds later ones back while its client reads no replies.
+    StuckClientKeepsPlace,
+    /// A waiting flush holds back the writes to other databases.
+    FlushHoldsOtherDatabases,
+    /// A write that fills a key on which clients are blocked ends its entry.
+    AwaitedWritesTakeTurns,
     /// A proxy sends writes while another client's earlier SUBSCRIBE waits for a connection.
     SubscriptionOvertakenInProxy,
     /// A proxy keeps a new client's requests back until the master has answered its attachment.

@@ -24,6 +24,7 @@ use arakoon::status::NodeInfo;
 use arakoon::store::{FrozenView, Rows, Store, StoreError};
 use arakoon_replication::node::Input;
 use arakoon_service::proxy::multiplex::Side;
+use arakoon_service::server::events::attach_blocked_clients;
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
@@ -49,6 +50,8 @@ pub struct Connection {
     /// The latest scheduled arrival time in each direction, which keeps the bytes in order.
     to_server_us: u64,
     pub to_client_us: u64,
+    /// The client reads nothing before this time; see [`World::stop_reading`].
+    reads_from_us: u64,
     received: BytesMut,
     decoder: ReplyDecoder,
 }
@@ -78,6 +81,10 @@ pub struct ServerEnd {
     closing: bool,
     /// Whether the session has asked for a long step, which ends at its next turn.
     is_in_long_step: bool,
+    /// The session cannot run before this time, because its connection waits for the client to read.
+    stuck_until_us: u64,
+    /// The result of its write, if that has arrived meanwhile.
+    held_outcome: Option<Outcome>,
 }
 
 impl ServerEnd {
@@ -152,6 +159,7 @@ impl Sessions {
         let shared = shared.with_clocks(move || session_clock.load(Ordering::SeqCst), || 0);
         let shared = Arc::new(shared);
         shared.eviction.get_or_init(|| backend.eviction());
+        attach_blocked_clients(&shared, &handle);
         let proposals = waiter_submissions.clone();
         shared.blocked.propose_with(Arc::new(move |submission, respond| {
             proposals.lock().push((submission, respond));
@@ -358,10 +366,19 @@ impl World {
             accepted: false,
             to_server_us: self.now_us,
             to_client_us: self.now_us,
+            reads_from_us: 0,
             received: BytesMut::new(),
             decoder: ReplyDecoder::new(16 << 20, 1 << 20),
         });
         connection
+    }
+
+    /// Makes the client of a direct connection read nothing for `us`. The next reply then fills the socket, and
+    /// the session stands still, as in `server::connection`.
+    pub fn stop_reading(&mut self, connection: usize, us: u64) {
+        let end = &mut self.connections[connection];
+        end.reads_from_us = self.now_us + us;
+        end.to_client_us = end.to_client_us.max(end.reads_from_us);
     }
 
     fn client_delay_us(&mut self) -> u64 {
@@ -448,6 +465,8 @@ impl World {
             serving: false,
             closing: false,
             is_in_long_step: false,
+            stuck_until_us: 0,
+            held_outcome: None,
         };
         ends.insert(connection, Box::new(end));
         self.connections[connection].accepted = true;
@@ -527,7 +546,14 @@ impl World {
         let sessions = &mut process.sessions;
         sessions.clock_us.store(clock_us, Ordering::SeqCst);
         let Some(end) = sessions.ends.get_mut(&connection) else { return };
+        if end.stuck_until_us > self.now_us {
+            let until_us = end.stuck_until_us;
+            return self.at(until_us, Event::Serve { node, generation, connection, earlier: None });
+        }
         end.serving = false;
+        if let Some(outcome) = end.held_outcome.take() {
+            return self.resume(connection, outcome);
+        }
         end.registration.client().take_call();
         let confirms_logins = self.plan.users.is_some();
         let turn = Turn { node: &sessions.backend, earlier: earlier.as_deref(), confirms_logins };
@@ -563,6 +589,12 @@ impl World {
             Step::Submit(submission) => Some(end.session.queue(submission.clone())),
             _ => None,
         };
+        let reads_from_us = self.connections[connection].reads_from_us;
+        if !out.is_empty() && reads_from_us > self.now_us {
+            end.stuck_until_us = reads_from_us;
+            end.session.give_way();
+            self.tally("stuck client");
+        }
         self.forward_inputs(node);
         self.propose_for_blocked_clients(node);
         self.send_to_client(connection, out.freeze());
@@ -621,7 +653,7 @@ impl World {
             return self.violate("served while connected", what);
         }
         // A new consumer then yields to an older one, whose command is proposed once more.
-        let is_contended = shared.blocked.phases.is_running();
+        let is_contended = shared.blocked.has_demand();
         for (submission, respond) in proposals {
             self.proposed_for_idle +=
                 usize::from(!is_contended && is_for_idle_client(&submission.items));
@@ -710,8 +742,13 @@ impl World {
     /// Delivers the result of a submitted write to its session.
     pub fn resume(&mut self, connection: usize, outcome: Outcome) {
         let node = self.connections[connection].node;
+        let (now_us, generation) = (self.now_us, self.machines[node].generation);
         let Some(process) = self.process(node) else { return };
         let Some(end) = process.sessions.ends.get_mut(&connection) else { return };
+        if end.stuck_until_us > now_us {
+            (end.held_outcome, end.serving) = (Some(outcome), true);
+            return self.at(now_us, Event::Serve { node, generation, connection, earlier: None });
+        }
         if !std::mem::replace(&mut end.waiting, false) {
             let what =
                 format!("connection {connection} got an outcome without a pending submission");

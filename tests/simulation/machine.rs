@@ -313,6 +313,7 @@ impl Machine {
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start).with_debtors(applier.debtors());
+        let driver = driver.with_blocked_clients(applier.counts());
         let status = driver.status().clone();
         let sessions = Sessions::new(self.node, plan, store.clone(), applier.counts(), users, seed);
         let (shared, marker) = (sessions.shared(), self.users_marker.clone());

@@ -168,6 +168,11 @@ pub const BUGS: &[Bug] = &[
     Bug::TransactionMissesMessage,
     Bug::ReturnedWriteOvertaken,
     Bug::NoOpOvertakesNoOp,
+    Bug::UncertainWriteOutlivesNext,
+    Bug::StuckClientKeepsPlace,
+    Bug::FlushHoldsOtherDatabases,
+    Bug::AwaitedWritesTakeTurns,
+    Bug::ListedWaiterServedAgain,
     Bug::SubscriptionOvertakenInProxy,
     Bug::FirstRequestOvertakenInProxy,
 ];
@@ -503,6 +508,11 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::TransactionMissesMessage
         | Bug::ReturnedWriteOvertaken
         | Bug::NoOpOvertakesNoOp
+        | Bug::UncertainWriteOutlivesNext
+        | Bug::StuckClientKeepsPlace
+        | Bug::FlushHoldsOtherDatabases
+        | Bug::AwaitedWritesTakeTurns
+        | Bug::ListedWaiterServedAgain
         | Bug::FirstRequestOvertakenInProxy
         | Bug::SubscriptionOvertakenInProxy => crate::order::plan(seed),
         Bug::ReadIndexWithoutLease => {

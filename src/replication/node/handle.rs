@@ -163,6 +163,12 @@ impl Handle {
         (self.clock)()
     }
 
+    /// Returns the clock that [`Handle::boot_us`] reads.
+    #[doc(hidden)]
+    pub fn clock(&self) -> Clock {
+        self.clock.clone()
+    }
+
     /// Returns the store, which holds the applied state.
     pub fn store(&self) -> &Store {
         &self.store

@@ -43,6 +43,7 @@ mod refusal;
 mod reply_slot;
 pub mod runtime;
 pub mod snapshot;
+pub mod standby;
 pub mod startup;
 mod status;
 mod submission;

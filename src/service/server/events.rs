@@ -20,6 +20,15 @@ pub fn attach_broker(shared: &Arc<Shared>, node: &Handle, own_id: NodeId, times:
         .count_receivers_with(move |message| shared.upgrade()?.pubsub.count_delivered(message));
 }
 
+/// Lets the entries of `node` serve the blocked clients. It must precede the first client.
+pub fn attach_blocked_clients(shared: &Arc<Shared>, node: &Handle) {
+    let clock = node.clock();
+    shared.blocked.set_clock(move || clock());
+    let shared = Arc::downgrade(shared);
+    node.counts()
+        .list_blocked_with(move |arrivals, since| shared.upgrade()?.blocked.list(arrivals, since));
+}
+
 /// Passes an event of the node to the part of the server that handles it. The node must call this
 /// function for every event.
 pub fn route(shared: &Arc<Shared>, event: NodeEvent) {

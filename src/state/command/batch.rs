@@ -3,9 +3,11 @@
 //!
 //! ```text
 //! batch:       version u8 = 1, stamp_ms u64, seed u64, count u32, optionally victims,
-//!              optionally scripts, then `count` items. From cluster version 5 on, the version may be
-//!              2, and the stamp then has microseconds.
+//!              optionally standby, optionally scripts, then `count` items. From cluster version 5 on,
+//!              the version may be 2, and the stamp then has microseconds.
 //! victims:     the byte 18, then a string with the keys to evict; from cluster version 3 on
+//! standby:     the byte 24, then the blocked clients whose commands are the last items; from cluster
+//!              version 9 on; see `batch/standby.rs`
 //! scripts:     the byte 19, their number, each {slot u8, text string}; from cluster version 4 on
 //! item:        kind u8, then
 //!   1 command:       db u8, arguments
@@ -54,12 +56,14 @@
 //! prepends the header. Decoding copies nothing: every key and argument is a slice of the batch.
 
 mod guard;
+mod standby;
 
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
 pub use self::guard::Guard;
+pub use self::standby::{Standby, StandbyClient, StandbyQueue};
 use super::scripting::questions::Answers;
 use crate::keyspace::subscribers::Update;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, JobOrder, OnceId, Round, UserRow, Version};
@@ -91,6 +95,7 @@ const JOBS: u8 = 20;
 const RETURNABLE: u8 = 21;
 const SUBSCRIPTIONS: u8 = 22;
 const GUARD: u8 = 23;
+const STANDBY: u8 = 24;
 /// No string begins like this, because a length is written in its shortest form.
 const REFERENCE: [u8; 2] = [0x80, 0];
 
@@ -511,6 +516,8 @@ pub struct Batch {
     pub victims: Option<Bytes>,
     /// The texts of the scripts that the entry stores before its first item, with their slots.
     pub scripts: Vec<(u8, Bytes)>,
+    /// The blocked clients whose commands are the last items, and the size of those items.
+    standby: Option<Box<(Standby, usize)>>,
     items: Items,
 }
 
@@ -518,7 +525,8 @@ impl Batch {
     /// Returns the decoder of items that are in no entry yet.
     pub fn unsealed(stamp_ms: u64, items: Bytes, count: u32) -> Batch {
         let (stamp_us, items) = (stamp_ms.saturating_mul(1000), Items::new(items, count));
-        Batch { stamp_ms, stamp_us, seed: 0, count, victims: None, scripts: Vec::new(), items }
+        let (victims, scripts, standby) = Default::default();
+        Batch { stamp_ms, stamp_us, seed: 0, count, victims, scripts, standby, items }
     }
 
     /// Decodes the header of a log entry's payload. [`Batch::next_item`] then returns the
@@ -545,12 +553,12 @@ impl Batch {
             items.rest.advance(1);
             victims = Some(items.string()?);
         }
-        let mut scripts = Vec::new();
+        let (standby, mut scripts) = (items.standby()?, Vec::new());
         if items.rest.first() == Some(&SCRIPTS) {
             items.rest.advance(1);
             scripts = items.many(|items, _| Ok((items.u8()?, items.string()?)))?;
         }
-        Ok(Batch { stamp_ms, stamp_us, seed, count, victims, scripts, items })
+        Ok(Batch { stamp_ms, stamp_us, seed, count, victims, scripts, standby, items })
     }
 
     /// Decodes the next command, transaction or internal operation, or returns `None` after the
@@ -619,6 +627,8 @@ impl Batch {
 pub struct Items {
     rest: Bytes,
     left: u32,
+    /// The number of bytes that follow the last item.
+    trailing: usize,
     following: Option<u16>,
     is_tentative: bool,
     level: u8,
@@ -640,6 +650,7 @@ impl Items {
         Items {
             rest: items,
             left: count,
+            trailing: 0,
             following,
             is_tentative: false,
             level: 1,
@@ -657,7 +668,7 @@ impl Items {
     /// last.
     pub fn next_item(&mut self) -> Result<Option<Item>, BatchError> {
         if self.left == 0 {
-            return match self.rest.is_empty() {
+            return match self.rest.len() == self.trailing {
                 true => Ok(None),
                 false => Err(BatchError::Damaged("trailing bytes after the last item")),
             };

@@ -36,6 +36,7 @@
 //! | 0 | `Y` | | [`Databases`] from number 16 on |
 //! | 0 | `W` | none, or 1 | [`Maxmemory`], or where the search for keys to evict continues |
 //! | 0 | `P` | | [`Skipped`]: commands that panicked on this node |
+//! | 0 | `b` | none | the blocked clients that recent entries have served (`served.rs`) |
 //! | 0 | `u` | none, or a slot | the writes that the log has passed over (`unrun.rs`) |
 //! | 0 | `G` | none, or a number | the garbage queue (`collections/garbage.rs`) |
 //! | 0 | `S` | SHA-1 | a script |
@@ -101,6 +102,7 @@ mod row_queue;
 mod rules;
 mod savepoint;
 mod scripting;
+mod served;
 mod sessions;
 mod skipped;
 mod streams;
@@ -116,7 +118,7 @@ mod writer;
 
 pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks, needs_buffers};
 pub use cluster::{
-    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6, V7, V8,
+    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6, V7, V8, V9,
 };
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;

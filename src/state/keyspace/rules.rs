@@ -3,7 +3,7 @@
 //! This is the only place that compares cluster versions to decide what an entry does. Commands and
 //! the keyspace read the fields of [`Rules`] instead. The rules of a released version never change.
 
-use super::cluster::{CLUSTER_VERSION, V1, V2, V3, V4, V5, V6, V7, V8};
+use super::cluster::{CLUSTER_VERSION, V1, V2, V3, V4, V5, V6, V7, V8, V9};
 
 /// Defines [`Rules`] with one flag for each name, which is set from the given cluster version on.
 macro_rules! rules {
@@ -227,6 +227,8 @@ rules! {
     forgets_unanswered_items: V4,
     /// An entry records the keys of the writes that it passes over, so that guards can fail.
     records_unrun_writes: V8,
+    /// It does not record a pipeline that is returned because its client must block.
+    lets_writes_pass_blocked: V9,
 
     // `maxmemory`.
     /// Nodes evict only keys that the policy has chosen, and an entry ends if it has too few.
@@ -249,6 +251,7 @@ static ALL: [Rules; CLUSTER_VERSION as usize + 1] = [
     Rules::new(V6),
     Rules::new(V7),
     Rules::new(V8),
+    Rules::new(V9),
 ];
 
 impl Rules {

@@ -1,6 +1,8 @@
 //! How blocked clients interact with each other and with pipelines, and what happens when they
 //! disconnect.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use resp::Reply;
 use test_support::Cluster;
 
@@ -86,6 +88,64 @@ fn a_waiter_is_served_before_the_write_that_follows_a_push() {
         assert_eq!(other.ask("MULTI; LPOP jobs; EXEC"), Reply::Array(vec![Reply::Null]));
         assert_eq!((wire.reply(), waiter.reply()), (Reply::Integer(1), popped("jobs", "job")));
     }
+}
+
+#[test]
+fn a_waiter_gets_its_element_in_the_entry_of_the_push() {
+    let cluster = Cluster::start();
+    let mut wire = Wire::to_master(&cluster);
+    assert_eq!(wire.ask("XGROUP CREATE s g $ MKSTREAM"), Reply::OK);
+    for (blocking, commands) in [
+        ("BLPOP q 0", "RPUSH q first other; LTRIM q -1 -1; DEL q"),
+        ("BLPOP q 0", "LPUSH q first; LPUSH q other; DEL q"),
+        ("BLMOVE q taken LEFT LEFT 0", "RPUSH q first; LREM q 0 first"),
+        ("BZPOPMIN q 0", "ZADD q 2 first; ZADD q 1 other; DEL q"),
+        ("BLPOP q 0", "EVAL \"redis.call('rpush', 'q', 'first')\" 0; DEL q"),
+        ("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XADD s * f first; XTRIM s MAXLEN 0"),
+    ] {
+        assert!(matches!(wire.ask("XGROUP CREATECONSUMER s g c"), Reply::Integer(_)));
+        let mut waiter = block(&cluster, &mut wire, blocking, 1);
+        let Reply::Integer(before) = wire.ask("AK.TXID") else { panic!("AK.TXID fails") };
+        wire.ask(commands);
+        let reply = format!("{:?}", waiter.reply());
+        assert!(reply.contains("first"), "{commands}: {reply}");
+        assert_eq!(wire.ask("AK.TXID"), Reply::Integer(before + 1), "{commands}");
+        wire.await_info("blocked_clients", 0);
+    }
+}
+
+#[test]
+fn a_waiter_gets_no_error_from_a_write_that_leaves_its_key_empty() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    let mut worker = block(&cluster, &mut wire, "BLMOVE jobs taken LEFT LEFT 0", 1);
+    assert_eq!(wire.ask("SET jobs text; SET data 1; CONFIG SET maxmemory 1"), Reply::OK);
+    assert!(format!("{:?}", wire.ask("SET more 1")).contains("OOM"));
+    assert_eq!(wire.ask("DEL jobs"), Reply::Integer(1));
+    assert_eq!(wire.ask("CONFIG SET maxmemory 0"), Reply::OK);
+    assert_eq!(wire.ask("RPUSH jobs job"), Reply::Integer(1));
+    assert_eq!(worker.reply(), Reply::bulk("job"));
+}
+
+#[test]
+fn timeouts_fire_while_every_entry_lists_the_waiter() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        for mut busy in [(); 4].map(|()| wire.another(&cluster)) {
+            let is_over = &is_over;
+            scope.spawn(move || {
+                while !is_over.load(Ordering::SeqCst) {
+                    busy.ask("EVAL \"redis.call('incr', KEYS[2])\" 2 jobs count");
+                }
+            });
+        }
+        let replies: Vec<_> =
+            (0..20).map(|_| (wire.send("BLPOP jobs 0.01"), wire.try_reply()).1).collect();
+        is_over.store(true, Ordering::SeqCst);
+        assert_eq!(replies, vec![Some(Reply::NullArray); 20]);
+    });
 }
 
 #[test]

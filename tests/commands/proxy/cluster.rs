@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use arakoon::node::{NodeEvent, Publication};
+use arakoon::node::{NodeEvent, Publication, SubmissionReplies};
 use arakoon::proxy::protocol::Message;
 use arakoon::proxy::relay::{Action, Context, Relay, Route};
 use arakoon::server::blocking::queues::Respond;
 use arakoon::server::registry::{ClientRegistry, Registration};
-use arakoon::server::{Session, Shared, Step, events};
+use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step, events};
+use arakoon_service::server::Log;
 use bytes::BytesMut;
 use resp::{ReplyDecoder, Request, RequestDecoder, encode_request};
 use test_support::text;
@@ -19,6 +20,21 @@ use crate::support::client::{request, turn};
 use crate::support::node::OneNode;
 
 const STEP_US: u64 = 10_000;
+
+type Outcome = Result<SubmissionReplies, ClientRefusal>;
+
+#[derive(Default)]
+struct PendingLog(parking_lot::Mutex<Option<arakoon::node::Respond>>);
+
+impl Log for PendingLog {
+    fn propose(&self, _: ClientSubmission, _: bool, respond: arakoon::node::Respond) {
+        *self.0.lock() = Some(respond);
+    }
+
+    fn applied(&self) -> u64 {
+        0
+    }
+}
 
 /// A node's end of a connection.
 struct End {
@@ -229,7 +245,7 @@ impl Cluster {
         loop {
             match turn(session, requests, &mut out, &self.store) {
                 Step::Submit(submission) => {
-                    let outcome = self.store.propose(submission);
+                    let outcome = self.propose(session, submission);
                     self.route_events();
                     session.complete(outcome, &mut out);
                     if registration.client().take_call() {
@@ -242,6 +258,22 @@ impl Cluster {
         }
         self.route_events();
         out
+    }
+
+    /// Applies a submission. Its entry lists the blocked clients, as on a real node.
+    fn propose(&self, session: &mut Session, submission: ClientSubmission) -> Outcome {
+        let blocked = self.nodes[self.master()].blocked.clone();
+        if blocked.count() == 0 {
+            return self.store.propose(submission);
+        }
+        // The write is in flight for as long as this log keeps its callback.
+        let log = Arc::new(PendingLog::default());
+        session.queue(submission.clone()).send(log.clone(), Box::new(drop));
+        self.store.0.lock().blocked = Some(blocked);
+        let outcome = self.store.propose(submission);
+        let respond = log.0.lock().take().expect("no write waits for another");
+        respond(Ok(SubmissionReplies::default()));
+        outcome
     }
 
     /// Tells the nodes of the new entries, as if the last one had all their effects.

@@ -134,7 +134,7 @@ fn a_blocked_worker_does_not_split_the_pipeline_that_feeds_it() {
         let [worker, client] = ["BLPOP jobs 0", "PING"].map(|line| cluster.connect(line));
         cluster.ask(client, &hundred(lines));
         assert_eq!(cluster.take(worker), r#"["jobs", "1"]"#);
-        assert_eq!(cluster.store.0.lock().index, 2, "the pipeline and the pop: {lines}");
+        assert_eq!(cluster.store.0.lock().index, 1, "the pipeline with the pop: {lines}");
     }
 }
 

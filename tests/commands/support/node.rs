@@ -14,6 +14,7 @@ use arakoon::node::{
     AppliedUsers, Demand, Eviction, NodeEvent, Publication, ReadWaiter, SubmissionReplies,
     TrackingClients,
 };
+use arakoon::server::blocking::queues::Blocked;
 use arakoon::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeSettings,
     Synced, Target,
@@ -21,6 +22,7 @@ use arakoon::server::{
 use arakoon::status::Versions;
 use arakoon::status::{NodeInfo, NodeRole, PeerInfo};
 use arakoon::store::{Rows, StoreError};
+use arakoon_replication::node::standby::Arrival;
 use bytes::BytesMut;
 
 use super::map::{MapRows, WithColdKeys};
@@ -71,6 +73,8 @@ pub struct Node {
     /// The keys that writes have added elements to. A test drains this list to wake the clients
     /// that are blocked on those keys.
     pub filled: Vec<ReadyKey>,
+    /// The clients that the next entry may serve.
+    pub blocked: Option<Arc<Blocked>>,
     /// Whether SWAPDB has run since the test last cleared this flag.
     pub swapped: bool,
     /// Messages and events for subscribers, until the test takes them.
@@ -353,7 +357,11 @@ impl OneNode {
         }
         node.index += 1;
         let mut entry = batch::seal(node.stamp_ms, 0, submission.count, &[submission.items]);
-        let index = node.index;
+        let (index, arrivals) = (node.index, [Arrival { position: 0, read_at_us: 0 }]);
+        let listed = node.blocked.take().and_then(|it| it.list(&arrivals, index - 1));
+        if let Some(listed) = &listed {
+            entry = listed.standby.add_to(&entry, &listed.commands);
+        }
         let demand = match is_clock {
             true => Demand::Excess(batch::EXPIRED_PER_CLOCK_MAX.into()),
             false => Demand::Writes(entry.len() as u64),
@@ -364,7 +372,7 @@ impl OneNode {
         node.rows.index = None;
         let mode = Mode::read(&node.rows, Replies::Wanted).expect("a map cannot fail");
         let mode = Mode { notes_reads: submission.tracking_clients.tracks_any_reads(), ..mode };
-        let effects =
+        let mut effects =
             apply_batch_as(index, &entry, &mut node.rows, mode).expect("a map cannot fail");
         node.rows.index = Some(index);
         if let Some(eviction) = eviction {
@@ -384,6 +392,10 @@ impl OneNode {
             index,
         }));
         node.changed.push((effects.changed, submission.tracking_clients));
+        drop(node);
+        if let Some(listed) = listed {
+            (listed.respond)(Ok(effects.outcomes.drain(submission.count as usize..).collect()));
+        }
         Ok(SubmissionReplies { outcomes: effects.outcomes, time_ms: effects.stamp_ms })
     }
 }

@@ -340,12 +340,14 @@ impl Applier {
                 overhead.charge(&entry, &mut effects.outcomes);
             }
             let filled = std::mem::take(&mut effects.filled);
+            // The blocked clients that the entry has served must not be offered its keys again.
+            let has_standby = answer_standby(&mut waiters, &mut effects);
             let (answers, debtors) = (self.distribute(effects, debts, waiters), self.debtors());
             let send_replies = move || {
                 answers.into_iter().for_each(|answered| debtors.answer(answered));
             };
             match &self.on_node_event {
-                Some(on_node_event) if !filled.is_empty() => {
+                Some(on_node_event) if has_standby || !filled.is_empty() => {
                     on_node_event(NodeEvent::ReadyKey(filled, Box::new(send_replies)))
                 }
                 _ => send_replies(),
@@ -545,6 +547,14 @@ impl Applier {
         }
         self.note_users(effects.users.clone())
     }
+}
+
+/// Reports the outcomes of the blocked clients that an entry lists, and returns whether it lists any.
+fn answer_standby(waiters: &mut Vec<Waiter>, effects: &mut Effects) -> bool {
+    let Some(mut standby) = waiters.pop_if(|waiter| waiter.is_standby()) else { return false };
+    let first = effects.outcomes.len() - standby.count as usize;
+    standby.answer(Ok(effects.outcomes.drain(first..).collect()));
+    true
 }
 
 /// Returns which of an entry's commands come from clients with CLIENT TRACKING.

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use crate::keyspace::{ChannelMessage, EventClasses};
 use crate::node::eviction::Eviction;
+use crate::node::standby::{Arrival, ListBlocked, Listed};
 use crate::paxos::Index;
 
 type CountReceivers = dyn Fn(&ChannelMessage) -> Option<u64> + Send + Sync;
@@ -17,6 +18,15 @@ pub(super) struct ReceiverCounter(pub Box<CountReceivers>);
 impl std::fmt::Debug for ReceiverCounter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("ReceiverCounter")
+    }
+}
+
+/// See [`AppliedCounts::list_blocked_with`].
+pub(super) struct BlockedLister(Box<ListBlocked>);
+
+impl std::fmt::Debug for BlockedLister {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("BlockedLister")
     }
 }
 
@@ -33,6 +43,7 @@ pub struct AppliedCounts {
     pub(super) events: Mutex<EventClasses>,
     pub(super) is_unconfirmed: AtomicBool,
     pub(super) receivers: OnceLock<ReceiverCounter>,
+    pub(super) blocked: OnceLock<BlockedLister>,
 }
 
 impl AppliedCounts {
@@ -44,6 +55,19 @@ impl AppliedCounts {
         count: impl Fn(&ChannelMessage) -> Option<u64> + Send + Sync + 'static,
     ) {
         self.receivers.get_or_init(|| ReceiverCounter(Box::new(count)));
+    }
+
+    /// Sets the function that lists the blocked clients for each entry. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn list_blocked_with(
+        &self,
+        list: impl Fn(&[Arrival], u64) -> Option<Listed> + Send + Sync + 'static,
+    ) {
+        self.blocked.get_or_init(|| BlockedLister(Box::new(list)));
+    }
+
+    pub(in crate::node) fn list_blocked(&self, arrivals: &[Arrival], since: u64) -> Option<Listed> {
+        (self.blocked.get()?.0)(arrivals, since)
     }
 
     /// Returns the index of the last entry that this process has applied, or 0.

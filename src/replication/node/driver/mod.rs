@@ -52,6 +52,7 @@ use self::versions::Versions;
 use crate::command::delete_only;
 use crate::command::users::Seed;
 use crate::keyspace::{V2, V3};
+use crate::node::apply::AppliedCounts;
 use crate::node::clock::{StampClock, WallClockReports, WallTimes};
 use crate::node::condition::DiskSpace;
 use crate::node::environment::{Applied, Environment, Input, ReadPurpose};
@@ -175,6 +176,8 @@ pub struct Driver {
     clock_entries: ClockEntries,
     repayment: Repayment,
     eviction: Arc<Eviction>,
+    /// The server lists its blocked clients through them.
+    counts: Arc<AppliedCounts>,
     versions: Versions,
     users: UserSeeding,
 
@@ -294,6 +297,7 @@ impl Driver {
             apply_queue: ApplyQueue::new(applied.index),
             clock_entries: ClockEntries::default(),
             eviction: start.eviction,
+            counts: Arc::default(),
             repayment: Repayment::default(),
             versions: Versions::new(start.versions),
             users: UserSeeding::new(start.user_seed),

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use crate::command::script_slots::ScriptSlots;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::refusal::Refusal;
+use crate::node::standby::Arrival;
 use crate::node::submission::{Submission, Waiter};
 use crate::paxos::{Index, Position, large_write_us};
 use crate::planted::{Bug, plants};
@@ -29,12 +30,16 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 /// The only voter's writes begin to time out once its log has synced nothing for this long.
 const LONE_DISK_WAIT_US: u64 = 10_000_000;
 
+/// The blocked clients of an entry wait this much longer than its writes. Most entries leave them waiting, so
+/// a stall should not give them an error.
+const STANDBY_WAIT_US: u64 = 10_000_000;
+
 /// An entry that this node has proposed and not yet handed to the applier.
 struct Proposed {
     position: Position,
     waiters: Vec<Waiter>,
-    /// The earliest deadline of the client writes in this log entry, or `u64::MAX` once they have
-    /// timed out.
+    /// The earliest deadline of the client writes in this log entry, then that of its blocked clients, and
+    /// `u64::MAX` once all have timed out.
     deadline_us: u64,
     proposed_us: u64,
     bytes: usize,
@@ -56,6 +61,8 @@ pub(super) struct Proposals {
     synced: (Index, u64),
     /// The size of the commands in the entry that was built last, in bytes.
     sealed_bytes: usize,
+    /// The submissions of that entry.
+    pub arrivals: Vec<Arrival>,
     /// It is `None` unless this node leads a cluster of version 4 or higher.
     pub script_slots: Option<ScriptSlots>,
 }
@@ -78,6 +85,7 @@ impl Proposals {
             progress_us: 0,
             synced: (Index(0), 0),
             sealed_bytes: 0,
+            arrivals: Vec::new(),
             script_slots: None,
         }
     }
@@ -124,6 +132,7 @@ impl Proposals {
         }
         let (mut items, mut waiters) = (Vec::new(), Vec::new());
         let (mut bytes, mut charge, mut count, mut deadline_us) = (0, 0, 0, u64::MAX);
+        self.arrivals.clear();
         while let Some(submission) = self.queue.front() {
             let full = bytes + submission.items.len() > BATCH_BYTES_MAX
                 || charge + submission.charge > ENTRY_ESTIMATE_MAX;
@@ -131,6 +140,7 @@ impl Proposals {
                 break;
             }
             let submission = self.queue.pop_front().expect("the queue is not empty");
+            self.arrivals.push(Arrival { position: count, read_at_us: submission.read_at_us });
             bytes += submission.items.len();
             charge += submission.charge;
             count += submission.count;
@@ -225,8 +235,14 @@ impl Proposals {
             if now_us >= proposed.deadline_us {
                 // All submissions in an entry time out together, since they arrived at about the
                 // same time.
-                proposed.deadline_us = u64::MAX;
-                proposed.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
+                let spares_standby = matches!(
+                    &proposed.waiters[..],
+                    [first, .., last] if first.respond.is_some() && last.is_standby()
+                );
+                proposed.deadline_us =
+                    if spares_standby { now_us + STANDBY_WAIT_US } else { u64::MAX };
+                let due = proposed.waiters.len() - usize::from(spares_standby);
+                proposed.waiters[..due].iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
             }
         }
     }
@@ -314,6 +330,31 @@ mod tests {
             refused.lock()[..],
             [Some(Refusal::TryAgain(_)), Some(Refusal::Uncertain)]
         ));
+    }
+
+    #[test]
+    fn the_blocked_clients_of_an_entry_outlast_the_timeout_of_its_writes() {
+        use crate::node::standby::Listed;
+        let (sender, answers) = std::sync::mpsc::channel();
+        let respond = |name: &'static str| -> crate::node::Respond {
+            let sender = sender.clone();
+            Box::new(move |_| sender.send(name).expect("the receiver is open"))
+        };
+        let (items, tracking_clients, standby, commands) = Default::default();
+        let write = Some(respond("write"));
+        let mut waiters =
+            vec![Waiter { count: 1, remainder: None, items, tracking_clients, respond: write }];
+        let tracking_clients = TrackingClients::default();
+        Listed { standby, commands, tracking_clients, respond: respond("blocked") }
+            .add_to(&crate::command::batch::seal::<Bytes>(0, 0, 1, &[]), &mut waiters);
+        let mut proposals = Proposals::new(500_000);
+        proposals.proposed(Position::default(), waiters, 1);
+        for (now_us, expected) in
+            [(1, "write"), (STANDBY_WAIT_US, ""), (STANDBY_WAIT_US + 1, "blocked")]
+        {
+            proposals.expire(now_us);
+            assert_eq!(answers.try_iter().collect::<String>(), expected);
+        }
     }
 
     #[test]

@@ -1,14 +1,18 @@
 //! Decides what the master proposes to the log, and when: batches of client writes, and its own
 //! maintenance entries.
 
+use std::sync::Arc;
+
 use bytes::{Bytes, BytesMut};
 
 use super::proposals::LARGE_BATCH_BYTES;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
-use crate::keyspace::{V4, V5};
+use crate::keyspace::{V4, V5, V9};
+use crate::node::apply::AppliedCounts;
 use crate::node::environment::Environment;
 use crate::node::eviction::Demand;
+use crate::node::submission::Waiter;
 use crate::paxos::Value;
 use crate::planted::{Bug, plants};
 
@@ -21,6 +25,13 @@ const UNSAVED_ENTRIES_MAX: u64 = 1;
 const UNCHOSEN_ENTRIES_MAX: u64 = 256;
 
 impl Driver {
+    /// Lets entries serve the blocked clients that the server lists through these counts.
+    #[doc(hidden)]
+    pub fn with_blocked_clients(mut self, counts: Arc<AppliedCounts>) -> Driver {
+        self.counts = counts;
+        self
+    }
+
     /// Proposes the queued client writes, then any expiry, clock or snapshot entry that is due.
     pub(super) fn propose(&mut self, environment: &mut dyn Environment) {
         let lease_lost_at_us = self.lease_lost_at_us.take();
@@ -62,10 +73,11 @@ impl Driver {
                 false => batch::seal(stamp_us / 1000, seed, count, items),
             };
             let Some(arrived_us) = self.proposals.oldest_arrival_us() else { break };
-            let Some((payload, waiters, deadline_us)) = self.proposals.next_batch(seal) else {
+            let Some((payload, mut waiters, deadline_us)) = self.proposals.next_batch(seal) else {
                 break;
             };
             let demand = Demand::Writes(payload.len() as u64);
+            let payload = self.with_standby(payload, &mut waiters);
             let payload = self.with_victims(payload, demand);
             let position =
                 self.replica.propose(Value::Batch(payload)).expect("leadership was checked above");
@@ -88,6 +100,15 @@ impl Driver {
     /// Returns whether this node leads, and is neither stopping nor handing over.
     pub(in crate::node) fn takes_writes(&self) -> bool {
         self.lead.is_some() && !self.stopping() && !self.pauses_writes()
+    }
+
+    /// Adds the blocked clients that the next entry may serve to its payload and its waiters.
+    fn with_standby(&self, payload: Bytes, waiters: &mut Vec<Waiter>) -> Bytes {
+        let list = || self.counts.list_blocked(&self.proposals.arrivals, self.applied.index.0);
+        match (self.cluster_version() >= V9).then(list).flatten() {
+            Some(listed) => listed.add_to(&payload, waiters),
+            None => payload,
+        }
     }
 
     /// Adds the keys that the next entry may evict to its payload.

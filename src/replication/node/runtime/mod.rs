@@ -201,7 +201,7 @@ impl Node {
             fatal,
         };
         let handle = Handle::new(context.inbox.clone(), store, Arc::new(clock::boot_us))
-            .with_counts(counts)
+            .with_counts(counts.clone())
             .with_runtime(context.timings.clone(), reader.clone(), context.load_ahead.clone());
         let outbox_mutex = Arc::new(parking_lot::Mutex::new(dependencies.outbox));
         let NodeDependencies { directory, disk, disk_reserve_bytes: reserve_bytes, .. } =
@@ -271,7 +271,8 @@ impl Node {
             leads_alone: false,
         };
         let driver = runtime.spawn(async move {
-            driver_loop::run(Driver::new(start).with_debtors(debtors), environment).await
+            let driver = Driver::new(start).with_debtors(debtors).with_blocked_clients(counts);
+            driver_loop::run(driver, environment).await
         });
         Ok(Node { handle, context, driver, workers, engine_watch })
     }

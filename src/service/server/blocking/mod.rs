@@ -1,10 +1,11 @@
-//! Blocked clients. They wait either for a key to get elements ([`queues`], [`phases`]) or for an
-//! event on this node, such as a finished snapshot (`waiters`). [`order`] keeps later requests
-//! behind those that wait.
+//! Requests that wait. Blocked clients wait either for a key to get elements ([`queues`]) or for an
+//! event on this node, such as a finished snapshot (`waiters`). The `scheduler` keeps later requests behind
+//! those that wait, by their `names`, and [`order`] connects it to the threads.
 
 pub(super) mod deletion_queue;
+pub(super) mod names;
 pub mod order;
 pub mod phases;
 pub mod queues;
-pub(super) mod unapplied;
+pub(super) mod scheduler;
 pub(super) mod waiters;

@@ -1,14 +1,7 @@
-//! Keeps other writes from taking an element that a blocked client is about to get.
+//! The released types for running writes in phases, which the server itself does not use.
 //!
-//! A blocked client's command is proposed only after the push has been applied, so a pop that is
-//! proposed in between would overtake it. Writes to keys with blocked clients therefore run in
-//! phases: writes with the same [`Access`] (adding or removing elements) share a phase, and the
-//! next phase starts when all of them have their result. A push gets its result only after the
-//! blocked clients have been served.
-//!
-//! There is one sequence of phases for all keys. A phase admits every waiting write of its kind, so
-//! writes are still batched and none starves. Writes to other keys bypass this module. A write gets here
-//! only once the earlier ones with its keys are submitted ([`super::order`]).
+//! Writes with the same [`Access`] to keys with blocked clients share a phase, and the next phase starts when
+//! all of them have their result. A phase admits every waiting write of its kind.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -18,7 +11,10 @@ use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::command::batch::{Call, Items};
 use crate::command::spec::{Behaviour, KeyFlag, Spec};
+use crate::command::table;
+use crate::server::ClientSubmission;
 
 /// What a write may do to keys that clients are blocked on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,10 +30,25 @@ pub enum Access {
 }
 
 impl Access {
+    /// Works like [`Access::of`] for all commands of a submission.
+    pub(in crate::server) fn of_submission(
+        submission: &ClientSubmission,
+        is_awaited: impl Fn(u8, &Bytes) -> bool,
+    ) -> Option<Access> {
+        let mut items = Items::new(submission.items.clone(), submission.count);
+        let items = std::iter::from_fn(|| items.next_item().ok()?);
+        let calls: Vec<Call> = items.flat_map(|mut item| item.calls_mut().to_vec()).collect();
+        let valid = calls.iter().filter_map(|Call { db, args }| {
+            let spec = table::find_call(args).filter(|spec| spec.check_arity(args).is_ok())?;
+            Some((*db, spec, &args[..]))
+        });
+        Access::of(valid, is_awaited)
+    }
+
     /// Classifies a command or transaction by whether it adds or removes elements of keys that
     /// clients are blocked on (`is_awaited`). Returns `None` if it does neither. Each call comes
     /// with its database.
-    pub(super) fn of<'a>(
+    fn of<'a>(
         calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
         is_awaited: impl Fn(u8, &Bytes) -> bool,
     ) -> Option<Access> {
@@ -143,7 +154,6 @@ impl Drop for Permit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::table;
 
     fn access(lines: &[&str]) -> Option<Access> {
         let words = |line: &&str| line.split(' ').map(|it| it.to_owned().into()).collect();

@@ -1,21 +1,23 @@
 //! The queues of clients that are blocked on lists, sorted sets and streams, in BLPOP or XREAD for
 //! example.
 //!
-//! The queues exist only in the master's memory. When an entry adds elements to an awaited key, the
-//! commands of the longest-waiting clients are proposed before the pusher gets its reply. Such a
-//! command takes an element like any other. If none is left, its client keeps its position in the
-//! queue. The pusher gets its reply once these commands are applied, so it never sees an element
-//! that was due to a blocked client. A blocked reader is only woken, and reads for itself.
+//! The queues exist only in the master's memory. From cluster version 9 on, an entry lists the oldest
+//! waiters of its keys, and serves them right behind the item that fills one (`listing`).
 //!
-//! Invariants: a blocked command has at most one proposal in flight, so it takes elements at most
-//! once. If a key has elements and waiters, the command of one of them is in flight. A disconnected
-//! client is in no queue; if its command was already in flight, the elements that it takes are
-//! lost, as in Redis.
+//! Elements that an entry leaves take a second round: the commands of the longest-waiting clients are
+//! proposed, and the pusher gets its reply once they are applied. Such a command takes an element like any
+//! other. If none is left, its client keeps its position in the queue. A blocked reader is only woken, and
+//! reads for itself.
 //!
-//! [`super::phases`] keeps other writes from getting between a push and the clients that wait for
-//! it.
+//! Invariants: a blocked command has one proposal in flight, or is listed in any number of entries, so it
+//! takes elements at most once. If a key has elements and waiters, the command of one of them is in flight.
+//! A disconnected client is in no queue; if its command was already in flight, the elements that it takes
+//! are lost, as in Redis.
+
+mod listing;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::mem::take;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -23,14 +25,17 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::Reply;
 
-use super::phases::{Access, PhaseScheduler};
+pub(in crate::server) use self::listing::Demand;
+use self::listing::Listing;
+use super::order::Order;
+use super::phases::PhaseScheduler;
 use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
-use crate::command::apply::{Ending, NotRun};
+use crate::command::apply::{Ending, NotRun, awaited_type};
 use crate::command::batch::{self, RoundMark};
 use crate::command::parse::WRONG_TYPE;
-use crate::command::spec::{Group, Sharing, Spec};
-use crate::keyspace::{ReadyKey, Type};
+use crate::command::spec::Sharing;
+use crate::keyspace::{ReadyKey, Type, order_hash, order_slot};
 use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
 use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::proxy::resumption::Place;
@@ -86,8 +91,17 @@ struct Waiter {
     /// The type of key that the command waits for.
     kind: Type,
     found: Found,
-    /// Whether the command has been applied and found no element.
+    /// Whether the command has found no element, in the log or in a dry run.
     found_nothing: bool,
+    /// When it began to wait, on the clock of the submissions.
+    since_us: u64,
+    /// The number of entries in flight that list it.
+    listed: u32,
+    /// Whether its session waits for those entries, in order to end the command.
+    is_leaving: bool,
+    /// Whether an entry has not reached it although it was passed over. It is then proposed once no entry
+    /// lists it.
+    is_due: bool,
     /// Whether the timeout passed while the command was in flight. The command is then not proposed
     /// again.
     is_expired: bool,
@@ -104,6 +118,32 @@ impl Waiter {
         }
     }
 
+    /// Appends its command as the item at `position`.
+    fn encode(&self, names_users: bool, position: usize, items: &mut EncodedCommands) {
+        let (call, EncodedCommands { bytes, tracking_clients }) = (self.call.get(), items);
+        batch::encode_level(bytes, call.spec().level(call.args()));
+        let mut is_named = self.user != DEFAULT_USER;
+        clear_if_planted(Bug::RevokedWaiterServed, &mut is_named);
+        if is_named && names_users {
+            batch::encode_user(bytes, &self.user);
+        }
+        if let Some(mark) = &self.round {
+            skip_if_planted!(Bug::BlockedPopUnmarked, batch::encode_round(bytes, mark));
+        }
+        batch::encode_command(bytes, self.db, call.args());
+        if let Some(tracking_client) = self.tracking_client {
+            tracking_clients.push(position as u32, 1, tracking_client);
+        }
+    }
+
+    /// Returns its status, in which an entry that lists it counts as a proposal.
+    fn outlook(&self) -> Found {
+        match &self.found {
+            Found::Nothing if self.listed > 0 => Found::Proposed,
+            found => found.clone(),
+        }
+    }
+
     /// Returns the key that follows those that the command waits for, if it has one.
     fn destination(&self) -> Option<Key> {
         self.call.get().keys().nth(self.keys.len()).map(|key| (self.db, key.clone()))
@@ -117,32 +157,32 @@ impl Waiter {
 }
 
 #[derive(Default)]
+struct EncodedCommands {
+    bytes: BytesMut,
+    tracking_clients: TrackingClients,
+}
+
+#[derive(Default)]
 struct Queues {
     /// The place of the latest new waiter. Its number counts all waiters.
     latest: Place,
     waiters: BTreeMap<WaiterId, Waiter>,
     by_key: HashMap<Key, BTreeMap<Sharing, BTreeSet<WaiterId>>>,
-    /// The keys to which waiters move their elements, as in BLMOVE, with the number of those waiters.
-    destinations: HashMap<Key, usize>,
-}
-
-impl Queues {
-    /// Returns whether a waiter would take elements from a key.
-    fn is_awaited(&self, key: &Key) -> bool {
-        self.by_key.get(key).is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
-    }
+    listing: Listing,
 }
 
 /// All clients of a node that are blocked on keys.
 #[derive(Default)]
 pub struct Blocked {
-    /// The number of waiters. While it is 0, applying an entry skips the queues and their lock.
+    /// The number of waiters. While it is 0, writes skip the queues and their lock.
     count: AtomicUsize,
     /// Whether proposed commands name their users; see [`Blocked::name_users`].
     names_users: AtomicBool,
     queues: Mutex<Queues>,
     propose: OnceLock<Arc<Propose>>,
-    /// Orders the writes to keys that clients wait for.
+    /// The clock of the submissions. It is set if entries may list waiters.
+    clock: OnceLock<Box<dyn Fn() -> u64 + Send + Sync>>,
+    /// The server does not use it.
     pub phases: Arc<PhaseScheduler>,
 }
 
@@ -180,25 +220,11 @@ impl Blocked {
         (queues.by_key.len(), queues.by_key.values().filter(has_group).count())
     }
 
-    /// Returns whether a command or transaction may add or remove elements of keys that clients are
-    /// blocked on. Blocked readers, such as XREAD, are ignored.
-    pub(in crate::server) fn access<'a>(
-        &self,
-        calls: impl Iterator<Item = (u8, &'a Spec, &'a [Bytes])>,
-    ) -> Option<Access> {
+    /// Returns whether a waiter would take elements from a key.
+    pub(in crate::server) fn is_awaited(&self, db: u8, key: &Bytes) -> bool {
         let queues = self.queues.lock();
-        Access::of(calls, |db, key| queues.is_awaited(&(db, key.clone())))
-    }
-
-    /// Returns whether serving a blocked client can change one of `keys`.
-    pub(in crate::server) fn may_change_any<'a>(
-        &self,
-        db: u8,
-        keys: impl Iterator<Item = &'a Bytes>,
-    ) -> bool {
-        let queues = self.queues.lock();
-        let mut keys = keys.map(|key| (db, key.clone()));
-        keys.any(|key| queues.is_awaited(&key) || queues.destinations.contains_key(&key))
+        let of_key = queues.by_key.get(&(db, key.clone()));
+        of_key.is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
     }
 
     /// Registers a blocked command in the wait queue of each of its keys, and returns the waiter's
@@ -219,14 +245,11 @@ impl Blocked {
         let number = WaiterId { place: earlier.unwrap_or(queues.latest), serial };
         let keys = keys.to_vec();
         for key in &keys {
+            queues.listing.add_key((db, key.clone()));
             let queues = queues.by_key.entry((db, key.clone())).or_default();
             queues.entry(sharing.clone()).or_default().insert(number);
         }
-        let kind = match call.spec().group {
-            Group::SortedSet => Type::SortedSet,
-            Group::Stream => Type::Stream,
-            _ => Type::List,
-        };
+        let kind = awaited_type(call.spec());
         let waiter = Waiter {
             client,
             tracking_client,
@@ -239,12 +262,13 @@ impl Blocked {
             kind,
             found: Found::Nothing,
             found_nothing: false,
+            since_us: self.clock.get().map_or(0, |clock| clock()),
+            listed: 0,
+            is_leaving: false,
+            is_due: false,
             is_expired: false,
             passed_over: false,
         };
-        if let Some(key) = waiter.destination() {
-            *queues.destinations.entry(key).or_default() += 1;
-        }
         queues.waiters.insert(number, waiter);
         self.count.store(queues.waiters.len(), Ordering::SeqCst);
         number
@@ -258,18 +282,19 @@ impl Blocked {
         }
     }
 
-    /// Removes a waiter and returns its status.
-    pub(in crate::server) fn leave(&self, number: WaiterId) -> Option<Found> {
-        self.remove(&mut self.queues.lock(), number)
+    /// Removes a waiter and returns its status. If its command may still take effect, `order` learns that.
+    pub(in crate::server) fn leave(&self, number: WaiterId, order: &Order) -> Option<Found> {
+        let waiter = self.remove(&mut self.queues.lock(), number)?;
+        let found = waiter.outlook();
+        if matches!(found, Found::Proposed | Found::Refused(ClientRefusal::Uncertain)) {
+            let slots = waiter.call.get().keys().map(|key| order_slot(order_hash(key)));
+            order.with(|scheduler| scheduler.doubt(slots, false));
+        }
+        Some(found)
     }
 
-    fn remove(&self, queues: &mut Queues, number: WaiterId) -> Option<Found> {
+    fn remove(&self, queues: &mut Queues, number: WaiterId) -> Option<Waiter> {
         let waiter = queues.waiters.remove(&number)?;
-        if let Some(key) = waiter.destination()
-            && let Some(count @ 2..) = queues.destinations.remove(&key)
-        {
-            queues.destinations.insert(key, count - 1);
-        }
         for key in &waiter.keys {
             let key = (waiter.db, key.clone());
             let Some(of_key) = queues.by_key.get_mut(&key) else { continue };
@@ -281,35 +306,50 @@ impl Blocked {
             }
             if of_key.is_empty() {
                 queues.by_key.remove(&key);
+                queues.listing.remove_key(key);
             }
         }
         self.count.store(queues.waiters.len(), Ordering::SeqCst);
-        Some(waiter.found)
+        Some(waiter)
     }
 
-    /// Removes the blocked client `number` from the queues and returns its status. If its command
-    /// has been proposed and has no result yet, the client stays queued and the caller must wait
-    /// for the result.
+    /// Returns the status of the blocked client `number`, and removes it from the queues if its command has
+    /// taken nothing. If that command is in flight, the caller must wait for the result.
     pub(in crate::server) fn give_up(&self, number: WaiterId) -> Found {
         // The check and the removal share one lock, because the apply thread may serve the waiter
         // at any moment.
         let mut queues = self.queues.lock();
-        match queues.waiters.get(&number).map(|waiter| &waiter.found) {
-            Some(Found::Proposed) => Found::Proposed,
-            _ => self.remove(&mut queues, number).unwrap_or(Found::Nothing),
+        let Some(waiter) = queues.waiters.get_mut(&number) else { return Found::Nothing };
+        waiter.is_leaving = true;
+        let found = waiter.outlook();
+        if found == Found::Nothing {
+            self.remove(&mut queues, number);
         }
+        found
     }
 
-    /// Returns the status of a waiter.
+    /// Returns the status of a waiter. It is [`Found::Nothing`] while entries only list it.
     pub(in crate::server) fn status(&self, number: WaiterId) -> Found {
         let queues = self.queues.lock();
         queues.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
     }
 
-    /// Returns whether the command of the blocked client `number` has been applied and found no
-    /// element. From then on, the command is proposed again whenever an element arrives.
+    /// Returns whether a waiter is proposed or listed, and has no result yet.
+    pub(in crate::server) fn is_in_flight(&self, number: WaiterId) -> bool {
+        self.queues.lock().waiters.get(&number).is_some_and(|it| it.outlook() == Found::Proposed)
+    }
+
+    /// Returns whether the command of the blocked client `number` has found no element. From then on, it
+    /// enters the log whenever an element may arrive.
     pub(in crate::server) fn found_nothing(&self, number: WaiterId) -> bool {
         self.queues.lock().waiters.get(&number).is_some_and(|waiter| waiter.found_nothing)
+    }
+
+    /// Records that the command of the blocked client `number` has found no element, and goes on waiting.
+    pub(in crate::server) fn note_idle(&self, number: WaiterId) {
+        if let Some(waiter) = self.queues.lock().waiters.get_mut(&number) {
+            (waiter.found_nothing, waiter.is_leaving) = (true, false);
+        }
     }
 
     /// Records that the blocked client `number` timed out while its command was in flight, so that
@@ -330,8 +370,8 @@ impl Blocked {
     /// other client's command can do. A consumer therefore yields to a longer-waiting one at most
     /// once, and only while a write to a key with blocked clients is in flight.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: WaiterId, rounds: u32, is_over: bool) {
-        let is_contended = rounds == 0 && self.phases.is_running();
         let queues = self.queues.lock();
+        let is_contended = rounds == 0 && queues.listing.has_demand();
         let Some(waiter) = queues.waiters.get(&number) else { return };
         let client = waiter.client.clone();
         let oldest_first = waiter.sharing == Sharing::Queue || is_contended;
@@ -344,7 +384,8 @@ impl Blocked {
             false => (vec![(number, None)], Vec::new()),
         };
         drop(queues);
-        self.propose_for(own, &filled, Box::new(move || client.iter().for_each(|it| it.notify())));
+        let wake = Box::new(move || client.iter().for_each(|it| it.notify()));
+        self.propose_for(own, (&filled, &BTreeSet::new()), wake);
     }
 
     /// Wakes all clients that are blocked in a read-only command, such as XREAD.
@@ -365,35 +406,61 @@ impl Blocked {
         };
         let filled: Vec<ReadyKey> = queues.by_key.keys().map(all).collect();
         drop(queues);
-        self.filled(&filled, Box::new(|| ()));
+        self.propose_for(Vec::new(), (&filled, &BTreeSet::new()), Box::new(|| ()));
     }
 
     /// Serves the clients that are blocked on the keys in `filled`, to which a log entry has added
     /// elements. Calls must be made in log order. `then` runs once those clients have been served,
     /// so that the pushing client never sees elements that were due to them.
     pub fn filled(self: &Arc<Self>, filled: &[ReadyKey], then: Callback) {
-        self.propose_for(Vec::new(), filled, then);
+        let mut queues = self.queues.lock();
+        let (drained, mut left) =
+            (take(&mut queues.listing.drained), take(&mut queues.listing.left));
+        drop(queues);
+        if !left.is_empty() {
+            left.splice(..0, filled.iter().cloned());
+        }
+        self.propose_for(
+            Vec::new(),
+            (if left.is_empty() { filled } else { &left }, &drained),
+            then,
+        );
     }
 
     /// Proposes the commands in `again`, and those of the blocked clients that are next in line for
     /// the new elements in `filled`. A command is retried only if elements arrived after it was
-    /// proposed, so it cannot be retried forever.
-    fn propose_for(self: &Arc<Self>, again: Vec<Served>, filled: &[ReadyKey], then: Callback) {
+    /// proposed, so it cannot be retried forever. The queues in `drained` are known to have no elements.
+    fn propose_for(
+        self: &Arc<Self>,
+        again: Vec<Served>,
+        (filled, drained): (&[ReadyKey], &BTreeSet<(Key, Sharing)>),
+        then: Callback,
+    ) {
         if self.count() == 0 {
             return then();
         }
         let Some(propose) = self.propose.get() else { return then() };
         let mut served = again;
         let mut queues = self.queues.lock();
-        let Queues { waiters, by_key, .. } = &mut *queues;
+        let Queues { waiters, by_key, listing, .. } = &mut *queues;
+        // A proposal would stand behind the queued writes to its key, so their entries serve these instead.
+        let mut left_to_list: Vec<(WaiterId, Key)> = Vec::new();
         served.retain(|(number, _)| {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
-            waiter.map(|waiter| waiter.found = Found::Proposed).is_some()
+            let Some(waiter) = waiter else { return false };
+            match waiter.listed {
+                0 => waiter.found = Found::Proposed,
+                _ => waiter.passed_over = true,
+            }
+            waiter.listed == 0
         });
         for ReadyKey { db, key, kind, elements } in filled {
             let key = (*db, key.clone());
             let Some(of_key) = by_key.get(&key) else { continue };
             for (sharing, queue) in of_key {
+                if drained.contains(&(key.clone(), sharing.clone())) {
+                    continue;
+                }
                 let mut left = *elements;
                 for number in queue {
                     if left == 0 {
@@ -407,19 +474,25 @@ impl Blocked {
                         waiter.wake();
                         continue;
                     }
-                    let mut is_served = waiter.found != Found::Nothing;
+                    let mut is_served =
+                        waiter.found != Found::Nothing || waiter.listed > 0 || waiter.passed_over;
                     clear_if_planted(Bug::ServedTwice, &mut is_served);
                     if is_served {
                         waiter.passed_over = true;
                         continue;
                     }
-                    waiter.found = Found::Proposed;
-                    served.push((*number, Some(key.clone())));
+                    if waiter.is_idle() && listing.is_in_demand(&key.1) {
+                        waiter.passed_over = true;
+                        left_to_list.push((*number, key.clone()));
+                    } else {
+                        waiter.found = Found::Proposed;
+                        served.push((*number, Some(key.clone())));
+                    }
                     left -= 1;
                 }
             }
         }
-        if served.is_empty() {
+        if served.is_empty() && left_to_list.is_empty() {
             drop(queues);
             return then();
         }
@@ -429,32 +502,24 @@ impl Blocked {
         if served.iter().any(|(number, _)| !waiters[number].has_one_key()) {
             served.sort_by_key(|(number, _)| *number);
         }
-        let (mut items, mut tracking_clients) = (BytesMut::new(), TrackingClients::default());
+        let mut items = EncodedCommands::default();
         for (position, (number, _)) in served.iter().enumerate() {
             let waiter = waiters.get_mut(number).expect("the lock has been held since the lookup");
-            waiter.passed_over = false;
-            let call = waiter.call.get();
-            batch::encode_level(&mut items, call.spec().level(call.args()));
-            let mut is_named = waiter.user != DEFAULT_USER;
-            clear_if_planted(Bug::RevokedWaiterServed, &mut is_named);
-            if is_named && self.names_users.load(Ordering::SeqCst) {
-                batch::encode_user(&mut items, &waiter.user);
-            }
-            if let Some(mark) = &waiter.round {
-                skip_if_planted!(Bug::BlockedPopUnmarked, batch::encode_round(&mut items, mark));
-            }
-            batch::encode_command(&mut items, waiter.db, call.args());
-            if let Some(tracking_client) = waiter.tracking_client {
-                tracking_clients.push(position as u32, 1, tracking_client);
-            }
+            (waiter.passed_over, waiter.is_due) = (false, false);
+            waiter.encode(self.names_users.load(Ordering::SeqCst), position, &mut items);
+        }
+        if served.is_empty() {
+            // The queued writes may be in entries already, so this item ensures that another one follows.
+            batch::encode_clock(&mut items.bytes, 1);
         }
         let submission = ClientSubmission {
             has_scripts: false,
-            items: items.freeze(),
-            count: served.len() as u32,
+            items: items.bytes.freeze(),
+            count: served.len().max(1) as u32,
             charge: 0,
-            tracking_clients,
+            tracking_clients: items.tracking_clients,
         };
+        let then = self.after_listing(listing, left_to_list, then);
         let blocked = Arc::clone(self);
         let respond: Respond = Box::new(move |outcome| blocked.complete(served, outcome, then));
         drop(queues);
@@ -524,203 +589,9 @@ impl Blocked {
             waiter.wake();
         }
         drop(queues);
-        self.propose_for(again, &left, then);
+        self.propose_for(again, (&left, &BTreeSet::new()), then);
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::command::admission::{Origin, admit};
-    use crate::command::limits::held_replies_too_large;
-
-    type Proposed = Arc<Mutex<Vec<(u32, Respond)>>>;
-
-    fn blocked() -> (Arc<Blocked>, Proposed) {
-        let (blocked, proposed) = (Arc::new(Blocked::default()), Proposed::default());
-        let log = proposed.clone();
-        blocked.propose_with(Arc::new(move |submission: ClientSubmission, respond| {
-            log.lock().push((submission.count, respond));
-        }));
-        (blocked, proposed)
-    }
-
-    fn enter(blocked: &Blocked, keys: &str) -> WaiterId {
-        let args: Vec<Bytes> =
-            format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
-        let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
-        blocked.enter(
-            (None, None),
-            (DEFAULT_USER.into(), None),
-            (0, None),
-            0,
-            call,
-            (&args[1..args.len() - 1], Sharing::Queue),
-        )
-    }
-
-    fn fill(blocked: &Arc<Blocked>, key: &'static str, elements: u64) {
-        blocked.filled(
-            &[ReadyKey { db: 0, key: key.into(), kind: Some(Type::List), elements }],
-            Box::new(|| ()),
-        );
-    }
-
-    /// Completes the oldest proposed batch of blocked commands. For each command, `taken` has the
-    /// key from which it popped an element, if any.
-    fn answer(proposed: &Proposed, taken: &[Option<&'static str>]) {
-        let (count, respond) = proposed.lock().remove(0);
-        assert_eq!(count as usize, taken.len());
-        let reply = |key: &Option<&'static str>| match key {
-            Some(key) => Reply::Array(vec![Reply::bulk(*key), Reply::bulk("element")]),
-            None => Reply::NullArray,
-        };
-        respond(Ok(taken.iter().map(reply).map(Ending::Applied).collect()));
-    }
-
-    /// Completes the oldest proposed batch, which has one command, with WRONGTYPE.
-    fn refuse(proposed: &Proposed) {
-        let (_, respond) = proposed.lock().remove(0);
-        respond(Ok([Ending::Applied(WRONG_TYPE)].into_iter().collect()));
-    }
-
-    #[test]
-    fn the_oldest_waiter_is_served_first_and_once() {
-        let (blocked, proposed) = blocked();
-        let [first, second, third] = [(); 3].map(|()| enter(&blocked, "a"));
-        fill(&blocked, "a", 1);
-        assert_eq!(blocked.status(first), Found::Proposed);
-        assert_eq!(blocked.status(second), Found::Nothing);
-        fill(&blocked, "a", 1);
-        assert_eq!(blocked.status(second), Found::Proposed);
-        answer(&proposed, &[Some("a")]);
-        answer(&proposed, &[None]);
-        assert!(matches!(blocked.status(first), Found::Answer(_)));
-        assert_eq!(blocked.status(second), Found::Nothing, "the second waiter stays blocked");
-        fill(&blocked, "b", 9);
-        assert!(proposed.lock().is_empty(), "no client waits for that key");
-        fill(&blocked, "a", 9);
-        answer(&proposed, &[Some("a"), Some("a")]);
-        assert!(matches!(blocked.status(third), Found::Answer(_)));
-        for number in [first, second, third] {
-            assert!(blocked.leave(number).is_some());
-        }
-        assert_eq!((blocked.count(), blocked.queues.lock().by_key.len()), (0, 0));
-    }
-
-    #[test]
-    fn a_waiter_stays_blocked_when_its_key_gets_another_type() {
-        let (blocked, proposed) = blocked();
-        let one = enter(&blocked, "a");
-        fill(&blocked, "a", 1);
-        refuse(&proposed);
-        assert_eq!(blocked.status(one), Found::Nothing);
-        assert!(proposed.lock().is_empty());
-    }
-
-    #[test]
-    fn a_waiter_left_out_for_the_size_of_other_replies_is_proposed_again() {
-        let (blocked, proposed) = blocked();
-        let waiter = enter(&blocked, "a");
-        fill(&blocked, "a", 1);
-        let (_, respond) = proposed.lock().remove(0);
-        respond(Ok([NotRun::OverLimit(held_replies_too_large())].into_iter().collect()));
-        assert_eq!(blocked.status(waiter), Found::Proposed);
-        answer(&proposed, &[Some("a")]);
-        assert!(matches!(blocked.status(waiter), Found::Answer(Reply::Array(_))));
-    }
-
-    #[test]
-    fn an_element_that_one_could_not_take_goes_to_the_next() {
-        let (blocked, proposed) = blocked();
-        let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
-        fill(&blocked, "b", 1);
-        refuse(&proposed);
-        assert_eq!(blocked.status(both), Found::Answer(WRONG_TYPE));
-        assert_eq!(blocked.status(one), Found::Proposed);
-    }
-
-    #[test]
-    fn an_element_that_one_left_goes_to_the_next() {
-        let (blocked, proposed) = blocked();
-        let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
-        fill(&blocked, "b", 1);
-        // Meanwhile the waiter's first key, `a`, has received an element.
-        answer(&proposed, &[Some("a")]);
-        assert!(matches!(blocked.status(both), Found::Answer(_)));
-        assert_eq!(blocked.status(one), Found::Proposed);
-        answer(&proposed, &[Some("b")]);
-        assert!(matches!(blocked.status(one), Found::Answer(_)));
-    }
-
-    #[test]
-    fn an_element_that_comes_behind_a_pop_that_found_nothing_is_not_missed() {
-        for key in ["a", "b"] {
-            let (blocked, proposed) = blocked();
-            let one = enter(&blocked, "a b");
-            fill(&blocked, "a", 1);
-            // Simulates one log entry with another client's pop, this client's pop, and then a
-            // push. The queues learn of the push before they get the replies.
-            fill(&blocked, key, 1);
-            answer(&proposed, &[None]);
-            assert_eq!(blocked.status(one), Found::Proposed);
-            answer(&proposed, &[None]);
-            assert_eq!(blocked.status(one), Found::Nothing, "no element has arrived since");
-        }
-    }
-
-    #[test]
-    fn pops_that_find_nothing_do_not_chase_each_other() {
-        let (blocked, proposed) = blocked();
-        let both = [(); 2].map(|()| enter(&blocked, "a b"));
-        for key in ["a", "b", "a"] {
-            fill(&blocked, key, 1);
-        }
-        for _ in 0..4 {
-            answer(&proposed, &[None]);
-        }
-        assert!(proposed.lock().is_empty());
-        assert_eq!(both.map(|number| blocked.status(number)), [Found::Nothing, Found::Nothing]);
-    }
-
-    #[test]
-    fn a_waiter_that_gives_up_while_being_served_loses_no_element() {
-        let (blocked, proposed) = blocked();
-        std::thread::scope(|scope| {
-            let client = scope.spawn(|| {
-                for _ in 0..20_000 {
-                    let one = enter(&blocked, "a");
-                    if blocked.give_up(one) == Found::Proposed {
-                        assert!(blocked.leave(one).is_some(), "its element would be lost");
-                    }
-                }
-            });
-            while !client.is_finished() {
-                fill(&blocked, "a", 1);
-                proposed.lock().clear();
-            }
-        });
-    }
-
-    #[test]
-    fn a_command_is_not_proposed_again_after_its_timeout() {
-        let (blocked, proposed) = blocked();
-        let one = enter(&blocked, "a");
-        fill(&blocked, "a", 1);
-        fill(&blocked, "a", 1);
-        blocked.expire(one);
-        answer(&proposed, &[None]);
-        fill(&blocked, "a", 1);
-        assert_eq!(blocked.give_up(one), Found::Nothing);
-    }
-
-    #[test]
-    fn a_disconnected_waiter_is_not_served() {
-        let (blocked, proposed) = blocked();
-        let (gone, there) = (enter(&blocked, "a"), enter(&blocked, "a"));
-        assert_eq!(blocked.leave(gone), Some(Found::Nothing));
-        fill(&blocked, "a", 1);
-        assert_eq!(blocked.status(there), Found::Proposed);
-        answer(&proposed, &[Some("a")]);
-    }
-}
+mod tests;

@@ -31,6 +31,7 @@ impl<H: ConnectionHandler> Connection<H> {
             (self.state.out, self.state.spooled_bytes) = (piece, output.limit() as usize);
             written = self.write().await;
             while written.is_ok() && self.state.backlog.bytes() > 0 {
+                self.state.handler.on_backlog_full();
                 written = self.transfer(Urgency::Ordinary).await;
             }
         }

@@ -289,7 +289,7 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn on_backlog_full(&mut self) {
-        self.session.state.pipeline.arrivals.give_way();
+        self.session.give_way();
     }
 
     fn on_read(&self, bytes: usize) {

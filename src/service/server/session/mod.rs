@@ -174,15 +174,26 @@ impl Session {
     /// Returns whether the client's blocking command has been proposed to the log and has no result
     /// yet.
     pub fn has_pop_in_flight(&self) -> bool {
-        self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Proposed)
+        let call = self.state.parking.blocked_call();
+        call.is_some_and(|(id, _)| self.shared.blocked.is_in_flight(id))
     }
 
     /// Returns how the submitted writes may affect keys that other clients are blocked on, as in
-    /// BLPOP: by adding or by removing elements. If the result is `Some`,
-    /// [`crate::server::blocking::phases`] must schedule the writes so that they do not overtake
-    /// those clients.
+    /// BLPOP: by adding or by removing elements. Only programs that use
+    /// [`crate::server::blocking::phases`] need it.
     pub fn access(&self) -> Option<Access> {
-        self.state.pipeline.access()
+        let submission = self.state.pipeline.in_flight()?;
+        Access::of_submission(submission, |db, key| self.shared.blocked.is_awaited(db, key))
+    }
+
+    /// Lets the requests of other clients pass those of this session. Call it before waiting for the client
+    /// to read.
+    #[doc(hidden)]
+    pub fn give_way(&mut self) {
+        self.state.pipeline.arrivals.give_way();
+        if !self.state.pipeline.is_in_flight() {
+            self.state.deletion_slots.release();
+        }
     }
 
     /// Gives the submission that [`Session::handle`] has just returned its position among the requests of
@@ -192,7 +203,7 @@ impl Session {
         let tracked = self.state.tracking.is_on().then(|| self.client.id());
         let pipeline = &mut self.state.pipeline;
         let may_return = pipeline.rewind.has_checkpoints() || pipeline.has_inquiry();
-        pipeline.arrivals.queue(&self.shared, submission, (pipeline.access(), may_return), tracked)
+        pipeline.arrivals.queue(&self.shared, submission, may_return, tracked)
     }
 
     /// Handles requests from the front of the queue and appends their replies to `out`. It returns

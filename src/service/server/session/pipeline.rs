@@ -24,7 +24,6 @@ use crate::command::spec::Behaviour;
 use crate::keyspace::subscribers::Scope;
 use crate::keyspace::{Round, V3};
 use crate::node::TrackingClients;
-use crate::server::blocking::phases::Access;
 use crate::server::parameters::NewSettings;
 use crate::server::scripts::questions::FunctionLoad;
 use crate::server::users::logged_name;
@@ -84,8 +83,6 @@ pub struct Pipeline {
     /// The size of the largest command or estimated result in the batch, in bytes.
     largest: usize,
     pending: Vec<Pending>,
-    /// Whether the batch may add or remove elements of keys that other clients are blocked on.
-    access: Option<Access>,
     /// The settings of this node that change if the last item of the batch succeeds.
     settings: NewSettings,
     /// Whether the node accepted writes when that was last checked for this batch.
@@ -191,21 +188,8 @@ impl Pipeline {
         self.largest
     }
 
-    pub fn access(&self) -> Option<Access> {
-        self.access
-    }
-
-    /// Records `access`, which says whether the next request adds or removes elements of keys that
-    /// other clients are blocked on. Fails if the current batch has a different kind of access. The
-    /// caller must then submit that batch first.
-    pub fn join_phase(&mut self, access: Option<Access>) -> Result<(), Wait> {
-        if !self.has_items() {
-            self.access = None;
-        }
-        match access {
-            Some(access) if *self.access.get_or_insert(access) != access => Err(Wait::Submission),
-            _ => Ok(()),
-        }
+    pub fn in_flight(&self) -> Option<&ClientSubmission> {
+        self.in_flight.as_ref()
     }
 
     pub fn push_reply(&mut self, reply: Reply) {

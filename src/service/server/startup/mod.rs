@@ -195,6 +195,7 @@ impl Server {
         shared.replayed.get_or_init(|| replayed);
         tasks::spawn(health_log::replay_progress(backend.clone()));
         if !options.membership.own().is_witness() {
+            super::events::attach_blocked_clients(&shared, node.handle());
             let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
             super::events::attach_broker(
                 &shared,

@@ -22,7 +22,9 @@ impl Applying<'_> {
             true => NotRun::EntryFull.into(),
             false => self.apply_item(next)?,
         };
-        if outcome.ending.retry().is_some() {
+        // A blocking command has had its turn, and the requests behind it wait for their own connection.
+        let may_be_passed = self.keyspace.rules().lets_writes_pass_blocked && self.is_blocked();
+        if outcome.ending.retry().is_some() && !may_be_passed {
             self.note_unrun(&next.item);
         }
         Ok(outcome)

@@ -116,7 +116,9 @@ impl Applying<'_> {
     pub(super) fn client_item(&mut self, item: &Item) -> Result<Ending, ApplyError> {
         self.part = 0;
         self.atomically(|this| match item {
-            Item::Command(call) if this.must_find_elements(call) => this.blocking_command(call),
+            Item::Command(call) if this.is_serving || this.must_find_elements(call) => {
+                this.blocking_command(call)
+            }
             Item::Command(call) => this.client_command(call, DeniedIn::TopLevel),
             Item::Transaction { watches, calls } => this.transaction(watches, calls),
             _ => unreachable!("a node has proposed this item"),

@@ -21,6 +21,7 @@ mod planted;
 mod rights;
 mod rounds;
 pub mod speculation;
+mod standby;
 mod stopwatch;
 mod tentative;
 mod trace;
@@ -39,6 +40,8 @@ use self::once::Attempt;
 use self::rights::Rights;
 pub use self::rights::reset_users;
 pub use self::rounds::RecordedItem;
+use self::standby::Serving;
+pub use self::standby::awaited_type;
 pub use self::stopwatch::Execution;
 use self::stopwatch::Stopwatch;
 use self::tentative::Tentative;
@@ -259,8 +262,12 @@ pub fn apply_batch(
     let mut applying = Applying::new(keyspace, mode, users, observer, batch.stamp_us);
     applying.tracer = tracer;
     let _dialect = scripting::use_dialect_of(applying.keyspace.rules());
-    let outcomes = applying.run_items(&mut batch, payload, debts)?;
-    let effects = applying.finish(outcomes)?;
+    let mut serving = applying.begin_serving(&mut batch, payload)?;
+    let outcomes = applying.run_items(&mut batch, payload, serving.as_mut(), debts)?;
+    let mut effects = applying.finish(outcomes)?;
+    if let Some(serving) = serving {
+        serving.finish(&mut recorded, &mut effects.outcomes);
+    }
     let texts = batch.scripts.into_iter().map(|(_, text)| text);
     Ok(Effects {
         expired_keys: effects.expired_keys + recorded.expired_keys,
@@ -319,6 +326,8 @@ struct Applying<'a> {
     position: usize,
     /// The position that follows the last item whose guard has failed.
     held_until: usize,
+    /// Whether the running item is the command of a blocked client that the entry lists.
+    is_serving: bool,
     /// The level (the version of the semantics) that the log records for the running command or
     /// transaction.
     level: u8,
@@ -363,6 +372,7 @@ impl<'a> Applying<'a> {
             wanted: mode.replies,
             position: 0,
             held_until: 0,
+            is_serving: false,
             level: 1,
             part: 0,
             once: None,
@@ -381,17 +391,22 @@ impl<'a> Applying<'a> {
         &mut self,
         batch: &mut Batch,
         payload: &[u8],
+        mut serving: Option<&mut Serving>,
         mut debts: Option<&mut Vec<Debts>>,
     ) -> Result<Vec<ItemOutcome>, ApplyError> {
         // A corrupt count must not allocate far more than the entry's size.
         let count = payload.len().min(batch.count as usize);
         let mut outcomes = Vec::with_capacity(count.min(4096));
         let (mut next, bytes_at_start) = (Next::default(), self.keyspace.used_bytes());
+        if let Some(serving) = &mut serving {
+            self.serve(serving, &outcomes)?;
+        }
         'items: while next.read(batch, payload, &mut self.keyspace)? {
             for (at, item) in next.items.iter().enumerate() {
                 if !outcomes.is_empty() {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
                         || self.keyspace.eviction().has_outgrown_victims(bytes_at_start)
+                        || serving.as_ref().is_some_and(|it| it.ends_entry())
                     {
                         outcomes.resize(count, NotRun::EntryFull.into());
                         next.items[at..].iter().for_each(|it| self.note_unrun(&it.item));
@@ -407,6 +422,9 @@ impl<'a> Applying<'a> {
                 self.position = outcomes.len();
                 let owed = self.keyspace.debts();
                 outcomes.push(self.guarded(item)?);
+                if let Some(serving) = &mut serving {
+                    self.serve(serving, &outcomes)?;
+                }
                 if let Some(debts) = &mut debts {
                     debts.push(self.keyspace.debts().minus(owed));
                 }
@@ -417,6 +435,7 @@ impl<'a> Applying<'a> {
                 }
             }
         }
+        serving.into_iter().for_each(|serving| self.end_serving(serving));
         self.stopwatch.iter_mut().for_each(|it| it.stop(&mut outcomes));
         if crate::planted::IS_ENABLED {
             self.run_late_reads(&mut outcomes)?;

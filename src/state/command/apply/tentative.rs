@@ -38,6 +38,8 @@ pub(super) struct Tentative {
     end: usize,
     /// Whether an item of that pipeline was returned.
     is_returned: bool,
+    /// Whether that item was a blocking command that found nothing.
+    is_blocked: bool,
     /// What is left of that pipeline's quota.
     left: Quota,
     entry_steps_left: u64,
@@ -55,6 +57,7 @@ impl Default for Tentative {
         Tentative {
             end: 0,
             is_returned: false,
+            is_blocked: false,
             left,
             entry_steps_left,
             answers: None,
@@ -90,6 +93,11 @@ impl Applying<'_> {
         is_returned && self.position < end
     }
 
+    /// Returns whether the running item is or follows a returned command for which its client will block.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.tentative.is_blocked && self.is_returned()
+    }
+
     /// Gives the scripts of an item its own answers, or else the latest ones of its pipeline.
     #[inline]
     pub(super) fn offer_answers(&mut self, next: &NextItem) -> Option<Offer> {
@@ -119,6 +127,7 @@ impl Applying<'_> {
     pub(super) fn blocking_command(&mut self, call: &Call) -> Result<Verdict, ApplyError> {
         Ok(match self.with_replies(|this| this.client_command(call, DeniedIn::TopLevel))? {
             Verdict::Keep(null @ (Reply::Null | Reply::NullArray)) => Verdict::RollBack(null),
+            Verdict::Keep(error @ Reply::Error(_)) if self.is_serving => Verdict::RollBack(error),
             Verdict::Keep(reply) => Verdict::Keep(self.if_wanted(reply)),
             rolled_back => rolled_back,
         })
@@ -183,6 +192,8 @@ impl Applying<'_> {
     fn return_item(&mut self, ending: Ending) -> Ending {
         self.rights.forget_denials_of_item();
         (self.details.rollback, self.tentative.is_returned) = (None, true);
+        self.tentative.is_blocked =
+            matches!(ending, Ending::RolledBack(Reply::Null | Reply::NullArray));
         match ending {
             Ending::NotRun(NotRun::LacksAnswers(_)) => ending,
             _ => Ending::NotRun(NotRun::Returned),

@@ -1,3 +1,5 @@
+mod standby;
+
 use std::collections::BTreeMap;
 
 use bytes::BytesMut;
@@ -469,7 +471,7 @@ fn commands_that_need_only_the_header_do_not_read_a_large_value() {
 #[test]
 fn a_guard_fails_only_after_a_write_to_its_key_was_passed_over() {
     use crate::command::batch::{Guard, encode_tentative};
-    use crate::keyspace::{Identity, V7, V8, order_hash, order_slot};
+    use crate::keyspace::{Identity, V7, V8, V9, order_hash, order_slot};
 
     let encode = |items: &mut BytesMut, line: &'static str| {
         encode_command(items, 0, &line.split(' ').map(Bytes::from).collect::<Vec<_>>());
@@ -479,6 +481,7 @@ fn a_guard_fails_only_after_a_write_to_its_key_was_passed_over() {
         (V8, 2, "list", true),
         (V8, 1, "other", true),
         (V7, 1, "list", true),
+        (V9, 1, "list", true),
     ] {
         let mut rows = Map::default();
         ClusterRecord { version, identity: Identity(1), members: Vec::new() }.write(&mut rows);

@@ -91,6 +91,7 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
     visit: VisitItem<E>,
 ) -> Result<(), E> {
     let (mut reader, mut items) = (Batch::open(batch)?, Vec::new());
+    let first_blocked = reader.count_before_standby();
     while let Some(item) = reader.next_item()? {
         let calls = match item {
             Item::Command(call) => vec![call],
@@ -114,8 +115,10 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
             let call = items[position.item].0.get(position.call).cloned();
             let calls = call.into_iter().chain(of_scripts.take()).collect();
             return visit(position.item, Some(position.call), &calls, difference);
-        } else if is_split(position.item) {
-            // Its commands have made all changes.
+        } else if is_split(position.item)
+            || boundary == Boundary::Dropped && position.item >= first_blocked
+        {
+            // Its commands have made all changes, or a blocked client goes on waiting.
             of_scripts.take();
             return Ok(());
         }

@@ -36,7 +36,15 @@ pub fn on_view(call: Admitted, context: &ReadContext) -> Option<Outcome> {
 /// Replies to a write command without replicating it, if a dry run shows that it changes nothing.
 /// Returns `None` if the command must go through the log.
 pub fn handle(data: &mut DataContext, call: Admitted) -> Option<Handled> {
-    let position = call.dry_run().map(|_| data.pipeline.arrivals.position(data.cx))?;
+    let position = match call.dry_run().map(|_| data.pipeline.arrivals.position(data.cx))? {
+        // Such a script is a read, and reads wait for no writes.
+        Position::InLog | Position::Behind
+            if call.spec().runs_lua() && scripts::declares_no_writes(data.cx, *call) =>
+        {
+            Position::First
+        }
+        position => position,
+    };
     Some(match run(data, call, position).transpose()? {
         Ok(reply) => {
             data.tracking.end_command();

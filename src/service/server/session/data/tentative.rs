@@ -7,6 +7,8 @@
 //! WAIT. An item that proves to be long or must block is returned, and its request is handled again
 //! ([`crate::server::session::rewind`]).
 
+use resp::Reply;
+
 use super::questions::Asking;
 use super::{DataContext, dry_run};
 use crate::command::admission::{Admitted, NodePolicy};
@@ -14,8 +16,8 @@ use crate::command::connection::Connection;
 use crate::command::parse::command_bytes;
 use crate::command::spec::{Behaviour, Group, Kind};
 use crate::keyspace::{V2, V5};
+use crate::server::blocking::scheduler::Earlier;
 use crate::server::session::context::{Context, Handled, Lookahead, Response};
-use crate::server::session::order::Position;
 use crate::server::session::parked::wait::{BatchedWaits, Wanted};
 use crate::server::session::transaction::exec;
 
@@ -42,28 +44,6 @@ pub fn is_suitable(data: &DataContext, call: Admitted) -> bool {
         && !spec.does(Behaviour::RunsOnce)
         && !spec.does(Behaviour::ReportsUse)
         && (spec.group != Group::Scripting || spec.runs_lua())
-        && !could_overtake_waiters(data, call)
-}
-
-/// Returns whether a command must first let the blocked clients be served. A read that follows a push
-/// must see their pops, and a blocking command must queue behind them.
-fn could_overtake_waiters(data: &DataContext, call: Admitted) -> bool {
-    let spec = call.spec();
-    // A batch has an access as soon as it pushes to an awaited key, or this request pops from one.
-    // The phases keep all other writes in order.
-    if data.pipeline.access().is_none()
-        || spec.is_write() && !spec.runs_lua() && spec.more.waits.is_none()
-    {
-        return false;
-    }
-    // A script with an access of its own shares its phase only with calls of the same script.
-    let own = [(data.cx.client.db(), spec, call.args())];
-    if spec.runs_lua() && data.cx.shared.blocked.access(own.into_iter()).is_some() {
-        return false;
-    }
-    let names_all_keys =
-        !spec.runs_lua() && spec.more.reach.is_none() && call.first_key().is_some();
-    !names_all_keys || data.cx.shared.blocked.may_change_any(data.cx.client.db(), call.keys())
 }
 
 /// Returns whether the session can add a tentative item to its batch now. The caller must check
@@ -101,21 +81,18 @@ fn saves_round(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> 
     // A command that was blocked on an earlier connection of its proxy keeps its place and its timeout.
     let round = &data.pipeline.round;
     let is_new = pops && round.place.is_none() && round.waited_ms == 0;
-    // Behind an unapplied push, a later pop would be in the log before this one is woken.
-    is_new && (is_before_write(data, lookahead) || follows_write(data))
-}
-
-fn follows_write(data: &DataContext) -> bool {
-    data.pipeline.arrivals.position(data.cx) != Position::First
+    is_new
+        && (is_before_write(data, lookahead)
+            || data.pipeline.arrivals.earlier(data.cx) != Earlier::None)
 }
 
 /// Adds a command to the batch as a tentative item. Returns `None` if it must run alone.
 #[inline]
 pub fn batch(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Option<Handled> {
-    saves_round(data, call, lookahead).then(|| join(data, call))?
+    saves_round(data, call, lookahead).then(|| join(data, call, lookahead))?
 }
 
-fn join(data: &mut DataContext, call: Admitted) -> Option<Handled> {
+fn join(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Option<Handled> {
     let (cx, spec, args) = (data.cx, call.spec(), call.args());
     let joins = is_suitable(data, call)
         && command_bytes(args) <= ARGUMENT_BYTES_MAX
@@ -129,11 +106,14 @@ fn join(data: &mut DataContext, call: Admitted) -> Option<Handled> {
     if !joins {
         return None;
     }
-    // Waiting writes nothing to the log, so a pop begins a batch only if it may find something.
-    if !data.pipeline.has_items() && !follows_write(data) {
+    // Waiting writes nothing to the log. So a pop begins a batch only if that saves a round, or if an earlier
+    // write may make its answer from the view wrong.
+    let earlier = (!data.pipeline.has_items()).then(|| data.pipeline.arrivals.earlier(cx));
+    if let Some(earlier) = earlier.filter(|it| *it != Earlier::Unsettled) {
         match dry_run::reply(data, call) {
-            Ok(None) => (),
-            Ok(Some(_)) => return None,
+            Ok(None) if is_before_write(data, lookahead) => (),
+            Ok(Some(Reply::Error(_))) if earlier != Earlier::None => (),
+            Ok(_) => return None,
             Err(no_result) => return Some(no_result.handle(cx, call.first_key())),
         }
     }

@@ -62,7 +62,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         let AdmittedRequest { call, origin, once_id } =
             admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
         audited = preparation::mark_for_audit(state, call);
-        order::note_names(state, call);
+        order::note_names(cx, state, call);
         gates::users_are_known(cx, state, call)?;
         gates::wait_while_paused(cx, state, *call)?;
         gates::raise_version_for_exec(cx, state, call)?;

@@ -12,8 +12,6 @@ use crate::command::admission::{
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::users::Change;
-use crate::planted::{Bug, plants};
-use crate::server::blocking::phases::Access;
 use crate::server::session::commands::cluster;
 use crate::server::session::commands::user_changes::{self, Prepared};
 use crate::server::session::context::{Context, Response, Wait};
@@ -91,7 +89,6 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
         unreachable!("the logged form of {} is a write", call.spec().name)
     };
     let SessionState { pipeline, reader, tracking, .. } = state;
-    pipeline.join_phase(None)?;
     match write::run(
         &mut DataContext {
             cx,
@@ -179,7 +176,6 @@ pub fn join_submission(
         // An earlier EVALSHA that is handled again must still find its script in the cache.
         state.pipeline.require_no_tentative()?;
     }
-    state.pipeline.join_phase(access_to_awaited_keys(cx, &state.transaction, call))?;
     // A checkpoint holds no watches.
     let SessionState { pipeline, transaction, .. } = state;
     let can_rewind = || transaction.has_no_watches();
@@ -195,25 +191,4 @@ pub fn join_submission(
 fn flushes_scripts(transaction: &TransactionState, spec: &Spec) -> bool {
     let flushes = |spec: &Spec| spec.does(Behaviour::FlushesScripts);
     flushes(spec) || transaction.has_queued(flushes)
-}
-
-/// Returns how a command may change keys that other clients are blocked on: by adding elements,
-/// removing them, or both. Returns `None` if it does neither.
-fn access_to_awaited_keys(
-    cx: Context,
-    transaction: &TransactionState,
-    call: Admitted,
-) -> Option<Access> {
-    let blocked = &cx.shared.blocked;
-    match call.spec().kind {
-        _ if blocked.count() == 0 || plants(Bug::WaiterOvertaken) => None,
-        Kind::Write { .. } => {
-            blocked.access([(cx.client.db(), call.spec(), call.args())].into_iter())
-        }
-        Kind::Connection(Connection::Exec) => {
-            let calls = transaction.calls(cx.client.db());
-            blocked.access(calls.map(|(db, call)| (db, call.spec(), call.args())))
-        }
-        _ => None,
-    }
 }

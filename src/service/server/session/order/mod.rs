@@ -1,10 +1,9 @@
-//! A session's part in the order of arrival (`server/blocking/order.rs`).
+//! A session's part in the order of arrival (`server/blocking/scheduler.rs`).
 //!
 //! A write waits for earlier ones as a part of its submission ([`QueuedSubmission`]), so that its rows are loaded
 //! meanwhile. A request that takes effect outside of the log waits in [`wait_for_earlier`]. Either keeps
-//! its place while it waits for anything else. [`names`] says which requests conflict.
+//! its place while it waits for anything else. `server/blocking/names.rs` says which requests conflict.
 
-mod names;
 mod queued;
 
 use std::cell::Cell;
@@ -12,11 +11,11 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use resp::Request;
 
-use self::names::{Names, awaited_by_change, awaited_by_message, marks_of_change};
+use self::queued::Returned;
 pub use self::queued::{Log, QueuedSubmission};
-use self::queued::{Returned, Turn};
 use super::attachment::Phase;
 use super::commands::subscribe::{changed_by, queued_change};
 use super::context::{Context, Reason, Wait};
@@ -28,9 +27,11 @@ use crate::command::table;
 use crate::keyspace::V8;
 use crate::keyspace::subscribers::Name;
 use crate::planted::{Bug, clear_if_planted, plants};
-use crate::server::blocking::order::{Mark, Place};
-use crate::server::blocking::phases::Access;
-use crate::server::blocking::unapplied::NO_OP;
+use crate::server::blocking::names::{
+    Mark, Names, awaited_by_change, awaited_by_message, marks_of_change,
+};
+use crate::server::blocking::order::Place;
+use crate::server::blocking::scheduler::{Earlier, Turn};
 use crate::server::{ClientSubmission, Shared};
 
 /// A request holds later ones back for at most this long, which is more than its rows may take to load.
@@ -46,7 +47,7 @@ const BEHIND_US_MAX: u64 = 1_000_000;
 pub enum Position {
     /// They are all applied, so it needs no log entry.
     First,
-    /// One is in the log, and this write follows it there.
+    /// One is or may be in the log, and this write follows it there.
     InLog,
     /// It must wait for them. If it followed writes that seem to change nothing either, the attempts on a
     /// held lock would keep each other in the log for ever.
@@ -67,7 +68,7 @@ pub struct Arrivals {
     /// See [`Arrivals::log_as_no_op`].
     no_op_keys: usize,
     /// The names and the place of the items that the log has returned.
-    returned: Returned,
+    returned: Arc<Mutex<Returned>>,
     /// Whether the cluster version had guards at the last submission.
     has_guards: bool,
     /// The changes of subscriptions that have arrived and are not in effect, oldest first.
@@ -93,44 +94,40 @@ impl Arrivals {
         let (names, place) = &mut self.request;
         let deadline_us = cx.now_us().saturating_add(PLACE_US).saturating_add(extra_us);
         match place {
-            Some(place) if extra_us > 0 => place.extend(names.marks(), deadline_us),
+            Some(place) if extra_us > 0 => {
+                cx.shared.order.with(|it| it.mark(place.number(), names.marks(), deadline_us));
+            }
             Some(_) => (),
             None => *place = Some(cx.shared.order.enter(names.marks(), deadline_us)),
         }
     }
 
-    fn key_marks(&self) -> Vec<Mark> {
-        self.request.0.keys.iter().copied().map(Mark::Key).chain([Mark::AllKeys]).collect()
+    /// Returns the earlier writes to the keys of the current request. Call it before the view is taken.
+    pub fn earlier(&self, cx: Context) -> Earlier {
+        let (names, place) = &self.request;
+        if names.keys.is_empty() || plants(Bug::DryRunOvertakesWrite) {
+            return Earlier::None;
+        }
+        let (mut drained, rank) = (self.drained.get(), self.rank());
+        let counted = place.as_ref().map(|_| &mut drained);
+        let earlier = cx.shared.order.with(|scheduler| scheduler.earlier(names, rank, counted));
+        self.drained.set(drained);
+        earlier
     }
 
     /// Returns the position of the current request. Call it before the view is taken.
     pub fn position(&self, cx: Context) -> Position {
-        let (order, names) = (&cx.shared.order, &self.request.0);
-        if names.keys.is_empty() || plants(Bug::DryRunOvertakesWrite) {
-            return Position::First;
-        }
-        let counts = || names.slots().skip(self.drained.get()).map(|it| order.unapplied.count(it));
-        let sum_up =
-            || (counts().take_while(|it| *it == 0).count(), counts().fold(0, |a, b| a | b));
-        // A write moves between the counts and the marks in both directions, and is always in one.
-        let has_place = self.request.1.is_some();
-        let read = || if has_place { sum_up() } else { (0, counts().fold(0, |a, b| a | b)) };
-        let before = read();
-        let has_earlier = order.has_waiting() && order.has_earlier(&self.key_marks(), self.rank());
-        let after = read();
-        let counts = before.1 | after.1;
-        // The place keeps later writes to its keys out, so a slot must be seen empty only once.
-        self.drained.set(if has_earlier { 0 } else { self.drained.get() + before.0.min(after.0) });
         let is_patient = || self.behind_since_us.is_none_or(|it| cx.now_us() < it + BEHIND_US_MAX);
-        let has_write = counts % NO_OP > 0;
-        let mut has_no_op = counts >= NO_OP;
-        clear_if_planted(Bug::NoOpOvertakesNoOp, &mut has_no_op);
-        match () {
-            () if !(has_earlier || has_write || has_no_op) => Position::First,
-            () if cx.check_writable().is_err() || is_exempt(cx) => Position::First,
+        match self.earlier(cx) {
+            Earlier::None => Position::First,
+            _ if cx.may_read_on_replica() && cx.check_master().is_err() => Position::First,
+            Earlier::Unsettled => Position::InLog,
+            // Its success would tell its client that the earlier writes have ended, so it is refused.
+            _ if cx.check_writable().is_err() => Position::InLog,
+            _ if is_exempt(cx) => Position::First,
             // A long read would hold up all writes in the log.
-            () if has_write && !(cx.is_long_step && is_patient()) => Position::InLog,
-            () => Position::Behind,
+            Earlier::InLog if !(cx.is_long_step && is_patient()) => Position::InLog,
+            Earlier::InLog | Earlier::Waiting => Position::Behind,
         }
     }
 
@@ -138,13 +135,9 @@ impl Arrivals {
     pub fn wait_behind(&mut self, cx: Context) -> Wait {
         self.keep_place(cx, 0);
         self.behind_since_us.get_or_insert(cx.now_us());
-        let (order, marks, rank) = (&cx.shared.order, self.key_marks(), self.rank());
-        let mut slots = self.request.0.slots().skip(self.drained.get());
-        let unapplied = slots.find(|slot| order.unapplied.count(*slot) > 0);
-        match unapplied.filter(|_| !order.has_earlier(&marks, rank)) {
-            Some(slot) => order.after_unapplied(slot, u64::MAX, waker(cx)),
-            None => order.after_earlier(marks, rank, waker(cx)),
-        }
+        let (names, rank, drained) = (&self.request.0, self.rank(), self.drained.get());
+        let connection = cx.client.connection().cloned();
+        cx.shared.order.with(|scheduler| scheduler.await_writes(names, rank, drained, connection));
         Reason::EarlierRequest.wait()
     }
 
@@ -164,11 +157,21 @@ impl Arrivals {
         self.request.1 = None;
     }
 
-    /// Lets later requests pass those of a client that has exceeded its limit of unread replies.
+    /// Lets later requests pass those of a session that cannot run until its client reads. That includes the
+    /// requests that the log returns from the submission in flight.
     pub fn give_way(&mut self) {
-        (self.request.1, self.transaction) = (None, None);
+        (self.request.1, self.transaction, self.last_transaction) = (None, None, None);
         self.subscriptions.clear();
         self.drained.set(0);
+        if plants(Bug::StuckClientKeepsPlace) {
+            return;
+        }
+        let mut returned = self.returned.lock();
+        returned.gives_way = true;
+        let place = returned.place.take();
+        // The writes that waited for the place are proposed when it is dropped.
+        drop(returned);
+        drop(place);
     }
 
     /// Returns whether any change of subscriptions has arrived and is not in effect.
@@ -204,18 +207,20 @@ impl Arrivals {
         &mut self,
         shared: &Arc<Shared>,
         submission: ClientSubmission,
-        (access, may_return): (Option<Access>, bool),
+        may_return: bool,
         tracked_client: Option<u64>,
     ) -> QueuedSubmission {
         let (names, place) = std::mem::take(&mut self.batch);
         let no_op_keys = std::mem::take(&mut self.no_op_keys).min(names.keys.len());
         let deadline_us = shared.clock.now_us().saturating_add(PLACE_US);
+        let place = place.map(Place::into_number);
+        self.returned.lock().gives_way = false;
         QueuedSubmission {
             submission,
-            turn: Turn::new(&shared.order, (names, no_op_keys), place, deadline_us),
-            phase: access.map(|access| (access, shared.blocked.phases.clone())),
+            turn: Turn::new((names, no_op_keys), may_return, place, deadline_us),
+            order: shared.order.clone(),
+            blocked: shared.blocked.clone(),
             has_guards: self.has_guards,
-            may_return,
             tracked: tracked_client.map(|client| (Arc::downgrade(shared), client)),
             returned: self.returned.clone(),
         }
@@ -223,8 +228,9 @@ impl Arrivals {
 
     /// Keeps the place of a batch that is submitted again with answers.
     pub fn repeat_batch(&mut self) {
-        if let Some((names, place)) = self.returned.lock().take() {
-            self.batch = (names, Some(place));
+        let Returned { names, place, .. } = std::mem::take(&mut *self.returned.lock());
+        if let Some(names) = names {
+            self.batch = (names, place);
         }
     }
 
@@ -232,8 +238,9 @@ impl Arrivals {
     pub fn end_batch(&mut self) {
         self.batch.0.clear();
         (self.batch.1, self.no_op_keys) = (None, 0);
-        if let Some((_, place)) = self.returned.lock().take() {
-            self.request.1 = Some(place);
+        let Returned { place, .. } = std::mem::take(&mut *self.returned.lock());
+        if place.is_some() {
+            self.request.1 = place;
         }
     }
 
@@ -249,14 +256,14 @@ fn is_exec(call: Admitted) -> bool {
 
 /// Records the keys and channels that the current request writes to.
 #[inline]
-pub fn note_names(state: &mut SessionState, call: Admitted) {
+pub fn note_names(cx: Context, state: &mut SessionState, call: Admitted) {
     state.pipeline.arrivals.last_transaction = None;
     let names = &mut state.pipeline.arrivals.request.0;
     names.clear();
     if !state.transaction.is_open() {
-        names.add(call);
+        names.add(cx.client.db(), call);
     } else if is_exec(call) {
-        state.transaction.calls(0).for_each(|(_, call)| names.add(call));
+        state.transaction.calls(cx.client.db()).for_each(|(db, call)| names.add(db, call));
     }
     let arrivals = &mut state.pipeline.arrivals;
     if arrivals.request.1.is_some()
@@ -273,14 +280,7 @@ pub fn wait_for_earlier(cx: Context, state: &mut SessionState, call: Admitted) -
     if is_exec(call) && state.transaction.has_queued(Spec::changes_subscriptions) {
         return hold_messages_for_transaction(cx, state);
     }
-    if state.transaction.is_open() {
-        return Ok(());
-    }
-    if reads_from_end(call) && state.pipeline.arrivals.position(cx) != Position::First {
-        state.pipeline.require_empty()?;
-        return Err(state.pipeline.arrivals.wait_behind(cx));
-    }
-    if cx.shared.order.is_empty() {
+    if state.transaction.is_open() || cx.shared.order.is_empty() {
         return Ok(());
     }
     let (spec, names) = (call.spec(), &state.pipeline.arrivals.request.0);
@@ -295,13 +295,6 @@ pub fn wait_for_earlier(cx: Context, state: &mut SessionState, call: Admitted) -
         return Ok(());
     };
     wait_for(cx, state, awaited)
-}
-
-/// Returns whether a call is XREAD BLOCK with `$`, which must not get the entries of earlier writes.
-#[inline]
-fn reads_from_end(call: Admitted) -> bool {
-    let (spec, args) = (call.spec(), call.args());
-    !spec.is_write() && spec.waits(args).is_some() && args.iter().any(|arg| arg == "$")
 }
 
 /// Keeps all messages away from the time between a transaction's reads and its changes of subscriptions.
@@ -338,11 +331,6 @@ fn is_exempt(cx: Context) -> bool {
         || cx.check_master().is_err()
 }
 
-fn waker(cx: Context) -> impl FnOnce() + Send + use<> {
-    let connection = cx.client.connection().cloned();
-    move || connection.iter().for_each(|it| it.notify())
-}
-
 fn wait_for(cx: Context, state: &mut SessionState, awaited: Vec<Mark>) -> Result<(), Wait> {
     let order = &cx.shared.order;
     if !order.has_earlier(&awaited, state.pipeline.arrivals.rank())
@@ -354,7 +342,8 @@ fn wait_for(cx: Context, state: &mut SessionState, awaited: Vec<Mark>) -> Result
     state.pipeline.require_empty()?;
     let arrivals = &mut state.pipeline.arrivals;
     arrivals.keep_place(cx, 0);
-    order.after_earlier(awaited, arrivals.rank(), waker(cx));
+    let (rank, connection) = (arrivals.rank(), cx.client.connection().cloned());
+    order.with(|scheduler| scheduler.await_marks(awaited, rank, connection));
     Err(Reason::EarlierRequest.wait())
 }
 
@@ -435,6 +424,8 @@ fn follow_subscriptions(cx: Context, state: &mut SessionState, requests: &VecDeq
     arrivals.subscriptions.retain(|(names, _)| !names.is_disjoint(&pending));
     if !arrivals.skipped.is_empty() {
         let deadline_us = cx.now_us() + RESENT_PLACE_US;
-        arrivals.subscriptions.iter().for_each(|(_, place)| place.shorten(deadline_us));
+        for (_, place) in &arrivals.subscriptions {
+            cx.shared.order.with(|scheduler| scheduler.shorten(place.number(), deadline_us));
+        }
     }
 }

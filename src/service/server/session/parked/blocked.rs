@@ -1,8 +1,8 @@
 //! The per-connection part of commands that block on keys. The node-wide wait queues are in
 //! `server/blocking/queues.rs`.
 //!
-//! When an element becomes available for a blocked write, such as BLPOP, the wait queues propose
-//! that command to the log. A blocked read, such as XREAD, is woken and reads again.
+//! The wait queues put a blocked write, such as BLPOP, into the log when an element may become
+//! available for it. A blocked read, such as XREAD, is woken and reads again.
 //!
 //! A change of the user's rules wakes the client, which gets NOPERM if it has lost its right. The
 //! proposed command names the user too, so it pops nothing even if the element arrives first.
@@ -24,6 +24,7 @@ use crate::keyspace::View;
 use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
 use crate::server::blocking::queues::{Found, WaiterId};
+use crate::server::blocking::scheduler::Earlier;
 use crate::server::clients::state::Unblock;
 use crate::server::session::context::{Context, Handled, Reason, Wait};
 use crate::server::session::data::reader::{NoResult, Observed};
@@ -45,8 +46,8 @@ pub(super) struct BlockedCall {
     until_us: Option<u64>,
     /// The command does not ask to be served before this time on the monotonic clock.
     yields_until_us: u64,
-    /// Whether a trial run of the command has shown that its keys hold nothing for it to pop.
-    found_empty: bool,
+    /// Whether an earlier write to its keys was unapplied at its arrival.
+    follows_write: bool,
     /// When the command is tried again although no element has arrived, by the monotonic clock.
     retry_at_us: Option<u64>,
     /// How many times the session has asked the wait queues to propose a blocked command for these
@@ -112,13 +113,13 @@ impl BlockedCall {
             call,
             (waits.keys, waits.sharing),
         );
-        let (found_empty, rounds, repeated_args) = (false, 0, None);
+        let (rounds, repeated_args) = (0, None);
         let retry_at_us = has_claim(call.args()).then(|| cx.now_us() + CLAIM_INTERVAL_US);
         Ok(BlockedCall {
             id,
             until_us,
             yields_until_us,
-            found_empty,
+            follows_write: spec.is_write() && data.pipeline.arrivals.earlier(cx) != Earlier::None,
             retry_at_us,
             rounds,
             repeated_args,
@@ -131,7 +132,7 @@ impl BlockedCall {
             return handled;
         }
         let is_due = self.retry_at_us.is_some_and(|at_us| at_us <= cx.now_us());
-        if is_due || !self.found_empty && !cx.shared.blocked.found_nothing(self.id) {
+        if is_due || !cx.shared.blocked.found_nothing(self.id) {
             let tried = dry_run::reply(data, call);
             if is_due && tried.is_ok() {
                 self.retry_at_us = Some(cx.now_us() + CLAIM_INTERVAL_US);
@@ -155,8 +156,16 @@ impl BlockedCall {
                     return Err(Wait::Park(Reason::Elements, self.time_left(cx)));
                 }
                 Ok(Some(error @ Reply::Error(_))) => return self.give_up(cx, error, key),
-                Ok(Some(_)) => self.found_empty = true,
+                Ok(Some(_)) => (),
             }
+        }
+        // A timeout must not overtake that write, so the command makes a last attempt behind it.
+        if self.time_left(cx) == Some(Duration::ZERO)
+            && std::mem::take(&mut self.follows_write)
+            && data.pipeline.arrivals.earlier(cx) != Earlier::None
+        {
+            cx.shared.blocked.serve(self.id, self.rounds, true);
+            return Err(Reason::Elements.wait());
         }
         self.keep_waiting(cx, call)
     }
@@ -230,6 +239,7 @@ impl BlockedCall {
         let time_left = self.time_left(cx).filter(|_| !is_forgotten);
         let unblock = cx.client.block();
         if time_left != Some(Duration::ZERO) && unblock.is_none() {
+            cx.shared.blocked.note_idle(self.id);
             let retry =
                 self.retry_at_us.map(|at| Duration::from_micros(at.saturating_sub(cx.now_us())));
             return Err(Wait::Park(Reason::Elements, time_left.into_iter().chain(retry).min()));

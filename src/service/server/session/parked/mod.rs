@@ -131,7 +131,7 @@ impl Parking {
         }
         if let Some(parked) = self.parked.take() {
             if let Parked::Blocked(call) = parked {
-                shared.blocked.leave(call.id);
+                shared.blocked.leave(call.id, &shared.order);
             }
             client.clear_blocked();
         }
@@ -144,7 +144,7 @@ impl Parking {
     /// Returns `None` if the client is not blocked.
     pub fn cancel_blocked(&mut self, shared: &Shared, client: &ClientState) -> Option<Found> {
         let Some(Parked::Blocked(call)) = &self.parked else { return None };
-        let found = shared.blocked.leave(call.id).unwrap_or(Found::Nothing);
+        let found = shared.blocked.leave(call.id, &shared.order).unwrap_or(Found::Nothing);
         self.parked = None;
         self.unpark(shared, client);
         Some(found)

@@ -7,6 +7,7 @@ mod invariants;
 mod large;
 mod limits;
 mod model;
+mod queues;
 mod splits;
 
 use std::fs::File;

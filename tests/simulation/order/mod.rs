@@ -2,6 +2,9 @@
 //! their rows. Each request is sent just after the one before it has reached the server, and long before
 //! that is answered. The results must be those of Redis, which runs each request on arrival.
 
+mod queues;
+mod waits;
+
 use arakoon_state::planted::Bug;
 use resp::Reply;
 
@@ -12,7 +15,8 @@ use crate::plan::{Network, Plan};
 use crate::runner::{run, run_seeds};
 use crate::world::World;
 
-const RACES: usize = 120;
+/// How often each race runs.
+const REPEATS: usize = 10;
 const DELAY_US_MAX: u64 = 100;
 /// A request has reached its session after a delay on the network, and one until the session runs.
 const ARRIVAL_US: u64 = 4 * DELAY_US_MAX;
@@ -48,7 +52,7 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 12] = [
+        let all: [(&'static str, Race); 20] = [
             ("writes", writes),
             ("new client", new_client),
             ("script that reads for long", script_that_reads_for_long),
@@ -61,13 +65,23 @@ impl World {
             ("message before subscription", message_before_subscription),
             ("transaction", transaction),
             ("own subscription", own_subscription),
+            ("stuck reader", waits::stuck_reader),
+            ("flush of another database", waits::flush_of_another_database),
+            ("shared round", queues::shared_round),
+            ("pipelined pops", queues::pipelined_pops),
+            ("pop behind a push", queues::pop_behind_push),
+            ("pushes in several entries", queues::pushes_in_several_entries),
+            ("more waiters than listed", queues::more_waiters_than_listed),
+            ("short timeout", queues::short_timeout),
         ];
         let (brokers, links, sent) = Default::default();
         let mut races = Races { world: self, brokers, links, sent };
         races.pass(4 * races.world.plan.lease_us);
-        let last: (&'static str, Race) = ("write that loses its place", write_that_loses_its_place);
-        for (number, (name, race)) in all.into_iter().cycle().take(RACES).chain([last]).enumerate()
-        {
+        let slow: [(&'static str, Race); 2] = [
+            ("write that loses its place", write_that_loses_its_place),
+            ("uncertain write", waits::uncertain_write),
+        ];
+        for (number, (name, race)) in all.repeat(REPEATS).into_iter().chain(slow).enumerate() {
             if races.connect().and_then(|()| race(&mut races, &format!("race:{number}"))).is_none()
             {
                 return;
@@ -101,13 +115,32 @@ impl Races<'_> {
 
     /// Opens a connection, and returns its number in the race.
     fn add_client(&mut self) -> Option<usize> {
+        if !self.world.plan.has(Feature::Proxy) {
+            return self.add_direct_client();
+        }
+        self.links.push(Link::new(self.world.connect_to_proxy(None)));
+        Some(self.links.len() - 1)
+    }
+
+    /// Works like [`Races::add_client`], but never uses the proxy.
+    fn add_direct_client(&mut self) -> Option<usize> {
+        let master = self.master()?;
+        self.links.push(Link::new(self.world.connect(None, master)));
+        Some(self.links.len() - 1)
+    }
+
+    fn master(&mut self) -> Option<usize> {
         let master = self.world.master();
         self.expect(master.is_some(), "a master")?;
-        self.links.push(Link::new(match self.world.plan.has(Feature::Proxy) {
-            true => self.world.connect_to_proxy(None),
-            false => self.world.connect(None, master?),
-        }));
-        Some(self.links.len() - 1)
+        master
+    }
+
+    /// Keeps entries from being chosen for `us`.
+    fn stall_replicas(&mut self, us: u64) -> Option<()> {
+        let (master, until_us) = (self.master()?, self.world.now_us + us);
+        let replicas = self.world.machines.iter_mut().filter(|machine| machine.node != master);
+        replicas.for_each(|machine| machine.stalled_until_us = until_us);
+        Some(())
     }
 
     /// Sends the commands between the semicolons, and lets them reach the server.
@@ -280,14 +313,16 @@ fn script_that_runs_again(races: &mut Races, key: &str) -> Option<()> {
     races.expect(value == Reply::bulk("012"), &format!("the script's write first, not {value:?}"))
 }
 
+/// The reader may get the entry that is in flight at its arrival, but none that has been acknowledged.
 fn read_from_end(races: &mut Races, key: &str) -> Option<()> {
+    races.call(0, &format!("XADD {key} 0-1 field acknowledged"))?;
     races.send(0, &format!("XADD {key} 1-1 field earlier"));
     races.send(1, &format!("XREAD BLOCK 2000 STREAMS {key} $"));
     races.call(2, &format!("XADD {key} 2-1 field later"))?;
     races.reply(0, 1)?;
     let entries = format!("{:?}", races.reply(1, 1)?);
-    let is_right = entries.contains("later") && !entries.contains("earlier");
-    races.expect(is_right, &format!("only the later entry, not {entries}"))
+    let is_right = entries.contains("field") && !entries.contains("acknowledged");
+    races.expect(is_right, &format!("only new entries, not {entries}"))
 }
 
 fn blocking_command(races: &mut Races, key: &str) -> Option<()> {
@@ -370,6 +405,7 @@ fn no_request_is_overtaken_by_a_later_one() {
     let Some(counts) = run_seeds(8, plan) else { return };
     assert!(counts["cold write"] > 100 && counts["transaction"] >= 80, "{counts:?}");
     assert!(counts["long step"] > 80 && counts["write that loses its place"] == 8, "{counts:?}");
+    assert!(counts["stuck client"] >= 80 && counts["uncertain write"] == 8, "{counts:?}");
 }
 
 #[test]
@@ -379,6 +415,11 @@ fn each_way_of_overtaking_is_found() {
         Bug::DryRunOvertakesWrite,
         Bug::ReturnedWriteOvertaken,
         Bug::NoOpOvertakesNoOp,
+        Bug::UncertainWriteOutlivesNext,
+        Bug::StuckClientKeepsPlace,
+        Bug::FlushHoldsOtherDatabases,
+        Bug::AwaitedWritesTakeTurns,
+        Bug::ListedWaiterServedAgain,
         Bug::SubscriptionOvertaken,
         Bug::TransactionMissesMessage,
         Bug::SubscriptionOvertakenInProxy,

@@ -1,0 +1,253 @@
+//! Which earlier requests a request must not pass.
+//!
+//! | The later request | Waits for an earlier | Until that is |
+//! |---|---|---|
+//! | Write or blocking command | Write or blocking command with the same key, or a flush | Submitted |
+//! | Write | Subscription to notifications | In effect |
+//! | Message | Message on the same channel | Submitted, or delivered if the later one is not logged |
+//! | Message | Subscription to its channel or to any pattern | In effect |
+//! | Script that may write | Subscription | In effect |
+//! | Subscription | Message on its channel | Delivered |
+//! | Transaction that subscribes | Script or message | Applied |
+//!
+//! Keys and flushes conflict only within their database, unless one of the commands crosses databases.
+
+use crate::command::admission::Admitted;
+use crate::command::parse::is;
+use crate::command::spec::{Behaviour, Flag, Group, Spec};
+use crate::keyspace::subscribers::{Kind, Name};
+use crate::keyspace::{order_hash, order_slot};
+use crate::planted::{Bug, plants};
+use crate::server::pubsub::sequence::may_match_events;
+
+/// The number of elements that a script is expected to add to each of its keys at most.
+const ELEMENTS_OF_SCRIPT: u16 = 8;
+
+/// The databases that a mark is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Databases {
+    One(u8),
+    /// The command crosses databases, as MOVE and FLUSHALL do.
+    All,
+    /// Every request also leaves its marks under this value, for the commands that cross databases.
+    Any,
+}
+
+impl Databases {
+    fn marked(self) -> [Databases; 2] {
+        [self, Databases::Any]
+    }
+
+    fn awaited(self) -> [Databases; 2] {
+        match self {
+            Databases::One(_) => [self, Databases::All],
+            Databases::All | Databases::Any => [Databases::Any; 2],
+        }
+    }
+}
+
+/// What a waiting request is going to do. The numbers are hashes of keys and channels.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mark {
+    Key(u64, Databases),
+    AnyKey(Databases),
+    /// A write such as FLUSHDB.
+    AllKeys(Databases),
+    /// A message that is not in the log's queue yet.
+    Message(u64),
+    Subscription(u64),
+    AnySubscription,
+    Pattern,
+    /// A subscription that may get keyspace notifications.
+    Notifications,
+    /// A message that is not delivered yet. This mark and the next stay until the write is applied.
+    Undelivered(u64),
+    /// A script or transaction that may publish.
+    AnyUndelivered,
+}
+
+impl Mark {
+    pub fn stays_until_applied(self) -> bool {
+        matches!(self, Mark::Undelivered(_) | Mark::AnyUndelivered)
+    }
+}
+
+/// A key that a request writes to or blocks on.
+#[derive(Clone, Copy)]
+pub struct KeyName {
+    pub hash: u64,
+    databases: Databases,
+    /// An estimate of the most elements that the request adds to it.
+    pub elements: u16,
+}
+
+/// The keys and channels of some requests.
+#[derive(Default)]
+pub struct Names {
+    pub keys: Vec<KeyName>,
+    channels: Vec<u64>,
+    has_script: bool,
+    /// Whether a script declares no key, and so may reach any.
+    has_keyless_script: bool,
+    flushes: Vec<Databases>,
+}
+
+/// Returns whether a write without keys replaces whole databases.
+fn is_flush(spec: &Spec) -> bool {
+    let is_sweeping = spec.does(Behaviour::ChangesDatabase) || spec.does(Behaviour::Deletes);
+    // The others delete ranges, indexes or users.
+    let is_about_keys =
+        !spec.has(Flag::Admin) && !matches!(spec.group, Group::Arakoon | Group::Search);
+    is_sweeping && is_about_keys
+}
+
+impl Names {
+    /// Adds the names of a call in the database `db`.
+    #[inline]
+    pub fn add(&mut self, db: u8, call: Admitted) {
+        let (spec, args) = (call.spec(), call.args());
+        if spec.is_write() || spec.waits(args).is_some() {
+            let (first, crosses) = (self.keys.len(), spec.does(Behaviour::ChangesDatabase));
+            let databases = if crosses { Databases::All } else { Databases::One(db) };
+            let elements = if spec.runs_lua() { ELEMENTS_OF_SCRIPT } else { 1 };
+            let name = |key: &bytes::Bytes| KeyName { hash: order_hash(key), databases, elements };
+            self.keys.extend(call.keys().map(name));
+            match &mut self.keys[first..] {
+                [] if spec.runs_lua() => self.has_keyless_script = true,
+                [only] if !spec.runs_lua() => {
+                    only.elements = u16::try_from(args.len() - 2).unwrap_or(u16::MAX);
+                }
+                _ => (),
+            }
+            self.has_script |= spec.runs_lua();
+            if spec.keys.is_empty() && is_flush(spec) {
+                // FLUSHDB and FLUSHALL have the same behaviours, and that released type cannot grow.
+                let is_wide = !is(&args[0], "FLUSHDB") || plants(Bug::FlushHoldsOtherDatabases);
+                self.flushes.push(if is_wide { Databases::All } else { databases });
+            }
+        } else if spec.publishes() {
+            self.channels.push(order_hash(&args[1]));
+        }
+    }
+
+    /// Moves all names of `other` here.
+    #[inline]
+    pub fn append(&mut self, other: &mut Names) {
+        self.keys.append(&mut other.keys);
+        self.channels.append(&mut other.channels);
+        self.flushes.append(&mut other.flushes);
+        self.has_script |= std::mem::take(&mut other.has_script);
+        self.has_keyless_script |= std::mem::take(&mut other.has_keyless_script);
+    }
+
+    #[inline]
+    pub fn clear(&mut self) {
+        self.keys.clear();
+        self.channels.clear();
+        self.flushes.clear();
+        (self.has_script, self.has_keyless_script) = (false, false);
+    }
+
+    /// Returns the slots of the keys, and then those of the channels. They are the same in all databases.
+    pub fn slots(&self) -> impl Iterator<Item = u16> {
+        self.keys.iter().map(|key| key.hash).chain(self.channels.iter().copied()).map(order_slot)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        !self.writes() && !self.may_publish()
+    }
+
+    fn writes(&self) -> bool {
+        self.has_flush() || !self.keys.is_empty()
+    }
+
+    pub fn has_flush(&self) -> bool {
+        !self.flushes.is_empty()
+    }
+
+    /// Returns the most elements that the requests are expected to add to keys that they do not name.
+    pub fn unnamed_elements(&self) -> usize {
+        if self.has_keyless_script || self.has_flush() { ELEMENTS_OF_SCRIPT.into() } else { 0 }
+    }
+
+    pub fn may_publish(&self) -> bool {
+        self.has_script || !self.channels.is_empty()
+    }
+
+    /// Returns the marks of requests that wait.
+    pub fn marks(&self) -> Vec<Mark> {
+        let mut marks = self.of_writes(Databases::marked, Mark::AnyKey, Mark::AllKeys);
+        marks.extend(self.flushes.iter().flat_map(|it| it.marked()).map(Mark::AnyKey));
+        marks.extend(self.channels.iter().copied().map(Mark::Message));
+        marks.extend(self.may_publish().then_some(Mark::AnyUndelivered));
+        marks
+    }
+
+    /// Returns the marks of the earlier writes that the requests must not pass.
+    pub fn awaited_writes(&self) -> Vec<Mark> {
+        self.of_writes(Databases::awaited, Mark::AllKeys, Mark::AnyKey)
+    }
+
+    /// Returns a mark for each key, `of_key` for the databases of the keys, and `of_flush` for those of the
+    /// flushes.
+    fn of_writes(
+        &self,
+        widen: fn(Databases) -> [Databases; 2],
+        of_key: fn(Databases) -> Mark,
+        of_flush: fn(Databases) -> Mark,
+    ) -> Vec<Mark> {
+        let (mut marks, mut last) = (Vec::new(), None);
+        for KeyName { hash, databases, .. } in &self.keys {
+            marks.extend(widen(*databases).map(|it| Mark::Key(*hash, it)));
+            if last.replace(databases) != Some(databases) {
+                marks.extend(widen(*databases).map(of_key));
+            }
+        }
+        marks.extend(self.flushes.iter().flat_map(|it| widen(*it)).map(of_flush));
+        marks
+    }
+
+    /// Returns the further marks of requests that are submitted to the log.
+    pub fn marks_in_log(&self) -> Vec<Mark> {
+        let mut marks: Vec<Mark> = self.channels.iter().copied().map(Mark::Undelivered).collect();
+        marks.dedup();
+        marks.extend(self.may_publish().then_some(Mark::AnyUndelivered));
+        marks
+    }
+
+    /// Returns the marks that the requests must not pass on their way to the log.
+    pub fn awaited(&self) -> Vec<Mark> {
+        let mut marks = self.awaited_writes();
+        marks.extend(self.writes().then_some(Mark::Notifications));
+        marks.extend(self.has_script.then_some(Mark::AnySubscription));
+        for channel in &self.channels {
+            marks.extend([Mark::Message(*channel), Mark::Subscription(*channel)]);
+        }
+        marks.extend((!self.channels.is_empty()).then_some(Mark::Pattern));
+        marks
+    }
+
+    /// Like [`Names::awaited`], for requests that take effect without the log.
+    pub fn awaited_outside_log(&self) -> Vec<Mark> {
+        let undelivered = self.channels.iter().copied().map(Mark::Undelivered);
+        self.awaited().into_iter().chain(undelivered).collect()
+    }
+}
+
+/// Returns the marks of a subscription that is about to begin or end.
+pub fn marks_of_change((kind, name): &Name) -> impl Iterator<Item = Mark> + use<> {
+    let own =
+        if *kind == Kind::Pattern { Mark::Pattern } else { Mark::Subscription(order_hash(name)) };
+    let events = may_match_events(*kind, name).then_some(Mark::Notifications);
+    [own, Mark::AnySubscription].into_iter().chain(events)
+}
+
+/// Returns the marks that a change of the subscription to this channel must not pass.
+pub fn awaited_by_change(channel: &[u8]) -> [Mark; 2] {
+    [Mark::Message, Mark::Undelivered].map(|mark| mark(order_hash(channel)))
+}
+
+/// Returns the marks that a message on this channel must not pass outside of the log.
+pub fn awaited_by_message(channel: &[u8]) -> Vec<Mark> {
+    Names { channels: vec![order_hash(channel)], ..Names::default() }.awaited_outside_log()
+}

@@ -1,0 +1,344 @@
+//! Chooses the waiters that an entry lists, and takes their outcomes (`command/apply/standby.rs`).
+//!
+//! Each write in flight has a *demand*: the number of elements that it may add to each awaited key. An entry
+//! lists one waiter more than all those demands add up to. So it has enough even if the entries before it
+//! serve some, and the first waiter that finds nothing shows that no second round is needed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::{Blocked, EncodedCommands, Found, Key, Queues, Waiter, WaiterId};
+use crate::command::apply::{Ending, NotRun};
+use crate::command::batch::{Standby, StandbyClient, StandbyQueue};
+use crate::command::parse::command_bytes;
+use crate::command::spec::Sharing;
+use crate::keyspace::{ReadyKey, order_hash};
+use crate::node::standby::{Arrival, Listed};
+use crate::node::{Callback, Outcome, SubmissionReplies};
+use crate::planted::{Bug, plants};
+use crate::server::ClientRefusal;
+use crate::server::blocking::names::Names;
+
+/// The most waiters that are considered for one entry, and the most bytes of their commands and keys.
+const WAITERS_MAX: usize = 4096;
+const BYTES_MAX: usize = 256 << 10;
+/// A write that names no keys has a demand for the keys of so many of the oldest waiters.
+const UNNAMED_WAITERS_MAX: usize = 16;
+
+/// What the queues keep for the choice.
+#[derive(Default)]
+pub(super) struct Listing {
+    /// The awaited keys, by their hashes.
+    keys: BTreeSet<(u64, Key)>,
+    /// For each hash of a key, the number of demands and their sum.
+    demands: BTreeMap<u64, (usize, usize)>,
+    /// The queues that have no elements after the latest applied entry, until it reports its keys.
+    pub drained: BTreeSet<(Key, Sharing)>,
+    /// The keys that may have elements for unlisted waiters, for as long.
+    pub left: Vec<ReadyKey>,
+    /// Whether the log has asked for waiters, which it does from cluster version 9 on.
+    is_used: bool,
+    /// The number of entries that have reached a limit of the choice.
+    limited_entries: u64,
+}
+
+impl Listing {
+    pub fn add_key(&mut self, key: Key) {
+        self.keys.insert((order_hash(&key.1), key));
+    }
+
+    pub fn remove_key(&mut self, key: Key) {
+        self.keys.remove(&(order_hash(&key.1), key));
+    }
+
+    pub fn has_demand(&self) -> bool {
+        !self.demands.is_empty()
+    }
+
+    /// Returns whether the next entries list the waiters of a key.
+    pub fn is_in_demand(&self, key: &[u8]) -> bool {
+        self.is_used && self.demands.contains_key(&order_hash(key))
+    }
+
+    /// Counts a demand for so many elements of the keys with these hashes.
+    fn demand(&mut self, blocked: &Arc<Blocked>, elements: Vec<(u64, usize)>) -> Option<Demand> {
+        for (hash, elements) in &elements {
+            let (count, sum) = self.demands.entry(*hash).or_default();
+            (*count, *sum) = (*count + 1, *sum + elements);
+        }
+        (!elements.is_empty()).then(|| Demand { blocked: blocked.clone(), elements })
+    }
+
+    fn keys_with(&self, hash: u64) -> impl Iterator<Item = &Key> {
+        let from = self.keys.range((hash, (0, Bytes::new()))..);
+        from.take_while(move |(other, _)| *other == hash).map(|(_, key)| key)
+    }
+}
+
+/// The elements that a write in flight may add to awaited keys, by the hashes of those.
+pub(in crate::server) struct Demand {
+    blocked: Arc<Blocked>,
+    elements: Vec<(u64, usize)>,
+}
+
+impl Drop for Demand {
+    fn drop(&mut self) {
+        let demands = &mut self.blocked.queues.lock().listing.demands;
+        for (hash, elements) in &self.elements {
+            let (count, sum) = demands.remove(hash).expect("a demand is counted until it ends");
+            if count > 1 {
+                demands.insert(*hash, (count - 1, sum - elements));
+            }
+        }
+    }
+}
+
+/// A queue of which an entry lists these waiters.
+struct Chosen {
+    key: Key,
+    sharing: Sharing,
+    waiters: Vec<WaiterId>,
+    has_more: bool,
+}
+
+impl Waiter {
+    /// Returns whether its session waits for the entries that list it, so that no further one may.
+    fn awaits_entries(&self) -> bool {
+        self.is_leaving || self.client.as_ref().is_some_and(|client| client.must_finish())
+    }
+
+    /// Returns whether an entry may list it. Otherwise it is about to be proposed, or to leave.
+    pub(super) fn is_idle(&self) -> bool {
+        self.found == Found::Nothing
+            && self.found_nothing
+            && !(self.is_expired || self.awaits_entries() || self.is_due)
+    }
+}
+
+impl Queues {
+    /// Chooses the oldest waiters of the keys in demand, and of those to which they move their elements.
+    /// `last_us` is the arrival of the entry's latest write.
+    fn choose(&mut self, last_us: u64) -> Vec<Chosen> {
+        let Queues { listing, by_key, waiters, .. } = self;
+        let keys_of = |(hash, (_, sum)): (&u64, &(usize, usize))| {
+            let sum = *sum;
+            listing.keys_with(*hash).map(move |key| (key.clone(), sum))
+        };
+        let mut wanted: BTreeMap<Key, usize> =
+            listing.demands.iter().flat_map(keys_of).take(WAITERS_MAX).collect();
+        let (mut pending, mut chosen) = (Vec::from_iter(wanted.keys().cloned()), BTreeMap::new());
+        let (mut waiters_left, mut bytes_left) = (WAITERS_MAX, BYTES_MAX);
+        let mut is_limited = wanted.len() == WAITERS_MAX;
+        while let Some(key) = pending.pop().filter(|_| waiters_left > 0) {
+            let queues = by_key.get(&key).into_iter().flatten();
+            for (sharing, queue) in queues.filter(|(sharing, _)| **sharing != Sharing::Readers) {
+                let new = || (Vec::<WaiterId>::new(), false);
+                let (listed, has_more) =
+                    chosen.entry((key.clone(), sharing.clone())).or_insert_with(new);
+                let after = listed.last().copied().map_or(Unbounded, Excluded);
+                *has_more = false;
+                for number in queue.range((after, Unbounded)) {
+                    let waiter = &waiters[number];
+                    let is_ready = waiter.is_idle() && waiter.since_us <= last_us;
+                    let bytes = command_bytes(waiter.call.get().args()) + key.1.len();
+                    is_limited |= bytes > bytes_left;
+                    *has_more = is_ready && (listed.len() > wanted[&key] || bytes > bytes_left);
+                    if *has_more || waiters_left == 0 {
+                        *has_more = true;
+                        break;
+                    }
+                    waiters_left -= 1;
+                    if is_ready {
+                        listed.push(*number);
+                        bytes_left -= bytes;
+                        if let Some(next) = waiter.destination().filter(|it| *it != key) {
+                            *wanted.entry(next.clone()).or_default() += 1;
+                            pending.push(next);
+                        }
+                    }
+                }
+            }
+        }
+        listing.limited_entries += u64::from(is_limited || waiters_left == 0);
+        let listed = chosen.into_iter().filter(|(_, (waiters, _))| !waiters.is_empty());
+        listed
+            .map(|((key, sharing), (waiters, has_more))| Chosen { key, sharing, waiters, has_more })
+            .collect()
+    }
+}
+
+impl Blocked {
+    /// Sets the clock by which submissions arrive. It must precede the first waiter that an entry lists.
+    pub(in crate::server) fn set_clock(&self, now_us: impl Fn() -> u64 + Send + Sync + 'static) {
+        self.clock.get_or_init(|| Box::new(now_us));
+    }
+
+    /// Returns whether a write to a key with blocked clients is in flight.
+    #[doc(hidden)]
+    pub fn has_demand(&self) -> bool {
+        self.queues.lock().listing.has_demand()
+    }
+
+    /// Makes entries list the waiters of these keys until the result is dropped. Call it just before the
+    /// write is proposed.
+    pub(in crate::server) fn expect(self: &Arc<Self>, names: &Names) -> Option<Demand> {
+        if self.count() == 0 || plants(Bug::WaiterOvertaken) {
+            return None;
+        }
+        let Queues { listing, waiters, .. } = &mut *self.queues.lock();
+        let named = names.keys.iter().filter(|key| listing.keys_with(key.hash).next().is_some());
+        let mut elements: Vec<_> = named.map(|key| (key.hash, usize::from(key.elements))).collect();
+        if let unnamed @ 1.. = names.unnamed_elements() {
+            let oldest = waiters.values().take(UNNAMED_WAITERS_MAX);
+            let keys = oldest.flat_map(|waiter| waiter.keys.iter().take(UNNAMED_WAITERS_MAX));
+            let hashes: BTreeSet<u64> = keys.map(|key| order_hash(key)).collect();
+            elements.extend(hashes.into_iter().map(|hash| (hash, unnamed)));
+        }
+        listing.demand(self, elements)
+    }
+
+    /// Makes entries list `waiters`, each of which is due an element of its key. Returns what must be called
+    /// after one such entry. That proposes those which it has left out, and then calls `then`.
+    pub(super) fn after_listing(
+        self: &Arc<Self>,
+        listing: &mut Listing,
+        waiters: Vec<(WaiterId, Key)>,
+        then: Callback,
+    ) -> Callback {
+        let elements = waiters.iter().map(|(_, (_, key))| (order_hash(key), 1)).collect();
+        let Some(demand) = listing.demand(self, elements) else { return then };
+        let limited_entries = listing.limited_entries;
+        Box::new(move || {
+            let blocked = demand.blocked.clone();
+            drop(demand);
+            let (queues, mut again, mut left) = (blocked.queues.lock(), Vec::new(), Vec::new());
+            for (number, (db, key)) in waiters {
+                match queues.waiters.get(&number).filter(|it| !it.is_expired) {
+                    Some(waiter) if waiter.passed_over => again.push((number, Some((db, key)))),
+                    None if queues.listing.limited_entries != limited_entries => {
+                        left.push(ReadyKey { db, key, kind: None, elements: 1 });
+                    }
+                    _ => (),
+                }
+            }
+            drop(queues);
+            blocked.propose_for(again, (&left, &BTreeSet::new()), then);
+        })
+    }
+
+    /// Returns the waiters for an entry with these submissions. The entries up to `since` have reported their
+    /// outcomes.
+    #[doc(hidden)]
+    pub fn list(self: &Arc<Self>, arrivals: &[Arrival], since: u64) -> Option<Listed> {
+        let mut queues = (self.count() > 0).then(|| self.queues.lock())?;
+        queues.listing.is_used = true;
+        if !queues.listing.has_demand() {
+            return None;
+        }
+        // The submissions of different threads are only nearly in the order of their arrival.
+        let latest = arrivals.iter().scan(0, |latest, it| {
+            *latest = it.read_at_us.max(*latest);
+            Some(*latest)
+        });
+        let latest: Vec<u64> = latest.collect();
+        let chosen = queues.choose(*latest.last()?);
+        let numbers: BTreeSet<WaiterId> =
+            chosen.iter().flat_map(|it| &it.waiters).copied().collect();
+        let numbers = Vec::from_iter(numbers);
+        numbers.first()?;
+        let (mut standby, mut items) =
+            (Standby { since, ..Standby::default() }, EncodedCommands::default());
+        for (position, number) in numbers.iter().enumerate() {
+            let waiter = queues.waiters.get_mut(number).expect("every queued id has a waiter");
+            waiter.listed += 1;
+            waiter.encode(self.names_users.load(Ordering::SeqCst), position, &mut items);
+            let from = arrivals[latest.partition_point(|at_us| *at_us < waiter.since_us)].position;
+            standby.clients.push(StandbyClient { id: number.serial, from });
+        }
+        drop(queues);
+        for Chosen { key: (db, key), waiters, has_more, .. } in &chosen {
+            let clients =
+                waiters.iter().map(|it| numbers.partition_point(|other| other < it)).collect();
+            standby.queues.push(StandbyQueue {
+                db: *db,
+                key: key.clone(),
+                clients,
+                has_more: *has_more,
+            });
+        }
+        let blocked = self.clone();
+        // A refusal is taken on the driver's thread too, so that no later entry lists those waiters.
+        let respond = Box::new(move |outcome: Outcome| {
+            blocked.settle(&numbers, chosen, outcome.map_err(ClientRefusal::from));
+        });
+        let EncodedCommands { bytes, tracking_clients } = items;
+        Some(Listed { standby, commands: bytes.freeze(), tracking_clients, respond })
+    }
+
+    /// Takes the outcomes of the waiters `numbers`, which an entry has listed.
+    fn settle(
+        self: &Arc<Self>,
+        numbers: &[WaiterId],
+        chosen: Vec<Chosen>,
+        outcome: Result<SubmissionReplies, ClientRefusal>,
+    ) {
+        let ending_of = |number: &WaiterId| {
+            let position = numbers.partition_point(|other| other < number);
+            outcome.as_ref().ok()?.outcomes.get(position).map(|it| &it.ending)
+        };
+        let reply_of = |number: &WaiterId| ending_of(number)?.reply();
+        let is_null = |reply: &Reply| matches!(reply, Reply::Null | Reply::NullArray);
+        let mut again = Vec::new();
+        let mut guard = self.queues.lock();
+        let Queues { waiters, listing, .. } = &mut *guard;
+        for Chosen { key, sharing, waiters: listed, has_more } in chosen {
+            let replies = || listed.iter().filter_map(reply_of);
+            if replies().any(is_null) {
+                for number in &listed {
+                    let Some(waiter) = waiters.get_mut(number) else { continue };
+                    waiter.passed_over &=
+                        waiter.keys.len() > 1 && !reply_of(number).is_some_and(is_null);
+                }
+                listing.drained.insert((key, sharing));
+            } else if let (true, elements @ 1..) = (has_more, replies().count() as u64) {
+                // The elements may be those of an earlier entry, so this one need not report the key.
+                listing.left.push(ReadyKey { db: key.0, key: key.1, kind: None, elements });
+            }
+        }
+        for number in numbers {
+            // The client may have disconnected.
+            let Some(waiter) = waiters.get_mut(number) else { continue };
+            waiter.listed -= 1;
+            if waiter.found != Found::Nothing {
+                continue;
+            }
+            waiter.found = match (&outcome, ending_of(number)) {
+                (Err(refusal), _) => Found::Refused(refusal.clone()),
+                (_, Some(Ending::NotRun(NotRun::RoundClosed))) => {
+                    Found::Refused(ClientRefusal::Uncertain)
+                }
+                _ => reply_of(number)
+                    .filter(|it| !is_null(it))
+                    .cloned()
+                    .map_or(Found::Nothing, Found::Answer),
+            };
+            waiter.is_due =
+                waiter.found == Found::Nothing && waiter.passed_over && !waiter.is_expired;
+            if waiter.is_due && waiter.listed == 0 {
+                again.push((*number, None));
+            }
+            if waiter.found != Found::Nothing || waiter.listed == 0 && waiter.awaits_entries() {
+                waiter.wake();
+            }
+        }
+        drop(guard);
+        if !again.is_empty() {
+            self.propose_for(again, (&[], &BTreeSet::new()), Box::new(|| ()));
+        }
+    }
+}

@@ -1,0 +1,278 @@
+use super::*;
+use crate::command::admission::{Origin, admit};
+use crate::command::limits::held_replies_too_large;
+use crate::node::standby::{Arrival, Listed};
+use crate::server::blocking::names::Names;
+
+type Proposed = Arc<Mutex<Vec<(u32, Respond)>>>;
+
+fn blocked() -> (Arc<Blocked>, Proposed) {
+    let (blocked, proposed) = (Arc::new(Blocked::default()), Proposed::default());
+    let log = proposed.clone();
+    blocked.propose_with(Arc::new(move |submission: ClientSubmission, respond| {
+        log.lock().push((submission.count, respond));
+    }));
+    (blocked, proposed)
+}
+
+fn enter(blocked: &Blocked, keys: &str) -> WaiterId {
+    let args: Vec<Bytes> =
+        format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
+    let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
+    blocked.enter(
+        (None, None),
+        (DEFAULT_USER.into(), None),
+        (0, None),
+        0,
+        call,
+        (&args[1..args.len() - 1], Sharing::Queue),
+    )
+}
+
+fn fill(blocked: &Arc<Blocked>, key: &'static str, elements: u64) {
+    blocked.filled(
+        &[ReadyKey { db: 0, key: key.into(), kind: Some(Type::List), elements }],
+        Box::new(|| ()),
+    );
+}
+
+/// Completes the oldest proposed batch of blocked commands. For each command, `taken` has the
+/// key from which it popped an element, if any.
+fn answer(proposed: &Proposed, taken: &[Option<&'static str>]) {
+    let (count, respond) = proposed.lock().remove(0);
+    assert_eq!(count as usize, taken.len());
+    let reply = |key: &Option<&'static str>| match key {
+        Some(key) => Reply::Array(vec![Reply::bulk(*key), Reply::bulk("element")]),
+        None => Reply::NullArray,
+    };
+    respond(Ok(taken.iter().map(reply).map(Ending::Applied).collect()));
+}
+
+/// Completes the oldest proposed batch, which has one command, with WRONGTYPE.
+fn refuse(proposed: &Proposed) {
+    let (_, respond) = proposed.lock().remove(0);
+    respond(Ok([Ending::Applied(WRONG_TYPE)].into_iter().collect()));
+}
+
+#[test]
+fn the_oldest_waiter_is_served_first_and_once() {
+    let (blocked, proposed) = blocked();
+    let [first, second, third] = [(); 3].map(|()| enter(&blocked, "a"));
+    fill(&blocked, "a", 1);
+    assert_eq!(blocked.status(first), Found::Proposed);
+    assert_eq!(blocked.status(second), Found::Nothing);
+    fill(&blocked, "a", 1);
+    assert_eq!(blocked.status(second), Found::Proposed);
+    answer(&proposed, &[Some("a")]);
+    answer(&proposed, &[None]);
+    assert!(matches!(blocked.status(first), Found::Answer(_)));
+    assert_eq!(blocked.status(second), Found::Nothing, "the second waiter stays blocked");
+    fill(&blocked, "b", 9);
+    assert!(proposed.lock().is_empty(), "no client waits for that key");
+    fill(&blocked, "a", 9);
+    answer(&proposed, &[Some("a"), Some("a")]);
+    assert!(matches!(blocked.status(third), Found::Answer(_)));
+    for number in [first, second, third] {
+        assert!(blocked.leave(number, &Order::default()).is_some());
+    }
+    assert_eq!((blocked.count(), blocked.queues.lock().by_key.len()), (0, 0));
+}
+
+#[test]
+fn a_waiter_stays_blocked_when_its_key_gets_another_type() {
+    let (blocked, proposed) = blocked();
+    let one = enter(&blocked, "a");
+    fill(&blocked, "a", 1);
+    refuse(&proposed);
+    assert_eq!(blocked.status(one), Found::Nothing);
+    assert!(proposed.lock().is_empty());
+}
+
+#[test]
+fn a_waiter_left_out_for_the_size_of_other_replies_is_proposed_again() {
+    let (blocked, proposed) = blocked();
+    let waiter = enter(&blocked, "a");
+    fill(&blocked, "a", 1);
+    let (_, respond) = proposed.lock().remove(0);
+    respond(Ok([NotRun::OverLimit(held_replies_too_large())].into_iter().collect()));
+    assert_eq!(blocked.status(waiter), Found::Proposed);
+    answer(&proposed, &[Some("a")]);
+    assert!(matches!(blocked.status(waiter), Found::Answer(Reply::Array(_))));
+}
+
+#[test]
+fn an_element_that_one_could_not_take_goes_to_the_next() {
+    let (blocked, proposed) = blocked();
+    let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
+    fill(&blocked, "b", 1);
+    refuse(&proposed);
+    assert_eq!(blocked.status(both), Found::Answer(WRONG_TYPE));
+    assert_eq!(blocked.status(one), Found::Proposed);
+}
+
+#[test]
+fn an_element_that_one_left_goes_to_the_next() {
+    let (blocked, proposed) = blocked();
+    let (both, one) = (enter(&blocked, "a b"), enter(&blocked, "b"));
+    fill(&blocked, "b", 1);
+    // Meanwhile the waiter's first key, `a`, has received an element.
+    answer(&proposed, &[Some("a")]);
+    assert!(matches!(blocked.status(both), Found::Answer(_)));
+    assert_eq!(blocked.status(one), Found::Proposed);
+    answer(&proposed, &[Some("b")]);
+    assert!(matches!(blocked.status(one), Found::Answer(_)));
+}
+
+#[test]
+fn an_element_that_comes_behind_a_pop_that_found_nothing_is_not_missed() {
+    for key in ["a", "b"] {
+        let (blocked, proposed) = blocked();
+        let one = enter(&blocked, "a b");
+        fill(&blocked, "a", 1);
+        // Simulates one log entry with another client's pop, this client's pop, and then a
+        // push. The queues learn of the push before they get the replies.
+        fill(&blocked, key, 1);
+        answer(&proposed, &[None]);
+        assert_eq!(blocked.status(one), Found::Proposed);
+        answer(&proposed, &[None]);
+        assert_eq!(blocked.status(one), Found::Nothing, "no element has arrived since");
+    }
+}
+
+#[test]
+fn pops_that_find_nothing_do_not_chase_each_other() {
+    let (blocked, proposed) = blocked();
+    let both = [(); 2].map(|()| enter(&blocked, "a b"));
+    for key in ["a", "b", "a"] {
+        fill(&blocked, key, 1);
+    }
+    for _ in 0..4 {
+        answer(&proposed, &[None]);
+    }
+    assert!(proposed.lock().is_empty());
+    assert_eq!(both.map(|number| blocked.status(number)), [Found::Nothing, Found::Nothing]);
+}
+
+#[test]
+fn a_waiter_that_gives_up_while_being_served_loses_no_element() {
+    let (blocked, proposed) = blocked();
+    std::thread::scope(|scope| {
+        let client = scope.spawn(|| {
+            for _ in 0..20_000 {
+                let one = enter(&blocked, "a");
+                if blocked.give_up(one) == Found::Proposed {
+                    assert!(
+                        blocked.leave(one, &Order::default()).is_some(),
+                        "its element would be lost"
+                    );
+                }
+            }
+        });
+        while !client.is_finished() {
+            fill(&blocked, "a", 1);
+            proposed.lock().clear();
+        }
+    });
+}
+
+#[test]
+fn a_command_is_not_proposed_again_after_its_timeout() {
+    let (blocked, proposed) = blocked();
+    let one = enter(&blocked, "a");
+    fill(&blocked, "a", 1);
+    fill(&blocked, "a", 1);
+    blocked.expire(one);
+    answer(&proposed, &[None]);
+    fill(&blocked, "a", 1);
+    assert_eq!(blocked.give_up(one), Found::Nothing);
+}
+
+#[test]
+fn a_disconnected_waiter_is_not_served() {
+    let (blocked, proposed) = blocked();
+    let (gone, there) = (enter(&blocked, "a"), enter(&blocked, "a"));
+    assert_eq!(blocked.leave(gone, &Order::default()), Some(Found::Nothing));
+    fill(&blocked, "a", 1);
+    assert_eq!(blocked.status(there), Found::Proposed);
+    answer(&proposed, &[Some("a")]);
+}
+
+/// Makes `count` idle clients wait for the key `a`, and returns them.
+fn idle(blocked: &Blocked, count: usize) -> Vec<WaiterId> {
+    let waiters: Vec<_> = (0..count).map(|_| enter(blocked, "a")).collect();
+    waiters.iter().for_each(|waiter| blocked.note_idle(*waiter));
+    waiters
+}
+
+fn push(blocked: &Arc<Blocked>) -> Option<Demand> {
+    let (args, mut names) = (["rpush", "a", "job"].map(Bytes::from), Names::default());
+    let Ok(call) = admit(&args, Origin::Log) else { panic!("RPUSH is not admitted") };
+    names.add(0, call);
+    blocked.expect(&names)
+}
+
+fn list(blocked: &Arc<Blocked>) -> Option<Listed> {
+    blocked.list(&[Arrival { position: 0, read_at_us: 0 }], 0)
+}
+
+#[test]
+fn an_entry_lists_one_waiter_more_than_the_writes_in_flight_may_serve() {
+    let (blocked, proposed) = blocked();
+    let waiters = idle(&blocked, 10_000);
+    assert!(list(&blocked).is_none(), "no write names the key");
+    let pushes = [push(&blocked), push(&blocked)];
+    let listed = list(&blocked).expect("two writes do");
+    assert_eq!((listed.standby.clients.len(), listed.standby.queues[0].has_more), (3, true));
+    let replies = [Reply::bulk("job"), Reply::bulk("job"), Reply::NullArray];
+    (listed.respond)(Ok(replies.map(Ending::Applied).into_iter().collect()));
+    fill(&blocked, "a", 2);
+    assert!(proposed.lock().is_empty(), "no second round is needed");
+    assert_eq!(blocked.status(waiters[1]), Found::Answer(Reply::bulk("job")));
+    drop(pushes);
+    assert!(list(&blocked).is_none() && !blocked.is_in_flight(waiters[2]));
+}
+
+#[test]
+fn a_listed_waiter_leaves_once_its_entries_have_ended() {
+    let (blocked, _) = blocked();
+    let waiter = idle(&blocked, 1)[0];
+    let _push = push(&blocked);
+    let listed = list(&blocked).expect("it is idle");
+    assert_eq!(blocked.give_up(waiter), Found::Proposed);
+    assert!(list(&blocked).is_none(), "further entries would keep it for ever");
+    (listed.respond)(Ok([Ending::RolledBack(Reply::NullArray)].into_iter().collect()));
+    assert_eq!((blocked.give_up(waiter), blocked.count()), (Found::Nothing, 0));
+}
+
+#[test]
+fn a_listed_waiter_that_its_entry_does_not_reach_gets_a_second_round() {
+    let (blocked, proposed) = blocked();
+    let waiter = idle(&blocked, 1)[0];
+    let _push = push(&blocked);
+    let listed = list(&blocked).expect("it is idle");
+    fill(&blocked, "a", 1);
+    assert!(proposed.lock().is_empty(), "it could take two elements");
+    (listed.respond)(Ok([NotRun::EntryFull].into_iter().collect()));
+    answer(&proposed, &[Some("a")]);
+    assert!(matches!(blocked.status(waiter), Found::Answer(_)));
+}
+
+#[test]
+fn the_entry_of_a_queued_write_serves_the_elements_of_an_earlier_one() {
+    for is_listed in [true, false] {
+        let (blocked, proposed) = blocked();
+        let waiter = idle(&blocked, 1)[0];
+        assert!(list(&blocked).is_none(), "the entry of the first push lists nobody");
+        let _queued = push(&blocked);
+        fill(&blocked, "a", 1);
+        if is_listed {
+            let listed = list(&blocked).expect("a proposal would come behind the queued write");
+            (listed.respond)(Ok([Ending::Applied(Reply::bulk("job"))].into_iter().collect()));
+        }
+        answer(&proposed, &[None]);
+        if !is_listed {
+            answer(&proposed, &[Some("a")]);
+        }
+        assert!(matches!(blocked.status(waiter), Found::Answer(_)) && proposed.lock().is_empty());
+    }
+}
