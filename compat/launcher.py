@@ -191,11 +191,9 @@ class Cluster:
         for own in range(size):
             text = f'[cluster]\nid = "{CLUSTER_ID}"\n' + (f'lease = "{lease}"\n' if lease else "") + settings
             for seat in range(size):
-                # A node's own proxy dials the other nodes' `client` addresses.
-                client_host = listening_host if seat == own else advertised_host or LOOPBACK
                 text += node_section(
                     f"n{seat + 1}",
-                    client=self.nodes[seat].replace(LOOPBACK, client_host),
+                    client=self.nodes[seat].replace(LOOPBACK, listening_host),
                     advertise=advertised_host and self.nodes[seat].replace(LOOPBACK, advertised_host),
                     peer=peers[seat] if seat == own else relayed[seat],
                     dir=f"n{seat + 1}",

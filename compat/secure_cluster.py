@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 from cluster import PROJECT, ask
-from launcher import DEFAULT_ENGINE, Cluster, Process, arakoon_command, free_addresses
+from launcher import Cluster, Process, arakoon_command, free_addresses
 
 USER = "app"
 MANUAL = PROJECT / "docs" / "operate" / "security.md"
@@ -26,23 +26,14 @@ def documented_rules() -> list[str]:
 class SecureCluster(Cluster):
     """Three nodes whose `default` user has a password. With `tls`, clients and peers must use TLS."""
 
-    def __init__(
-        self,
-        program: Path,
-        *,
-        tls: bool,
-        parent: Path | None = None,
-        lease: str = "1s",
-        engine: str = DEFAULT_ENGINE,
-        cache: str = "64MiB",
-    ) -> None:
+    def __init__(self, program: Path, *, tls: bool, lease: str = "1s") -> None:
         self.tls = tls
         self.admin_password = secrets.token_hex(16)
         self.user_password = secrets.token_hex(16)
         settings = f'[auth]\npassword = "{self.admin_password}"\n'
         if tls:
             settings += '[tls]\nclients = "require"\npeers = "require"\n'
-        super().__init__(program, parent, lease, engine, cache, settings=settings)
+        super().__init__(program, lease=lease, settings=settings)
 
     @property
     def authority(self) -> Path:
@@ -98,9 +89,9 @@ class SecureCluster(Cluster):
             raise ConnectionError(f"AUTH got the reply {reply!r}")
         return connection
 
-    def create_user(self, *more_rules: str) -> None:
+    def create_user(self) -> None:
         """Creates the restricted user, and waits until every node knows it."""
-        rules = ["on", f">{self.user_password}", *documented_rules(), *more_rules]
+        rules = ["on", f">{self.user_password}", *documented_rules()]
         reply = self.ask(self.nodes[self.master()], "ACL", "SETUSER", USER, *rules)
         if reply != "+OK":
             raise SystemExit(f"ACL SETUSER got the reply {reply}")

@@ -22,8 +22,6 @@ class Workload:
     command: str
     clients: int
     pipeline: int = 1
-    # For redis-benchmark: the command itself, where `__rand_int__` is random.
-    words: tuple = ()
 
 
 BASIC_WORKLOADS = [
@@ -31,16 +29,6 @@ BASIC_WORKLOADS = [
     Workload("GET, 50 clients, pipeline 16", "get", 50, 16),
     Workload("SET, 50 clients", "set", 50),
     Workload("SET, 50 clients, pipeline 16", "set", 50, 16),
-]
-WORKLOADS = [
-    Workload("SET, 50 clients", "set", 50),
-    Workload("SET, 50 clients, pipeline 16", "set", 50, 16),
-    Workload("SET, 1 client", "set", 1),
-    Workload("MSET of 10, 50 clients", "mset10", 50),
-    Workload("GET, 50 clients", "get", 50),
-    Workload("GET, 50 clients, pipeline 16", "get", 50, 16),
-    Workload("SET, 400 clients", "set", 400),
-    Workload("SET, 1000 clients", "set", 1000),
 ]
 
 
@@ -50,13 +38,12 @@ class ArakoonBench:
     # Another one for each measurement: the same keys once more would be found in caches. 1 is for filling.
     seeds = itertools.count(2)
 
-    def __init__(self, program, seconds, warmup, keys, options=()):
+    def __init__(self, program, seconds, warmup, keys):
         self.program, self.seconds, self.warmup, self.keys = program, seconds, warmup, keys
-        self.options = options
 
     def command(self, address, workload):
         return [
-            str(self.program), "bench", "--connect", address, "--json", "--no-fill", *self.options,
+            str(self.program), "bench", "--connect", address, "--json", "--no-fill",
             "--mix", workload.command, "--clients", str(workload.clients),
             "--pipeline", str(workload.pipeline), "--value-size", str(VALUE_BYTES),
             "--keys", str(self.keys), "--seconds", str(self.seconds), "--warmup", str(self.warmup),
@@ -69,7 +56,7 @@ class ArakoonBench:
         return {**result["all"], "errors": result["errors"]}
 
     def fill(self, address):
-        command = [str(self.program), "bench", "--connect", address, "--json", "--mix", "get", *self.options]
+        command = [str(self.program), "bench", "--connect", address, "--json", "--mix", "get"]
         command += ["--keys", str(self.keys), "--value-size", str(VALUE_BYTES)]
         command += ["--seconds", "1", "--warmup", "0"]
         result = json.loads(execute(command))

@@ -1,5 +1,6 @@
 """The figures of a run, and when one program's are worse than another's."""
 
+import itertools
 import statistics
 import sys
 from collections.abc import Mapping, Sequence
@@ -22,9 +23,11 @@ class Measure:
     is_more_better: bool = False
 
     def excess(self, old: Sequence[float], new: Sequence[float]) -> float:
-        """Compares the new program's best run with the old one's worst. The result is above 1 if it is worse."""
+        """Returns how many times the limit is reached in the mildest pair of runs, or 0 if the values overlap."""
         high, low = (old, new) if self.is_more_better else (new, old)
-        return min(high) / (self.factor * max(low) + self.slack)
+        if min(high) <= max(low):
+            return 0
+        return min(one / (self.factor * other + self.slack) for one, other in zip(high, low, strict=True))
 
 
 OPERATIONS = Measure("operations", 1.25, 5, is_more_better=True)
@@ -35,7 +38,7 @@ HALF_SERVED = Measure("ms until half are served after the fault", 1.5, 250)
 ALL_SERVED = Measure("ms until all are served after the fault", 1.5, 500)
 ENTRIES = Measure("log entries for each operation", 1.25, 0.03)
 PROCESSOR = Measure("processor µs for each operation", 1.3, 20)
-MEMORY = Measure("MiB of the largest process", 1.5, 64)
+MEMORY = Measure("peak memory in MiB", 1.5, 64)
 WRONG = Measure("count", 3, 0.1)
 MEASURES = {
     it.name: it
@@ -61,7 +64,8 @@ class Usage:
     """What the servers have used."""
 
     processor_seconds: float
-    resident_bytes_max: int
+    # By the kind of server.
+    peak_bytes: Mapping[str, int]
     log_entries: int
 
 
@@ -78,15 +82,17 @@ def summarize(records: Mapping[str, Record], usage: Usage, wrong: Mapping[str, i
             }
         if role in (BYSTANDER, LOCAL_BYSTANDER, SHARER):
             figures[role][LONGEST_WAIT.name] = max(record.waits) * 1e3
-    figures["servers"] = {MEMORY.name: usage.resident_bytes_max / 2**20}
+        if record.recoveries:
+            figures[role][ALL_SERVED.name] = max(record.recoveries) * 1e3
+    figures |= {name: {MEMORY.name: peak / 2**20} for name, peak in usage.peak_bytes.items()}
     if has_fault:
         waits = [it * 1e3 for record in records.values() for it in record.recoveries]
-        figures["clients"] = {HALF_SERVED.name: statistics.median(waits), ALL_SERVED.name: max(waits)}
+        figures["clients"] = {HALF_SERVED.name: statistics.median(waits)}
     else:
         # A fault would decide these more than the program does.
         operations = max(1, sum(it.completed for it in records.values()))
-        figures["servers"][ENTRIES.name] = usage.log_entries / operations
-        figures["servers"][PROCESSOR.name] = usage.processor_seconds * 1e6 / operations
+        entries, microseconds = usage.log_entries / operations, usage.processor_seconds * 1e6 / operations
+        figures["servers"] = {ENTRIES.name: entries, PROCESSOR.name: microseconds}
     return figures
 
 
@@ -110,10 +116,12 @@ class Difference:
 
 
 def differences(old: Sequence[Figures], new: Sequence[Figures]) -> list[Difference]:
-    """Returns the figures that all these runs have, the gravest kinds first."""
-    return [
-        Difference(subject, measure, [it[subject][name] for it in old], [it[subject][name] for it in new])
-        for name, measure in MEASURES.items()
-        for subject in old[0]
-        if all(name in it.get(subject, {}) for it in [*old, *new])
-    ]
+    """Returns each figure from the pairs of runs that have it, the gravest kinds first."""
+    found = []
+    for name, measure in MEASURES.items():
+        for subject in dict.fromkeys(itertools.chain(*old)):
+            pairs = [pair for pair in zip(old, new, strict=True) if all(name in it.get(subject, {}) for it in pair)]
+            if pairs:
+                sides = ([it[subject][name] for it in side] for side in zip(*pairs, strict=True))
+                found.append(Difference(subject, measure, *sides))
+    return found

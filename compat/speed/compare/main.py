@@ -1,7 +1,7 @@
 """Runs two programs through the same seeded situations, and lists where NEW is worse than OLD. It needs root.
 
 A seed picks the clients, the servers, the network and a fault. Both programs run at the same time, so that they get
-the same machine. A difference is reported only if it holds between all runs of its situation. The exit code is 1 if
+the same machine. A difference is reported only if it holds in all runs of its situation. The exit code is 1 if
 there is one, and 2 if a situation could not be judged. Build both programs with the same profile.
 """
 
@@ -55,14 +55,15 @@ class Comparison:
     def worse(self) -> list[Difference]:
         return [it for it in figures.differences(self.old, self.new) if it.excess() > 1]
 
+    def confirmed(self) -> list[Difference]:
+        return [it for it in self.worse() if len(it.new) >= RUNS]
+
     def is_suspected(self) -> bool:
-        return len(self.old) < RUNS and bool(self.worse())
+        """A failed run has no figures, so it is made up for."""
+        return bool(self.worse()) and not self.confirmed() and len(self.new) < 2 * RUNS
 
-    def is_confirmed(self) -> bool:
-        return len(self.old) >= RUNS and bool(self.worse())
-
-    def is_unjudged(self) -> bool:
-        return all(it == figures.FAILED for it in self.old)
+    def has_failed_run(self) -> bool:
+        return figures.FAILED in (*self.old, *self.new)
 
 
 def seed_range(text: str) -> range:
@@ -135,6 +136,7 @@ class Run:
         """A run that has ended is removing its servers, which a signal would interrupt."""
         if not self.has_ended:
             self.process.terminate()
+        self.process.wait()
 
     def line(self) -> bytes:
         """Returns nothing if the run has failed."""
@@ -163,8 +165,9 @@ def run_both(comparison: Comparison, arguments: argparse.Namespace) -> None:
         start = time.monotonic() + START_SECONDS
         for run in ready:
             run.start(start)
-        comparison.old.append(runs["old"].finish("OLD", arguments.verbose))
-        comparison.new.append(runs["new"].finish("NEW", arguments.verbose))
+        old, new = runs["old"].finish("OLD", arguments.verbose), runs["new"].finish("NEW", arguments.verbose)
+        comparison.old.append(old)
+        comparison.new.append(new)
     comparison.seconds = max(comparison.seconds, time.monotonic() - began)
     if arguments.verbose:
         say("\n".join(map(str, figures.differences(comparison.old[-1:], comparison.new[-1:]))))
@@ -182,7 +185,7 @@ def compare(comparisons: Sequence[Comparison], arguments: argparse.Namespace, de
     confirmed: Counter[tuple[bool, str]] = Counter()
 
     def fits(comparison: Comparison) -> bool:
-        return time.monotonic() + (RUNS - len(comparison.old)) * comparison.seconds + setup_seconds_max < deadline
+        return time.monotonic() + max(1, RUNS - len(comparison.old)) * comparison.seconds + setup_seconds_max < deadline
 
     def urgency(comparison: Comparison) -> float:
         """A figure just beyond its limit is often chance, and a confirmed trouble often has the same cause again."""
@@ -191,9 +194,9 @@ def compare(comparisons: Sequence[Comparison], arguments: argparse.Namespace, de
 
     while suspected := [it for it in comparisons if it.old and it.is_suspected() and fits(it)]:
         comparison = max(suspected, key=urgency)
-        while comparison.is_suspected():
+        while comparison.is_suspected() and fits(comparison):
             run_both(comparison, arguments)
-        confirmed[comparison.situation.trouble] += comparison.is_confirmed()
+        confirmed[comparison.situation.trouble] += bool(comparison.confirmed())
 
 
 def describe(situation: Situation) -> str:
@@ -205,15 +208,15 @@ def report(comparisons: Sequence[Comparison], arguments: argparse.Namespace) -> 
     command = shlex.join(["compat/bench", "--compare", str(arguments.old), str(arguments.new)])
     command += f" --engine {arguments.engine}" if arguments.engine != DEFAULT_ENGINE else ""
     done = [it for it in comparisons if it.old]
-    confirmed = [it for it in done if it.is_confirmed()]
+    confirmed = [it for it in done if it.confirmed()]
     for comparison in confirmed:
-        print(describe(comparison.situation), *(f"  WORSE: {it}" for it in comparison.worse()), sep="\n")
+        print(describe(comparison.situation), *(f"  WORSE: {it}" for it in comparison.confirmed()), sep="\n")
         print(f"  To repeat: {command} --seeds {comparison.situation.seed}\n")
     print(f"NEW is worse in {len(confirmed)} of {len(done)} situations.")
     open_questions = {
         "No time was left to run the seeds": [it for it in comparisons if not it.old],
         "No time was left to repeat the suspected seeds": [it for it in done if it.is_suspected()],
-        "OLD has failed with the seeds": [it for it in done if it.is_unjudged()],
+        "A run has failed, as shown above, with the seeds": [it for it in done if it.has_failed_run()],
     }
     for text, listed in open_questions.items():
         if listed:
@@ -229,7 +232,9 @@ def main(words: Sequence[str]) -> None:
         return
     install_tools(situations)
     target_directory().mkdir(parents=True, exist_ok=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit("stopped"))
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     comparisons = [Comparison(it) for it in situations]
-    compare(comparisons, arguments, time.monotonic() + arguments.minutes * 60)
+    # An interrupted comparison still reports what it has found.
+    with contextlib.suppress(KeyboardInterrupt):
+        compare(comparisons, arguments, time.monotonic() + arguments.minutes * 60)
     sys.exit(report(comparisons, arguments))

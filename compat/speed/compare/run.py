@@ -24,7 +24,7 @@ from speed.compare.driver import Addresses, Driver, Group, Schedule
 from speed.compare.groups.observers import Observers
 from speed.compare.servers import Servers
 from speed.compare.situation import SECONDS_BEFORE_FAULT, Situation, draw
-from speed.processes import cpu_seconds, resident_bytes, settle
+from speed.processes import cpu_seconds, settle
 
 REPLY_SECONDS_MAX = 60
 SETTLE_SECONDS_MAX = 2
@@ -84,6 +84,10 @@ class Groups:
         return messages
 
 
+def peak_bytes(pid: int) -> int:
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmHWM:")[2].split()[0]) * 1024
+
+
 def sleep_until(moment: float) -> None:
     time.sleep(max(0, moment - time.monotonic()))
 
@@ -105,9 +109,9 @@ def measure(situation: Situation, servers: Servers, groups: Groups) -> figures.F
         servers.inject(fault)
     sleep_until(schedule.end)
     pids = servers.pids()
-    usage = figures.Usage(
-        cpu_seconds(pids) - processor_seconds, max(map(resident_bytes, pids)), servers.log_entries() - entries
-    )
+    peaks = {"nodes": max(map(peak_bytes, pids[: situation.nodes]))}
+    peaks |= {"proxy": peak_bytes(pids[-1])} if servers.proxy else {}
+    usage = figures.Usage(cpu_seconds(pids) - processor_seconds, peaks, servers.log_entries() - entries)
     records = {role: record for of_group in groups.receive() for role, record in of_group.items()}
     groups.send(None)
     wrong = {name: count for of_group in groups.receive() for name, count in of_group.items()}

@@ -13,6 +13,7 @@ from speed.compare.situation import Fault, Situation
 from speed.fixed_rate.machine import Limits, Machine, execute
 from speed.pipelined import Client, encode
 
+# The nodes do not join the machine's control group, so its memory has no effect.
 COLD_DISK = Limits(memory_mib=1024, disk_gib=2, disk_mb_per_second=125, disk_operations_per_second=3000)
 COLD_CACHE = "4MiB"
 # A node fills its first segments with zeros, which would take much of a short run.
@@ -97,7 +98,7 @@ class Servers:
         if self.proxy:
             return Addresses([self.proxy.address], local)
         if own_proxies:
-            return Addresses([own_proxies[self.master - 1]], local)
+            return Addresses([far(own_proxies[self.master - 1])], local)
         return Addresses([far(it) for it in local], local)
 
     def pids(self) -> list[int]:

@@ -49,7 +49,7 @@ CYCLE = len(TROUBLES) * SEEDS_FOR_TROUBLE
 SECONDS_WITHOUT_FAULT, SECONDS_BEFORE_FAULT = 4, 1
 
 Route = Literal["direct", "a proxy", "a node's own proxy"]
-PROXIES: list[Route] = ["a proxy", "a proxy", "a proxy", "a proxy", "a node's own proxy"]
+PROXIES: list[Route] = ["a proxy", "a node's own proxy"]
 Nodes = Literal["all", "master", "replicas"]
 STALLED_NODES: list[Nodes] = ["all", "master", "replicas", "replicas"]
 
@@ -64,7 +64,7 @@ class Fault:
 
     def seconds_afterwards(self) -> int:
         """TCP doubles its pauses, so the bytes from before a cut can take as long again to arrive."""
-        return {"cut": min(self.seconds + 3, 12), "silent connection": 8}.get(self.kind, 5)
+        return {"cut": min(self.seconds + 3, 15), "silent connection": 8}.get(self.kind, 5)
 
     def __str__(self) -> str:
         nodes = f" ({self.nodes})" if self.kind == "stalled disks" else ""
@@ -119,9 +119,10 @@ def draw(seed: int) -> Situation:
     is_direct, trouble = TROUBLES[block % len(TROUBLES)]
     kinds = random.Random(f"block {block}").sample(KINDS, len(KINDS))[part::SEEDS_FOR_TROUBLE]
     generator = random.Random(seed)
-    route = "direct" if is_direct else generator.choice(PROXIES)
-    # The master's own proxy does not cross the link, so a replica's is used.
-    nodes = 3 if route == "a node's own proxy" else generator.choice([1, 3])
+    # A node's own proxy reaches the master without the link.
+    proxies = PROXIES if trouble in ("stalled disks", "crash of the master") else PROXIES[:-1]
+    route = "direct" if is_direct else generator.choice(proxies)
+    nodes = generator.choice([1, 3])
     sync_ms, has_little_memory = generator.choice([0.2, 2, 2, 8]), generator.random() < 0.5
     links = generator.choice([*TROUBLED_LINKS.values()]) if trouble == "any link" else TROUBLED_LINKS.get(trouble)
     link, fault = generator.choice(links or NEAR_LINKS), draw_fault(generator, trouble, part, nodes)

@@ -25,7 +25,8 @@ async def start(driver: Driver, role: str, program: Program, *arguments: object)
     """Starts one process, and returns its stdin when it is ready."""
     environment = {**os.environ, **program.libraries.environment}
     environment["BENCH_URL"] = f"redis://{driver.addresses.application[0]}"
-    command, pipe = [*program.command(), *map(str, arguments)], asyncio.subprocess.PIPE
+    command = ["setpriv", "--pdeathsig", "KILL", *program.command(), *map(str, arguments)]
+    pipe = asyncio.subprocess.PIPE
     errors = driver.cleanup.enter_context(tempfile.TemporaryFile())  # noqa: SIM115
     process = await asyncio.create_subprocess_exec(
         *command, cwd=SOURCES, env=environment, stdin=pipe, stdout=pipe, stderr=errors, process_group=0

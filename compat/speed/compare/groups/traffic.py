@@ -53,12 +53,12 @@ class DataTypes(Group):
 
     async def prepare(self, driver: Driver) -> None:
         scripts = by_type.TWO_CALLS, by_type.TWO_READS
-        loads = by_type.workloads(*(hashlib.sha1(it.encode()).hexdigest() for it in scripts))
+        loads = by_type.commands(*(hashlib.sha1(it.encode()).hexdigest() for it in scripts))
         await driver.fill(*in_chunks(["RPUSH", "full"], [[by_type.VALUE]] * 20_000))
 
         async def send(client: Client, generator: random.Random) -> None:
             chosen, number = generator.choices(loads, k=self.pipeline), str(generator.randrange(10_000))
-            await client.send([[word.replace("__rand_int__", number) for word in it.words] for it in chosen])
+            await client.send([[word.replace("__rand_int__", number) for word in it] for it in chosen])
 
         clients = await driver.connect(20, *(["SCRIPT", "LOAD", it] for it in scripts))
         steps = [partial(send, it, random.Random(at)) for at, it in enumerate(clients)]
