@@ -41,6 +41,8 @@ pub enum Bug {
     LateBytesReachNextStream,
     /// A stream of a shared connection sends more than its receiver has allowed.
     StreamCreditIgnored,
+    /// A proxy does not close the round of a client that has gone, or that it has answered with an error.
+    AbandonedRoundStaysOpen,
     /// A node whose snapshot differs from the majority's goes on as before.
     DivergedNodeServes,
     /// A node sends its snapshot to another, although a third has different data and no majority decides.

@@ -421,6 +421,12 @@ impl World {
         self.at(at_us, Event::ToServer { node, connection, bytes });
     }
 
+    /// Makes a connection keep the bytes that are sent from now on, and deliver them at `until_us`.
+    pub fn silence(&mut self, connection: usize, until_us: u64) {
+        let Connection { to_server_us, to_client_us, .. } = &mut self.connections[connection];
+        (*to_server_us, *to_client_us) = (until_us.max(*to_server_us), until_us.max(*to_client_us));
+    }
+
     /// Closes the client side. The node notices after a delay, unless its process ends first.
     pub fn close_by_client(&mut self, connection: usize) {
         if self.proxy.serves(connection) {

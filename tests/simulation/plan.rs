@@ -190,6 +190,8 @@ pub struct Plan {
     pub expires_sessions: bool,
     /// Whether the proxy's relays share their connections.
     pub shares_connections: bool,
+    /// Whether clients of a proxy leave while their connections to the master are silent.
+    pub has_departures: bool,
     pub planted: Option<arakoon_state::planted::Bug>,
 }
 
@@ -266,6 +268,7 @@ impl Plan {
             users: None,
             expires_sessions: false,
             shares_connections: false,
+            has_departures: false,
             planted: None,
         };
         plan.features.extend((seed % 7 == 6).then_some(Feature::Upgrade));

@@ -21,6 +21,7 @@ pub const BUGS: &[Bug] = &[
     Bug::MessageOvertakesLoggedOne,
     Bug::MasterKnownByAddress,
     Bug::LateBytesReachNextStream,
+    Bug::AbandonedRoundStaysOpen,
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
@@ -406,6 +407,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::MasterKnownByAddress
         | Bug::DatabaseNotRestored => crate::proxy::plan(4 * seed),
         Bug::LateBytesReachNextStream => crate::proxy::sharing::plan(seed),
+        Bug::AbandonedRoundStaysOpen => crate::proxy::departures::plan(seed),
         // `proxy/packets.rs` finds this.
         Bug::StreamCreditIgnored => plan,
         Bug::RoundBeginsBeforeLogin => Plan {

@@ -15,14 +15,14 @@ use tokio::runtime::Handle;
 use tokio::time::{Sleep, sleep};
 
 use super::clients::{Clients, Registration};
-use super::closing;
 use super::control::{Control, Origin};
 use super::nodes::{Nodes, Opened};
 use super::relay::{self, Action, Login, Relay};
 use super::symptoms::Trouble;
 use super::transport::Transport;
+use super::{closer, closing};
 use crate::client_memory::{Buffer, UNCOUNTED_BYTES};
-use crate::net::AnyStream;
+use crate::net::{AnyStream, tasks};
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
 const FLUSH_TIMEOUT_US: u64 = 60_000_000;
@@ -50,6 +50,22 @@ pub struct Services {
     pub started: Instant,
 }
 
+impl Services {
+    pub fn now_us(&self) -> u64 {
+        self.started.elapsed().as_micros() as u64
+    }
+
+    /// Puts the origin of a client before the first bytes of its relay on a new connection.
+    pub fn introduce(&self, origin: &Origin, opened: &Opened, relay: &mut Relay) {
+        if opened.controlled.is_some() {
+            let (origin, login) = (origin.clone(), self.own_login.clone());
+            let first = std::mem::take(relay.to_node());
+            Control::Origin { origin, login }.encode(relay.to_node());
+            relay.to_node().unsplit(first);
+        }
+    }
+}
+
 /// A stream, and whether TLS may still hold bytes that were written to it.
 struct Socket<S> {
     stream: S,
@@ -67,7 +83,7 @@ struct Connection<'a, S> {
     client: Socket<S>,
     node: Upstream,
     relay: Relay,
-    services: &'a Services,
+    services: &'a Arc<Services>,
     registration: Registration,
     origin: Origin,
     /// The index of the runtime in [`Services::threads`].
@@ -92,7 +108,7 @@ struct Connection<'a, S> {
 pub async fn serve<S>(
     stream: S,
     origin: Origin,
-    services: &Services,
+    services: &Arc<Services>,
     registration: Registration,
     thread: usize,
 ) where
@@ -116,6 +132,8 @@ pub async fn serve<S>(
     };
     let mut timer = pin!(sleep(Duration::ZERO));
     let is_orderly = poll_fn(|context| connection.poll(context, timer.as_mut())).await;
+    connection.relay.abandon_round();
+    connection.start_closer();
     let Connection { client, node, relay, registration, login, .. } = connection;
     services.nodes.replace_login(login.as_ref(), None);
     drop((node, relay, login));
@@ -133,7 +151,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         let (mut is_first, mut wake_us) = (true, None::<u64>);
         let node_bytes_max = self.relay.limit_output(&self.registration.memory);
         loop {
-            let now_us = self.services.started.elapsed().as_micros() as u64;
+            let now_us = self.services.now_us();
             let has_read =
                 self.read_node(context, now_us, node_bytes_max) | self.read_client(context, now_us);
             if self.registration.is_obsolete() {
@@ -175,7 +193,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             self.services.clients.evict_stalled();
         }
         if awaits_memory || !self.relay.to_client().is_empty() {
-            let poll_us = self.services.started.elapsed().as_micros() as u64 + MEMORY_POLL_US;
+            let poll_us = self.services.now_us() + MEMORY_POLL_US;
             wake_us = Some(wake_us.map_or(poll_us, |us| us.min(poll_us)));
         }
         let Some(wake_us) = wake_us else { return Poll::Pending };
@@ -215,9 +233,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Runs the relay, and opens or closes the connection to the master as it asks.
     fn advance(&mut self, now_us: u64) -> Action {
-        let nodes = &self.services.nodes;
+        let services = self.services;
+        let nodes = &services.nodes;
         loop {
             let action = self.relay.advance(now_us, nodes.route());
+            self.start_closer();
+            if self.relay.take_has_given_up()
+                && let Upstream::Open(Socket { stream: Transport::Shared(stream), .. }, _) =
+                    &self.node
+            {
+                stream.reset_if_silent_for(nodes.timeout / 2);
+            }
             if let Some(login) = self.relay.take_login() {
                 nodes.replace_login(self.login.as_ref(), Some(&login));
                 self.login = Some(login);
@@ -251,6 +277,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         }
     }
 
+    fn start_closer(&mut self) {
+        if let Some(relay) = self.relay.take_closer() {
+            tasks::spawn(closer::run(
+                relay,
+                self.origin.clone(),
+                self.services.clone(),
+                self.thread,
+            ));
+        }
+    }
+
     /// Returns whether the relay has learned anything.
     fn read_node(&mut self, context: &mut Context, now_us: u64, bytes_max: usize) -> bool {
         let read = match &mut self.node {
@@ -268,14 +305,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         read.is_ready()
     }
 
-    /// Begins to use a connection, on which the client's origin precedes the relay's first bytes.
-    fn use_node(&mut self, Opened { stream, controlled }: Opened) {
-        if controlled.is_some() {
-            let (origin, login) = (self.origin.clone(), self.services.own_login.clone());
-            let first = std::mem::take(self.relay.to_node());
-            Control::Origin { origin, login }.encode(self.relay.to_node());
-            self.relay.to_node().unsplit(first);
-        }
+    fn use_node(&mut self, opened: Opened) {
+        self.services.introduce(&self.origin, &opened, &mut self.relay);
+        let Opened { stream, controlled } = opened;
         // Only a master before 0.8.0 gets a socket for each client.
         if !matches!(stream, Transport::Own(AnyStream::Socket(_))) {
             self.relay.note_connected();

@@ -132,7 +132,7 @@ async fn accept_tcp(
 async fn serve_if_tool(
     socket: std::net::TcpStream,
     address: SocketAddr,
-    services: &Services,
+    services: &Arc<Services>,
     thread: usize,
 ) -> Option<()> {
     let (mut stream, origin) = open(socket, address, None).await.ok()?;

@@ -8,6 +8,7 @@
 
 pub(crate) mod argument_limit;
 mod clients;
+mod closer;
 mod closing;
 mod connection;
 pub mod control;

@@ -36,6 +36,8 @@ pub struct Nodes {
     sharing: Arc<Sharing>,
     /// The unused connections of each thread, if the master shares none.
     spares: Vec<Arc<Spares>>,
+    /// How long a request waits for a master.
+    pub timeout: Duration,
     connect_timeout: Duration,
     started: Instant,
     /// A copy of the router's [`Route`]. `master` is 0 without a master; it is written last and read first.
@@ -45,6 +47,8 @@ pub struct Nodes {
     /// Makes the tasks of all addresses consult the router.
     schedule_changed: Notify,
     addresses_changed: Notify,
+    /// Wakes all that wait for it when the master is found or lost.
+    pub route_changed: Notify,
     /// Ends [`Nodes::report_stop`], also when the master changes.
     stop_reported: Notify,
     clients: Arc<Clients>,
@@ -79,6 +83,7 @@ impl Nodes {
             )),
             sharing: Sharing::new(threads, clients.stream_budget()),
             spares: (0..threads).map(|_| Arc::default()).collect(),
+            timeout: options.timeout,
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,
             master,
@@ -86,6 +91,7 @@ impl Nodes {
             changed_at_us,
             schedule_changed,
             addresses_changed,
+            route_changed: Notify::new(),
             stop_reported: Notify::new(),
             clients,
             counters,
@@ -327,6 +333,7 @@ impl Nodes {
             self.counters.master_changes.set(router.master_changes());
             self.schedule_changed.notify_waiters();
             self.stop_reported.notify_waiters();
+            self.route_changed.notify_waiters();
             self.clients.wake_waiting_first();
         }
         if !router.addresses().into_iter().eq(&addresses) {

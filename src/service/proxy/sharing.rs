@@ -138,6 +138,10 @@ impl Sharing {
         let mut carrier = Carrier::new(socket, multiplexer.clone());
         while let Ok(Ok(())) = timeout(KEPT_FOR, carrier.run_until(true, drop)).await {
             if let Err(error) = carrier.run_until(false, drop).await {
+                // A socket that the proxy has given up must be reset at once.
+                if multiplexer.has_ended() {
+                    return;
+                }
                 self.failed.lock().push((multiplexer, error));
                 sleep(ROUTER_HEAD_START).await;
                 return self.end_failed(Multiplexer::end);

@@ -5,11 +5,13 @@ mod counts;
 mod documents;
 mod failover;
 mod more_databases;
+mod network;
 mod order;
 mod own;
 mod scopes;
 mod scripts;
 mod sharing;
+mod silence;
 mod sockets;
 mod subscribers;
 

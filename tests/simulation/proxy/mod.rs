@@ -4,6 +4,7 @@
 //! them may see a failover, although the relays' connections also break at random. In some runs a relay then
 //! stops for longer than the nodes keep its session. Requests may fail there, but none may run twice.
 
+pub mod departures;
 mod packets;
 mod router_cases;
 mod routing;
@@ -60,6 +61,10 @@ struct End {
     /// The connection to a node, and the generation of that node's process.
     upstream: Option<(usize, u64)>,
     stopped_until_us: u64,
+    /// Whether it belongs to `departures.rs`, whose relays may fail and close.
+    may_give_up: bool,
+    /// Since when it has known no master.
+    cut_off_at_us: Option<u64>,
 }
 
 pub struct Proxy {
@@ -67,6 +72,7 @@ pub struct Proxy {
     route: Route,
     routing: Routing,
     pub sharing: sharing::Sharing,
+    departures: departures::Departures,
     /// The relays by the connection of their client.
     ends: BTreeMap<usize, End>,
     steady: Vec<(SteadyClient, Link)>,
@@ -79,6 +85,7 @@ impl Default for Proxy {
             route: Route::default(),
             routing: Routing::default(),
             sharing: Default::default(),
+            departures: Default::default(),
             ends: BTreeMap::new(),
             steady: Vec::new(),
         }
@@ -98,6 +105,10 @@ impl Proxy {
     fn has_work(&self, number: usize) -> bool {
         let (client, producer) = (&self.steady[number].0, &self.steady[number - number % 2].0);
         !client.is_between_tasks() || client.jobs != producer.jobs && !client.may_skip_jobs()
+    }
+
+    fn end(&mut self, front: usize) -> &mut End {
+        self.ends.get_mut(&front).expect("the client has a relay")
     }
 
     fn end_behind(&mut self, upstream: usize) -> Option<(usize, &mut End)> {
@@ -131,15 +142,30 @@ impl World {
     }
 
     pub fn connect_to_proxy(&mut self, client: Option<usize>) -> usize {
-        let (connection, relay) =
-            (self.add_connection(client, usize::MAX), Relay::new(self.proxy.context.clone()));
-        self.proxy.ends.insert(connection, End { relay, upstream: None, stopped_until_us: 0 });
-        connection
+        self.add_relay(client, Relay::new(self.proxy.context.clone()), false)
+    }
+
+    fn add_relay(&mut self, client: Option<usize>, relay: Relay, may_give_up: bool) -> usize {
+        let (front, (upstream, stopped_until_us, cut_off_at_us)) =
+            (self.add_connection(client, usize::MAX), Default::default());
+        let end = End { relay, upstream, stopped_until_us, may_give_up, cut_off_at_us };
+        self.proxy.ends.insert(front, end);
+        front
+    }
+
+    fn start_closer(&mut self, front: usize) {
+        if let Some(closer) = self.proxy.end(front).relay.take_closer() {
+            self.add_relay(None, *closer, true);
+        }
     }
 
     /// Ends the relay of a client that has closed its connection.
     pub fn close_relay(&mut self, front: usize) {
         self.connections[front].open = false;
+        if let Some(end) = self.proxy.ends.get_mut(&front) {
+            end.relay.abandon_round();
+            self.start_closer(front);
+        }
         if let Some((upstream, _)) = self.proxy.ends.remove(&front).and_then(|end| end.upstream) {
             self.close_by_client(upstream);
         }
@@ -183,12 +209,14 @@ impl World {
             if self.now_us < end.stopped_until_us {
                 return;
             }
-            let action = end.relay.advance(self.now_us, self.proxy.route);
+            let lost = end.cut_off_at_us.map(|us| Route { changed_at_us: us, ..Route::default() });
+            let action = end.relay.advance(self.now_us, lost.unwrap_or(self.proxy.route));
             let (output, upstream) = (end.relay.to_client().split().freeze(), end.upstream);
             let sent = upstream
                 .filter(|_| action != Action::Connect)
                 .map(|_| end.relay.to_node().split().freeze());
-            let is_subscriber = end.relay.is_subscriber();
+            let may_close = end.relay.is_subscriber() || end.may_give_up;
+            self.start_closer(front);
             self.send_to_client(front, output);
             let upstream = match (action, upstream) {
                 (Action::Wait(_), Some((upstream, _))) => {
@@ -199,7 +227,7 @@ impl World {
                 }
                 (Action::Wait(_), None) => return,
                 // The features with subscribers decide whether that was necessary.
-                (Action::Close, _) if is_subscriber => return self.close_relay(front),
+                (Action::Close, _) if may_close => return self.close_relay(front),
                 // The proxy cannot recover a logged transaction that subscribes.
                 (Action::Close, _) if crate::counts::has_transactions(&self.plan) => {
                     return self.close_relay(front);
@@ -235,6 +263,9 @@ impl World {
         for front in self.proxy.ends.keys().copied().collect::<Vec<_>>() {
             self.maybe_break_upstream(front);
             self.advance_relay(front);
+        }
+        if self.plan.has_departures {
+            self.poll_departures();
         }
         for number in 0..self.proxy.steady.len() {
             self.poll_steady_client(number);

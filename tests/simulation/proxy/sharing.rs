@@ -44,6 +44,8 @@ struct Carrier {
     ends: [End; 2],
     /// How many more bytes pass in either direction.
     bytes_to_cut: usize,
+    /// Whether it gets no further streams.
+    is_retired: bool,
 }
 
 struct End {
@@ -110,6 +112,13 @@ impl End {
 }
 
 impl Sharing {
+    /// Gives the carrier of a stream no further streams, and returns its connection.
+    pub fn retire_carrier(&mut self, stream: usize) -> Option<usize> {
+        let number = *self.streams.get(&stream)?;
+        self.carriers.entry(number).and_modify(|it| it.is_retired = true);
+        Some(number)
+    }
+
     /// Takes the bytes that `side` sends on a connection, or its close. Returns whether that is a stream.
     pub fn send(&mut self, side: Side, connection: usize, bytes: Option<&[u8]>) -> bool {
         // A process that starts later must not get the rest of a carrier that was refused.
@@ -132,7 +141,8 @@ impl Sharing {
 impl World {
     /// Opens a stream to a node, and returns its connection.
     pub(super) fn open_stream(&mut self, node: usize) -> usize {
-        let is_usable = |it: &Carrier| it.node == node && !it.ends[0].multiplexer.has_ended();
+        let is_usable =
+            |it: &Carrier| it.node == node && !it.is_retired && !it.ends[0].multiplexer.has_ended();
         let usable = self.proxy.sharing.carriers.iter().find(|(_, it)| is_usable(it));
         let number =
             usable.map(|(number, _)| *number).unwrap_or_else(|| self.add_connection(None, node));
@@ -143,6 +153,7 @@ impl World {
             opening: VecDeque::new(),
             ends: [Side::Proxy, Side::Node].map(End::new),
             bytes_to_cut: self.rng.usize(..bytes_max),
+            is_retired: false,
         });
         let substream = carrier.ends[0].multiplexer.open(self.rng.bool());
         carrier.ends[0].add(connection, substream);

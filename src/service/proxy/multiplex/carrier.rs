@@ -9,6 +9,7 @@ use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
+use std::time::Instant;
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
@@ -40,6 +41,7 @@ pub struct Carrier {
 
 impl Carrier {
     pub fn new(socket: Stream, multiplexer: Multiplexer) -> Carrier {
+        multiplexer.0.lock().heard_at = Some(Instant::now());
         Carrier { socket, multiplexer, output: Vec::new(), sent: 0, input: Vec::new() }
     }
 
@@ -51,6 +53,9 @@ impl Carrier {
         mut accept: impl FnMut(Substream),
     ) -> io::Result<()> {
         let carry = |context: &mut Context| {
+            if self.multiplexer.has_ended() {
+                return Poll::Ready(Err(io::Error::other(CLOSED)));
+            }
             let _ = self.poll_write(context)?;
             let _ = self.poll_read(context, &mut accept)?;
             match self.multiplexer.has_streams() == has_streams {
@@ -107,6 +112,7 @@ impl Carrier {
                 if input.is_empty() {
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, CLOSED)));
                 }
+                self.multiplexer.0.lock().heard_at = Some(Instant::now());
                 while let Some(stream) = self.multiplexer.receive(&mut input)? {
                     *(if stream.is_deferred { &mut deferred } else { &mut opened }) += 1;
                     accept(stream);

@@ -23,6 +23,7 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -67,6 +68,8 @@ struct State {
     output: Output,
     /// Why the connection has ended.
     end: Option<String>,
+    /// When the socket last delivered a byte. It is `None` without a socket.
+    heard_at: Option<Instant>,
 }
 
 struct Entry {
@@ -94,10 +97,10 @@ enum Turn {
 impl Multiplexer {
     /// Creates the end of a new connection, whose large buffers take their memory from `stream_budget`.
     pub fn new(side: Side, stream_budget: Arc<StreamBudget>) -> Multiplexer {
-        let (streams, decoder) = Default::default();
+        let (streams, decoder, end, heard_at) = Default::default();
         let output = Output::new(stream_budget.empty_reservation());
         let state =
-            State { side, stream_budget, streams, next_number: 0, decoder, output, end: None };
+            State { side, stream_budget, streams, next_number: 0, decoder, output, end, heard_at };
         Multiplexer(Arc::new(Mutex::new(state)))
     }
 
@@ -154,6 +157,7 @@ impl Multiplexer {
         if state.end.is_none() {
             state.end = Some(cause.to_string());
             state.streams.values_mut().for_each(|entry| close(entry));
+            wake(&mut state.output.owner);
         }
     }
 
@@ -282,6 +286,14 @@ impl Substream {
     /// Returns whether the proxy has asked the node to serve other streams first.
     pub(crate) fn is_deferred(&self) -> bool {
         self.is_deferred
+    }
+
+    /// Ends the stream's whole connection if that has delivered nothing for so long. Its socket would
+    /// otherwise go on trying to deliver what the proxy has given up.
+    pub(super) fn reset_if_silent_for(&self, longest: Duration) {
+        if self.multiplexer.0.lock().heard_at.is_some_and(|at| at.elapsed() >= longest) {
+            self.multiplexer.end(&io::Error::other("the connection has fallen silent"));
+        }
     }
 
     /// Completes once the other side has closed the stream, without consuming input.

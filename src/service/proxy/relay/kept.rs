@@ -65,6 +65,13 @@ impl Kept {
         self.keep(Part::Watches.key(), request.freeze());
     }
 
+    /// Returns the state of a connection that has only logged in as this one has.
+    pub fn only_login(&self) -> Kept {
+        let (mut kept, key) = (Kept::default(), Part::Login.key());
+        kept.set(key.clone(), self.parts.get(&key).cloned().unwrap_or_default());
+        kept
+    }
+
     pub fn has_login(&self) -> bool {
         self.parts.contains_key(&[Part::Login as u8][..])
     }

@@ -6,9 +6,11 @@
 //! Invariants:
 //! - A request that may write is sent only in a round, and a round only while nothing else is unanswered.
 //! - No request of a round is sent again before a node has said that it has not run and never will.
+//! - A round that has lost its client is closed before any write that arrives later is sent.
 //! - The client gets the output of a frame only together with the frame's effect on this state.
 //! - A client whose state a new connection does not have exactly gets an invalidation, or is closed.
 
+mod abandoning;
 mod ending;
 mod kept;
 mod memory;
@@ -29,6 +31,7 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::Protocol;
 
+use self::abandoning::{Abandoned, Closing, Held};
 use self::kept::Kept;
 use self::precedence::{Claim, Precedence, Rank, Unsent, UnsentSubscriptions};
 use self::requests::{Class, Requests};
@@ -69,6 +72,7 @@ pub struct Context {
     scripts: Scripts,
     precedence: Precedence,
     unsent_subscriptions: Arc<UnsentSubscriptions>,
+    abandoned: Arc<Abandoned>,
     /// The master on which the latest client without a login was logged in nevertheless.
     open_master: Mutex<Option<Holder>>,
     /// When a client with precedence last reached a new master.
@@ -91,6 +95,7 @@ impl Context {
             scripts,
             precedence,
             unsent_subscriptions: Arc::default(),
+            abandoned: Arc::default(),
             open_master: Mutex::default(),
             moved_at_us,
             timeout,
@@ -212,6 +217,12 @@ pub struct Relay {
     unsent: Option<Unsent>,
     /// Since when the client's writes wait for the subscriptions of others.
     held_since_us: Option<u64>,
+    /// The requests that wait for abandoned rounds to be closed.
+    held: Option<Held>,
+    /// A round that needs a closer, and whether this relay is done with its session.
+    abandoned_round: Option<(Round, bool)>,
+    /// It is set if this relay is a closer.
+    closing: Option<Closing>,
 
     upstream: Upstream,
     /// Whether requests are sent although the client's first frame has yet to arrive.
@@ -247,6 +258,11 @@ pub struct Relay {
     trouble: Trouble,
     logged_out_at_us: Option<u64>,
     input_ended_at_us: Option<u64>,
+    /// When a request last arrived or was answered.
+    active_at_us: u64,
+    /// Whether the client has stopped waiting, so that nothing more is sent for it.
+    has_gone: bool,
+    has_given_up: bool,
     /// Whether a blocked command is being withdrawn. The relay closes once its round has ended.
     is_withdrawing: bool,
     is_closing: bool,
@@ -280,6 +296,9 @@ impl Relay {
             claim: None,
             unsent: None,
             held_since_us: None,
+            held: None,
+            abandoned_round: None,
+            closing: None,
             upstream: Upstream::Down(0),
             sends_early: false,
             master: 0,
@@ -298,6 +317,9 @@ impl Relay {
             trouble: Trouble::NoConnection,
             logged_out_at_us: None,
             input_ended_at_us: None,
+            active_at_us: 0,
+            has_gone: false,
+            has_given_up: false,
             is_withdrawing: false,
             is_closing: false,
             new_login: None,
@@ -315,7 +337,8 @@ impl Relay {
         self.requests.receive(bytes);
     }
 
-    /// Records that the client sends nothing more. Its complete requests are still passed on.
+    /// Records that the client sends nothing more. Its complete requests are still passed on, unless it has
+    /// waited for them in vain.
     pub fn end_input(&mut self, now_us: u64) {
         let awaits_data = self.requests.unanswered().iter().any(|it| it.command.is_none());
         let is_unanswered = awaits_data || self.requests.missing_bytes() > 0;
@@ -323,7 +346,10 @@ impl Relay {
         if is_unanswered && self.input_ended_at_us.is_none() && !self.is_blocked() {
             self.context.troubles.count(Trouble::Unanswered);
         }
-        self.input_ended_at_us.get_or_insert(now_us);
+        if self.input_ended_at_us.is_none() {
+            self.input_ended_at_us = Some(now_us);
+            self.check_departure(now_us);
+        }
     }
 
     /// Makes the relay close once the requests that it has taken are answered.
@@ -422,7 +448,7 @@ impl Relay {
         let mut decodes_anyway = route.master.is_none();
         let mut deadline_us;
         loop {
-            self.decode_requests(decodes_anyway, route);
+            self.decode_requests(now_us, decodes_anyway, route);
             deadline_us = self.deadline_us(now_us, route);
             if self.is_closing || deadline_us.is_none_or(|us| now_us < us) {
                 break;
@@ -437,9 +463,11 @@ impl Relay {
             self.fail(now_us, "CLUSTERDOWN the proxy cannot send a script".to_owned(), true);
         }
         self.answer_quit();
+        self.check_closing(now_us, route);
         let close_at_us = self.close_at_us(now_us);
         if self.is_closing || close_at_us.is_some_and(|us| us <= now_us) {
             (self.is_closing, self.unsent) = (true, None);
+            self.abandon_round();
             return Action::Close;
         }
         if std::mem::take(&mut self.must_disconnect) {
@@ -458,7 +486,12 @@ impl Relay {
             (_, Some(_)) if self.yields_to_subscriptions(now_us) => {
                 retry_at_us = Some(now_us + PRECEDENCE_POLL_US);
             }
-            (_, Some(_)) => self.send_requests(now_us, route.since),
+            (_, Some(_)) => {
+                retry_at_us = self.await_closers(now_us);
+                if retry_at_us.is_none() {
+                    self.send_requests(now_us, route.since);
+                }
+            }
             (_, None) => (),
         }
         Action::Wait(
@@ -505,7 +538,7 @@ impl Relay {
         }
     }
 
-    fn decode_requests(&mut self, even_before_first_frame: bool, route: Route) {
+    fn decode_requests(&mut self, now_us: u64, even_before_first_frame: bool, route: Route) {
         let is_logged_in =
             self.flags.map(|it| it.is_logged_in).or(self.sends_early.then_some(true));
         if self.is_closing
@@ -516,6 +549,7 @@ impl Relay {
         }
         let count = self.requests.decode(is_logged_in != Some(false));
         if count > 0 {
+            self.active_at_us = now_us;
             self.context.counters.requests.add(count as u64);
             if route.master.is_none() && is_logged_in.is_none() {
                 self.new_login = self.requests.first_login().map(Login::Untried);
@@ -555,6 +589,9 @@ impl Relay {
         if self.is_withdrawing {
             return self.round.is_none().then_some(now_us);
         }
+        if self.has_gone && self.has_nothing_on_its_way() {
+            return Some(now_us);
+        }
         let has_ended = self.input_ended_at_us.is_some() || self.requests.takes_no_more();
         if has_ended && (self.requests.is_exhausted() || self.flags.is_some_and(|it| it.is_blocked))
         {
@@ -570,7 +607,7 @@ impl Relay {
         let is_new_master = route.master != Some(self.master);
         let backoff_us =
             |first_us: u64, longest_us| (first_us << self.failures.min(16)).min(longest_us);
-        let is_idle = self.requests.is_empty() && !self.requests.has_input();
+        let is_idle = self.requests.is_exhausted() && self.closing.is_none();
         let is_listener = self.flags.is_some_and(|flags| flags.is_listener);
         match is_new_master {
             true if is_listener || self.blocked.is_some() || self.unsent.is_some() => 0,
@@ -670,7 +707,7 @@ impl Relay {
         self.trouble = Trouble::NoConnection;
         (self.must_disconnect, self.failures, self.last_error) =
             (true, self.failures + 1, Some(error));
-        (self.from_node, self.to_node, self.is_frame_reserved) = Default::default();
+        (self.from_node, self.to_node, self.is_frame_reserved, self.held) = Default::default();
         // The client may have a part of a reply.
         if self.streaming.take().is_some() || !self.is_replaceable() {
             self.close_unrestored();
@@ -690,7 +727,7 @@ impl Relay {
     }
 
     fn close_unrestored(&mut self) {
-        if !self.is_closing {
+        if !self.is_closing && self.closing.is_none() {
             self.context.troubles.count(Trouble::Unrestored);
         }
         self.close_dismissed();
@@ -699,7 +736,10 @@ impl Relay {
     /// Closes a client that the node does not take back. The node knows the reason, and reports it.
     fn close_dismissed(&mut self) {
         let was_closing = std::mem::replace(&mut self.is_closing, true);
-        self.context.counters.unrestored_connections.add((!was_closing).into());
+        self.context
+            .counters
+            .unrestored_connections
+            .add((!was_closing && self.closing.is_none()).into());
     }
 
     fn is_logged_in(&self) -> bool {
@@ -711,7 +751,9 @@ impl Relay {
     }
 
     fn end_round(&mut self) {
-        if let Some(open) = self.round.take() {
+        if let Some(open) = self.round.take()
+            && self.closing.as_ref().is_none_or(|it| it.owns_session)
+        {
             self.context.sessions.give_back(open.round);
         }
     }

@@ -29,18 +29,24 @@ impl Relay {
         let trouble = if route.master.is_some() { self.trouble } else { Trouble::NoMaster };
         self.fail(now_us, error.clone(), true);
         self.trouble = trouble;
-        self.give_up_round(&error);
+        self.has_given_up = true;
+        let left = self.unanswered_in_round();
+        self.abandon_round();
+        (0..left).for_each(|_| self.answer_first(true, &error));
         while !self.requests.is_empty() && !self.is_closing {
             self.answer_first(false, &error);
         }
         self.waiting_since_us = None;
     }
 
-    /// Answers the requests of the open round, any of which may have been applied.
-    pub(super) fn give_up_round(&mut self, error: &str) {
-        let left = self.round.as_ref().map_or(0, |open| open.count.saturating_sub(open.answered));
-        self.end_round();
-        (0..left).for_each(|_| self.answer_first(true, error));
+    /// Returns whether requests have timed out since the last call.
+    pub(in crate::proxy) fn take_has_given_up(&mut self) -> bool {
+        std::mem::take(&mut self.has_given_up)
+    }
+
+    /// Returns the number of the open round's requests that have no reply. Any of them may have been applied.
+    pub(super) fn unanswered_in_round(&self) -> u32 {
+        self.round.as_ref().map_or(0, |open| open.count.saturating_sub(open.answered))
     }
 
     /// Answers the first request. There must be no connection to a node, whose state would differ.

@@ -179,7 +179,7 @@ impl Relay {
             self.end_round();
         }
         if answered > 0 {
-            self.blocked = None;
+            (self.blocked, self.active_at_us, self.has_gone) = (None, now_us, false);
             self.window = (self.window + answered).min(ROUND_REQUESTS_MAX as usize);
             self.input_ended_at_us = self.input_ended_at_us.map(|_| now_us);
         }
@@ -260,7 +260,10 @@ impl Relay {
             let error =
                 "CLUSTERDOWN the proxy lost the master for longer than the nodes keep its replies";
             self.fail(now_us, error.to_owned(), true);
-            self.give_up_round(error);
+            // No item of a round with an unknown outcome runs any more.
+            let left = self.unanswered_in_round();
+            self.end_round();
+            (0..left).for_each(|_| self.answer_first(true, error));
         }
     }
 }

@@ -32,7 +32,7 @@ impl Relay {
         self.kept.restore_transaction(&mut self.to_node);
         let close = self.round.as_ref().map(|open| (open.round, open.answered));
         let restored = Message::Restored { is_aborted: self.is_aborted, close };
-        let left = self.round.as_ref().map_or(0, |open| open.count.saturating_sub(open.answered));
+        let left = self.unanswered_in_round();
         let mut in_round = self.requests.unanswered().iter().take(left as usize);
         let awaits_count = self.context.timeout_us() > PUBLISH_DELAY_US_MAX
             && !self.is_subscriber()

@@ -1,0 +1,160 @@
+//! Keeps the writes that nobody waits for any more from running later.
+//!
+//! The bytes of such a round may still be on their way. A *closer* is a relay without a client, which logs
+//! in as the round's user and has the log close the round. Writes that arrive meanwhile wait for it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
+
+use parking_lot::Mutex;
+
+use super::requests::Class;
+use super::{OpenRound, PRECEDENCE_POLL_US, Relay, Route, Upstream};
+use crate::planted::{Bug, plants};
+use crate::proxy::protocol::ROUND_REQUESTS_MAX;
+
+/// A client that closes after it has waited so long has gone. One that closes only its sending side does
+/// that right behind its requests.
+const GONE_AFTER_US: u64 = 250_000;
+/// A closer tries at least so often to reach a master that answers the router.
+const ATTEMPTS_MIN: u32 = 3;
+
+/// The abandoned rounds that are not closed yet, numbered in the order in which they were abandoned.
+#[derive(Default)]
+pub struct Abandoned {
+    numbers: Mutex<BTreeSet<u64>>,
+    next_number: AtomicU64,
+    /// Their count, which spares writes the lock.
+    count: AtomicUsize,
+}
+
+/// The part of a relay that makes it a closer. Dropping it lets the waiting writes go.
+pub struct Closing {
+    abandoned: Arc<Abandoned>,
+    number: u64,
+    /// Whether the round's session is the closer's to give back.
+    pub owns_session: bool,
+    /// Since when it has failed to reach the current master.
+    failing_since_us: Option<u64>,
+}
+
+/// Requests that wait for the rounds that were abandoned before they arrived.
+pub struct Held {
+    /// The number of the first round that they need not wait for.
+    number: u64,
+    count: usize,
+    since_us: u64,
+}
+
+impl Abandoned {
+    fn add(self: &Arc<Self>, owns_session: bool) -> Closing {
+        let mut numbers = self.numbers.lock();
+        let number = self.next_number.fetch_add(1, SeqCst);
+        numbers.insert(number);
+        self.count.store(numbers.len(), SeqCst);
+        Closing { abandoned: self.clone(), number, owns_session, failing_since_us: None }
+    }
+}
+
+impl Drop for Closing {
+    fn drop(&mut self) {
+        let mut numbers = self.abandoned.numbers.lock();
+        numbers.remove(&self.number);
+        self.abandoned.count.store(numbers.len(), SeqCst);
+    }
+}
+
+impl Relay {
+    /// Returns the closer of a round that this relay has abandoned. The caller must ask after each
+    /// [`Relay::advance`], before it sends any output, and run the closer like a relay until it closes.
+    #[doc(hidden)]
+    pub fn take_closer(&mut self) -> Option<Box<Relay>> {
+        let (round, owns_session) = self.abandoned_round.take()?;
+        if plants(Bug::AbandonedRoundStaysOpen) {
+            return None;
+        }
+        let mut closer = Box::new(Relay::new(self.context.clone()));
+        closer.kept = self.kept.only_login();
+        // The node sends no recorded reply that the proxy claims to have.
+        let (answered, count) = (ROUND_REQUESTS_MAX, ROUND_REQUESTS_MAX + 1);
+        closer.round = Some(OpenRound { round, count, answered });
+        closer.closing = Some(self.context.abandoned.add(owns_session));
+        Some(closer)
+    }
+
+    /// Leaves the open round to a closer, because the client has gone or gets an error.
+    #[doc(hidden)]
+    pub fn abandon_round(&mut self) {
+        if let Some(open) = self.round.take_if(|_| self.closing.is_none()) {
+            self.abandoned_round = Some((open.round, true));
+        }
+    }
+
+    /// Takes a client whose input ends now for gone if it has waited in vain for a write. It may retry on
+    /// another connection, so that write must run before the retry, or never. The client still gets a reply
+    /// that is on its way.
+    pub(super) fn check_departure(&mut self, now_us: u64) {
+        self.has_gone = now_us >= self.active_at_us + GONE_AFTER_US
+            && !self.is_blocked()
+            && !self.requests.has_input()
+            && self.has_unanswered_write();
+        if let Some(open) = self.round.as_ref().filter(|_| self.has_gone) {
+            self.abandoned_round = Some((open.round, false));
+        }
+    }
+
+    pub(super) fn has_nothing_on_its_way(&self) -> bool {
+        self.sent == 0 || !matches!(self.upstream, Upstream::Ready(_))
+    }
+
+    fn has_unanswered_write(&self) -> bool {
+        self.requests.unanswered().iter().any(|it| it.class == Class::MayWrite)
+    }
+
+    /// Returns when to ask again, if the client's next round must wait for a closer. A blocked command that
+    /// is sent again has arrived long before.
+    pub(super) fn await_closers(&mut self, now_us: u64) -> Option<u64> {
+        let (abandoned, held) = (&self.context.abandoned, self.held.take());
+        if abandoned.count.load(SeqCst) == 0
+            || self.sent > 0
+            || self.blocked.is_some()
+            || !self.has_unanswered_write()
+        {
+            return None;
+        }
+        let held = held.unwrap_or_else(|| Held {
+            number: abandoned.next_number.load(SeqCst),
+            count: self.requests.unanswered().len(),
+            since_us: now_us,
+        });
+        if abandoned.numbers.lock().first().is_none_or(|first| *first >= held.number) {
+            // The requests behind these may have arrived after a later round was abandoned.
+            self.window = self.window.min(held.count);
+            return None;
+        }
+        let pause_us = PRECEDENCE_POLL_US + now_us.saturating_sub(held.since_us) / 8;
+        self.held = Some(held);
+        Some(now_us + pause_us)
+    }
+
+    /// Ends a closer whose round is closed. It also ends one that the master does not let in, because that
+    /// would stop the writes of the clients that are in.
+    pub(super) fn check_closing(&mut self, now_us: u64, route: Route) {
+        let Some(closing) = &mut self.closing else { return };
+        self.is_closing |= self.round.is_none();
+        if route.master != Some(self.master) || self.failures == 0 {
+            return closing.failing_since_us = None;
+        }
+        let (since_us, error) =
+            (*closing.failing_since_us.get_or_insert(now_us), self.last_error.as_deref());
+        let is_overdue = self.failures >= ATTEMPTS_MIN
+            && now_us >= since_us.saturating_add(self.context.timeout_us())
+            && matches!(self.upstream, Upstream::Down(_));
+        if let Some(error) = error.filter(|it| is_overdue || it.contains("max number of clients"))
+            && !std::mem::replace(&mut self.is_closing, true)
+        {
+            tracing::warn!("the proxy cannot cancel the unanswered writes of a client: {error}");
+        }
+    }
+}
