@@ -9,7 +9,7 @@ use tokio::time::sleep_until;
 
 use super::connection::Services;
 use super::control::Origin;
-use super::relay::{Action, Relay};
+use super::relay::{Action, Need, Relay};
 use super::transport::Transport;
 
 /// Runs `closer` on the runtime with the index `thread`. `origin` is that of the round's client, whose
@@ -52,7 +52,10 @@ async fn attach(
     services: &Services,
     thread: usize,
 ) -> io::Result<Transport> {
-    let mut opened = services.nodes.clone().connect(thread, false).await?;
+    let mut opened = services.nodes.clone().connect(thread, Need::Nothing).await?;
+    if let Transport::Shared(stream) = &opened.stream {
+        stream.stay();
+    }
     services.introduce(origin, &opened, closer);
     opened.stream.write_all(&closer.to_node().split()).await?;
     opened.stream.flush().await?;

@@ -17,6 +17,7 @@ use tokio::time::{Sleep, sleep};
 use super::clients::{Clients, Registration};
 use super::control::{Control, Origin};
 use super::nodes::{Nodes, Opened};
+use super::placement::Placement;
 use super::relay::{self, Action, Login, Relay};
 use super::symptoms::Trouble;
 use super::transport::Transport;
@@ -82,6 +83,8 @@ enum Upstream {
 struct Connection<'a, S> {
     client: Socket<S>,
     node: Upstream,
+    /// It counts only while `node` is a stream.
+    placement: Placement,
     relay: Relay,
     services: &'a Arc<Services>,
     registration: Registration,
@@ -117,6 +120,7 @@ pub async fn serve<S>(
     let mut connection = Connection {
         client: Socket { stream, needs_flush: false },
         node: Upstream::None,
+        placement: Placement::Common,
         relay: Relay::new(services.context.clone()),
         services,
         registration,
@@ -134,9 +138,9 @@ pub async fn serve<S>(
     let is_orderly = poll_fn(|context| connection.poll(context, timer.as_mut())).await;
     connection.relay.abandon_round();
     connection.start_closer();
-    let Connection { client, node, relay, registration, login, .. } = connection;
+    let Connection { client, node, placement, relay, registration, login, .. } = connection;
     services.nodes.replace_login(login.as_ref(), None);
-    drop((node, relay, login));
+    drop((node, placement, relay, login));
     registration.count(0);
     registration.memory.close();
     if is_orderly {
@@ -173,7 +177,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             }
             // Less output, or a new connection, may let the relay do more.
             is_first = self.write_node(context, now_us) | self.write_client(context, now_us);
-            is_first |= self.count_memory();
+            is_first |= self.count_memory() | self.place(context);
             let is_flushed = self.relay.to_client().is_empty() && !self.client.needs_flush;
             let stalled_us = (!is_flushed).then_some(self.progress_us + FLUSH_TIMEOUT_US);
             wake_us = match action {
@@ -186,6 +190,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 _ => stalled_us,
             };
         }
+        self.relay.wake_when_released(context.waker());
         self.registration.set_awaits_reply(self.relay.awaits_reply());
         self.relay.record_wait(&self.registration.memory, self.awaits_memory);
         let awaits_memory = self.awaits_memory || self.relay.awaits_frame_memory();
@@ -250,7 +255,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             }
             match action {
                 Action::Connect => {
-                    let connecting = nodes.clone().connect(self.thread, self.relay.only_listens());
+                    let connecting = nodes.clone().connect(self.thread, self.relay.need());
                     self.node = Upstream::Connecting(Box::pin(connecting))
                 }
                 Action::Disconnect => {
@@ -262,7 +267,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                         std::mem::replace(&mut self.node, Upstream::None)
                     {
                         if self.relay.is_node_idle() {
-                            nodes.give_back(self.thread, Opened { stream, controlled });
+                            nodes.give_back(self.thread, stream, controlled);
                         } else if controlled.is_some()
                             && self.relay.is_subscriber()
                             && self.relay.to_node().is_empty()
@@ -275,6 +280,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 Action::Wait(_) => return action,
             }
         }
+    }
+
+    /// Returns whether the client's stream has moved to another connection.
+    fn place(&mut self, context: &mut Context) -> bool {
+        let Upstream::Open(Socket { stream: Transport::Shared(stream), .. }, _) = &self.node else {
+            self.placement = Placement::Common;
+            return false;
+        };
+        let (awaits_reply, nodes) = (self.relay.awaits_reply(), &self.services.nodes);
+        self.placement.advance(context, stream, awaits_reply, nodes, self.thread)
     }
 
     fn start_closer(&mut self) {
@@ -295,6 +310,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                 connecting.as_mut().poll(context).map_ok(|opened| self.use_node(opened))
             }
             Upstream::Open(socket, _) if self.relay.wants_from_node() => {
+                if let (Transport::Shared(stream), bytes @ 1..) =
+                    (&socket.stream, self.relay.demanded_bytes())
+                {
+                    stream.demand(bytes);
+                }
                 socket.poll_read(context, bytes_max, |bytes| self.relay.receive_from_node(bytes))
             }
             Upstream::Open(..) | Upstream::None => return false,
@@ -307,8 +327,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     fn use_node(&mut self, opened: Opened) {
         self.services.introduce(&self.origin, &opened, &mut self.relay);
-        let Opened { stream, controlled } = opened;
-        // Only a master before 0.8.0 gets a socket for each client.
+        let Opened { stream, controlled, placement } = opened;
+        self.placement = placement;
+        // Only a master before 0.9.0 gets a socket for each client.
         if !matches!(stream, Transport::Own(AnyStream::Socket(_))) {
             self.relay.note_connected();
         }
@@ -332,7 +353,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         };
         match self.client.poll_read(context, bytes_max, receive) {
             Poll::Ready(Ok(())) => self.progress_us = now_us,
-            Poll::Ready(Err(_)) => self.relay.end_input(now_us),
+            Poll::Ready(Err(error)) => {
+                self.relay.end_input(now_us);
+                if error.kind() != io::ErrorKind::UnexpectedEof {
+                    self.relay.note_reset();
+                }
+            }
             Poll::Pending => return false,
         }
         true

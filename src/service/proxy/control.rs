@@ -2,7 +2,8 @@
 //!
 //! A proxy begins every connection with [`Message::Probe`], and uses it only if the expected node of the
 //! expected cluster answers. A node announces [`Control`] by appending [`Details`] to its [`Probe`]; release
-//! 0.3.0 appends none, and ignores them. From 0.8.0 on, a further byte announces `SHARE`.
+//! 0.3.0 appends none, and ignores them. From 0.8.0 on, a further byte announces `SHARE`, and from 0.9.0 on
+//! another announces pings and moves on shared connections. A proxy shares connections only with those.
 
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
@@ -19,6 +20,8 @@ pub const ORIGIN_TEXT_BYTES_MAX: usize = 256;
 pub(crate) const SHARE: [&[u8]; 2] = [NAME, b"share"];
 /// The byte behind the [`Details`] of a node that takes [`SHARE`].
 const SHARES: u8 = 1;
+/// The byte behind that, of a node that answers pings and lets streams move.
+const MOVES: u8 = 1;
 
 /// What a proxy may tell a node that has sent [`Details`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,14 +91,14 @@ impl Answer {
     /// Returns the reply that carries this answer.
     pub fn reply(&self) -> Reply {
         let mut bytes = protocol::encode(&self.probe);
-        bytes.extend(self.details.iter().flat_map(|it| protocol::encode(&(it, SHARES))));
+        bytes.extend(self.details.iter().flat_map(|it| protocol::encode(&(it, SHARES, MOVES))));
         Reply::bulk(bytes)
     }
 
-    /// Returns whether the reply to a probe announces [`SHARE`].
+    /// Returns whether the reply to a probe announces [`SHARE`] with pings and moves.
     pub(super) fn offers_sharing(reply: &Reply) -> bool {
         let Reply::Bulk(bytes) = reply else { return false };
-        matches!(postcard::from_bytes::<(Probe, Details, u8)>(bytes), Ok((.., SHARES)))
+        matches!(postcard::from_bytes::<(Probe, Details, u8, u8)>(bytes), Ok((.., SHARES, MOVES)))
     }
 
     /// Decodes the reply to a probe. The error says what is wrong with the node.
@@ -128,6 +131,10 @@ mod tests {
             // This is how release 0.3.0 decodes it.
             let Reply::Bulk(bytes) = answer.reply() else { panic!("an answer is a bulk string") };
             assert_eq!(postcard::from_bytes(&bytes).as_ref(), Ok(&probe));
+            // This is how release 0.8.0 looks for the offer, and how it answers itself.
+            let offer = postcard::from_bytes::<(Probe, Details, u8)>(&bytes);
+            assert_eq!(matches!(offer, Ok((.., SHARES))), details.is_some());
+            assert!(!Answer::offers_sharing(&Reply::bulk(bytes.slice(..bytes.len() - 1))));
         }
     }
 }

@@ -10,12 +10,40 @@ use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
 use super::metrics::{Counters, Metrics};
+use super::nodes::Nodes;
 use crate::net::http::{Probes, serve_probes};
 use crate::net::tasks;
 
+/// What the port reports on.
+struct Reported {
+    metrics: Metrics,
+    nodes: Arc<Nodes>,
+}
+
 /// Starts serving `socket` on the current runtime.
-pub fn start(socket: std::net::TcpListener, counters: Arc<Counters>) -> io::Result<JoinHandle<()>> {
-    Ok(tasks::spawn(serve_probes(TcpListener::from_std(socket)?, Arc::new(Metrics(counters)))))
+pub fn start(
+    socket: std::net::TcpListener,
+    counters: Arc<Counters>,
+    nodes: Arc<Nodes>,
+) -> io::Result<JoinHandle<()>> {
+    let reported = Arc::new(Reported { metrics: Metrics(counters), nodes });
+    Ok(tasks::spawn(serve_probes(TcpListener::from_std(socket)?, reported)))
+}
+
+impl Probes for Reported {
+    const NAME: &'static str = Metrics::NAME;
+
+    fn readiness(&self) -> Result<String, String> {
+        let ready = self.metrics.readiness()?;
+        match self.nodes.is_silent() {
+            true => Err("has a connection to the master that does not answer".to_owned()),
+            false => Ok(ready),
+        }
+    }
+
+    fn metrics(&self) -> String {
+        self.metrics.metrics()
+    }
 }
 
 impl Probes for Metrics {

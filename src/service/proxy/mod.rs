@@ -4,7 +4,7 @@
 //! A [`relay::Relay`] is the state machine for one client, and the [`router::Router`] the one that finds the
 //! master. They have no socket or clock, so the simulator runs them too. `connection` and `nodes` give them
 //! both, and [`Proxy`] starts all parts. The nodes' side of the [`protocol`] is in `server/session/proxied/`.
-//! Below that protocol, the clients share a few connections to the master ([`multiplex`]).
+//! Below that protocol, clients share connections to the master ([`multiplex`]) as far as that delays none of them.
 
 pub(crate) mod argument_limit;
 mod clients;
@@ -19,11 +19,13 @@ pub mod metrics;
 pub mod multiplex;
 mod nodes;
 pub(crate) mod pacing;
+mod placement;
 pub mod protocol;
 pub mod relay;
 pub mod resumption;
 pub mod router;
 mod sharing;
+mod silence;
 mod spares;
 pub(crate) mod symptoms;
 pub(crate) mod transport;
@@ -136,7 +138,7 @@ impl Proxy {
             proxy.accepting.push(listener.start(proxy.services.clone(), tls.clone())?);
         }
         if let Some(socket) = http {
-            proxy.tasks.push(http::start(socket, proxy.counters())?);
+            proxy.tasks.push(http::start(socket, proxy.counters(), proxy.services.nodes.clone())?);
         }
         Ok(proxy)
     }

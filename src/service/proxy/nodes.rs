@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -15,9 +15,12 @@ use super::Options;
 use super::clients::Clients;
 use super::dialer::{Dialer, Link};
 use super::metrics::Counters;
-use super::relay::{Login, Route};
+use super::multiplex::Multiplexer;
+use super::placement::Placement;
+use super::relay::{Login, Need, Route};
 use super::router::{Outcome, Question, Router, Step, Target};
-use super::sharing::{Agreed, Sharing};
+use super::sharing::{Agreed, Seat, Sharing};
+use super::silence::Probes;
 use super::spares::Spares;
 use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
 use super::transport::Transport;
@@ -25,6 +28,8 @@ use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
 /// The least time that a connection to the master gets to open.
 const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// How long the master's answer to a probe is awaited before a new connection is tried as well.
+const SECOND_PROBE_AFTER: Duration = Duration::from_secs(1);
 /// How long a proxy that stops tries to tell the master.
 const STOP_REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -34,6 +39,8 @@ pub struct Nodes {
     router: Mutex<Router>,
     symptoms: Mutex<Watch>,
     sharing: Arc<Sharing>,
+    probes: Mutex<Probes>,
+    is_far: AtomicBool,
     /// The unused connections of each thread, if the master shares none.
     spares: Vec<Arc<Spares>>,
     /// How long a request waits for a master.
@@ -60,6 +67,7 @@ pub struct Opened {
     pub stream: Transport,
     /// The number of that master, if it understands [`super::control::Control`].
     pub controlled: Option<u64>,
+    pub placement: Placement,
 }
 
 impl Nodes {
@@ -82,6 +90,8 @@ impl Nodes {
                 troubles,
             )),
             sharing: Sharing::new(threads, clients.stream_budget()),
+            probes: Mutex::new(Probes::new(started)),
+            is_far: AtomicBool::new(false),
             spares: (0..threads).map(|_| Arc::default()).collect(),
             timeout: options.timeout,
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
@@ -113,18 +123,44 @@ impl Nodes {
         }
     }
 
-    /// Returns a way to the latest master for a client on `thread`. With `is_deferred`, the master serves other clients first.
-    pub async fn connect(self: Arc<Self>, thread: usize, is_deferred: bool) -> io::Result<Opened> {
+    /// Returns a way to the latest master for a client on `thread`.
+    pub async fn connect(self: Arc<Self>, thread: usize, need: Need) -> io::Result<Opened> {
         let (route, nodes) = (self.route(), &self);
+        let open = |multiplexer: Multiplexer, placement| {
+            let stream = multiplexer.open(need == Need::Messages);
+            if let Placement::Settled { .. } = placement {
+                stream.stay();
+            }
+            let controlled = Some(route.master.unwrap_or_default());
+            Opened { stream: Transport::Shared(stream), controlled, placement }
+        };
+        if need == Need::Requests
+            && self.is_far()
+            && let Some((seat, multiplexer)) = self.sharing.take_open_seat(thread, route)
+        {
+            return Ok(open(multiplexer, Placement::Settled { _seat: Some(seat) }));
+        }
         let dial = || nodes.clone().connect_shared(thread);
         match self.sharing.connect(thread, route, dial).await? {
-            Some(multiplexer) => Ok(Opened {
-                stream: Transport::Shared(multiplexer.open(is_deferred)),
-                controlled: Some(route.master.unwrap_or_default()),
-            }),
+            Some(multiplexer) => Ok(open(multiplexer, Placement::Common)),
             // The future is boxed, because most clients do not need its size.
             None => Box::pin(self.connect_own(thread)).await,
         }
+    }
+
+    /// Returns a seat on a separate connection to the latest master, for a client on `thread`.
+    pub fn take_seat(self: &Arc<Self>, thread: usize, is_heavy: bool) -> Seat {
+        self.sharing.take_seat(thread, self.route(), is_heavy, self.clone().connect_shared(thread))
+    }
+
+    /// Returns whether a round trip to the master takes so long that active clients should not share one.
+    pub fn is_far(&self) -> bool {
+        self.is_far.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the master, or a connection to it, does not answer.
+    pub fn is_silent(&self) -> bool {
+        self.probes.lock().is_overdue(Instant::now()) || self.sharing.is_silent()
     }
 
     async fn connect_shared(self: Arc<Self>, thread: usize) -> io::Result<Option<Agreed>> {
@@ -133,16 +169,20 @@ impl Nodes {
         timeout(self.connect_timeout, opening).await?
     }
 
-    /// Returns a pipe to the proxy's own node, or a socket to a master before release 0.8.0.
+    /// Returns a pipe to the proxy's own node, or a socket to a master before release 0.9.0.
     async fn connect_own(&self, thread: usize) -> io::Result<Opened> {
         let target = self.router.lock().target().clone();
+        let opened = |stream, is_controlled: bool| Opened {
+            stream: Transport::Own(stream),
+            controlled: is_controlled.then_some(target.number),
+            placement: Placement::Settled { _seat: None },
+        };
         if let Some(stream) = self.spares[thread].take(target.number) {
-            return Ok(Opened { stream: Transport::Own(stream), controlled: Some(target.number) });
+            return Ok(opened(stream, true));
         }
         let (link, is_controlled) =
             timeout(self.connect_timeout, self.dial_master(&target, thread)).await??;
-        let controlled = is_controlled.then_some(target.number);
-        Ok(Opened { stream: Transport::Own(link.stream), controlled })
+        Ok(opened(link.stream, is_controlled))
     }
 
     /// Returns a link to `target`, and whether that node understands [`super::control::Control`].
@@ -167,10 +207,9 @@ impl Nodes {
     }
 
     /// Keeps the socket of a client that has left for the next one. No request may be unanswered.
-    pub fn give_back(&self, thread: usize, opened: Opened) {
+    pub fn give_back(&self, thread: usize, stream: Transport, controlled: Option<u64>) {
         // A new pipe or stream costs less than reusing one.
-        if let (Transport::Own(stream @ AnyStream::Socket(_)), Some(master)) =
-            (opened.stream, opened.controlled)
+        if let (Transport::Own(stream @ AnyStream::Socket(_)), Some(master)) = (stream, controlled)
         {
             self.spares[thread].give_back(stream, master);
         }
@@ -294,11 +333,24 @@ impl Nodes {
                 route.master.is_some() && self.router.lock().target().address == address;
             let waiting = self.clients.count_awaiting_memory();
             let symptoms = self.symptoms.lock().report(&self.counters, route, waiting, began_us);
-            let asked =
-                link.ask(question, (is_master || route.master.is_none()).then_some(symptoms)).await;
+            let (report, requests) = (
+                (is_master || route.master.is_none()).then_some(symptoms),
+                self.counters.requests.get(),
+            );
+            let asked = tokio::select! {
+                biased;
+                asked = link.ask(question, report) => asked,
+                (other, outcome) = self.ask_anew(address), if is_master && question.login.is_none() => {
+                    *link = other;
+                    return Ok(outcome);
+                }
+            };
             if is_master && asked.is_ok() {
                 let now_us = self.now_us();
                 self.symptoms.lock().note_answer(now_us - began_us, now_us);
+                let requests = self.counters.requests.get() - requests;
+                let is_far = self.probes.lock().note_round_trip(now_us - began_us, requests);
+                self.is_far.store(is_far, Ordering::Relaxed);
                 if symptoms.is_stopping && question.login.is_none() {
                     self.stop_reported.notify_one();
                 }
@@ -311,6 +363,22 @@ impl Nodes {
         }
         let opened = self.dialer.dial(address, None).await?;
         link.insert(opened).ask(&Question::default(), None).await
+    }
+
+    /// Asks on new connections until one gets an answer. The usual one may have fallen silent alone, or
+    /// may be slow to notice the end of an outage.
+    async fn ask_anew(&self, address: &str) -> (Link, Outcome) {
+        let mut due = Instant::now();
+        loop {
+            due = Instant::now().max(due + SECOND_PROBE_AFTER);
+            sleep_until(due.into()).await;
+            if let Ok(mut link) = self.dialer.dial(address, None).await
+                && let Ok(outcome @ Outcome::Answered(_)) =
+                    link.ask(&Question::default(), None).await
+            {
+                return (link, outcome);
+            }
+        }
     }
 
     /// Passes an outcome to the router, and publishes what it decides.
@@ -335,6 +403,14 @@ impl Nodes {
             self.stop_reported.notify_waiters();
             self.route_changed.notify_waiters();
             self.clients.wake_waiting_first();
+        }
+        if let Some(answer) = outcome.answer()
+            && route.master.is_some()
+            && router.target().address == address
+        {
+            let lease = Duration::from_millis(answer.details.map_or(0, |it| it.lease_ms));
+            let answered = self.probes.lock().note_answer(Instant::now(), lease);
+            self.sharing.watch(route.master, answered);
         }
         if !router.addresses().into_iter().eq(&addresses) {
             self.addresses_changed.notify_one();

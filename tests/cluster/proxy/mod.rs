@@ -1,5 +1,6 @@
 //! The proxy as a real process, and inside a node.
 
+mod bystanders;
 mod clients;
 mod counts;
 mod documents;

@@ -18,6 +18,7 @@ pub struct Network {
     pub us_per_byte: AtomicU64,
     /// Whether all connections are silent, also new ones.
     pub is_cut: AtomicBool,
+    pub carried_bytes: AtomicU64,
     flows: Mutex<Vec<Arc<Flow>>>,
 }
 
@@ -91,6 +92,7 @@ impl Network {
                 sleep(delay.saturating_sub(arrived.elapsed()));
                 await_sound();
                 let _ = to.write_all(&chunk);
+                network.carried_bytes.fetch_add(chunk.len() as u64, Relaxed);
             }
             await_sound();
             let _ = to.shutdown(Shutdown::Write);

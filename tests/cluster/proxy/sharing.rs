@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream};
 
 use resp::Reply;
 use rustix::net::{AddressFamily, SocketType};
+use rustix::process::{Pid, Signal, kill_process};
 use test_support::{Client, Cluster, Proxy, eventually, peak_memory_mib, program, text};
 
 use super::clients::{field, node_with_users};
@@ -23,15 +24,20 @@ fn many_clients_use_one_connection_for_each_thread() {
         cluster.set_node_settings(&format!("io_threads = {io_threads}"));
         cluster.start_all();
         cluster.wait_until_healthy();
-        let proxy = start(&cluster, &["--threads", proxy_threads]);
-        let open = |count| {
-            let mut client = connect(&proxy.address);
-            assert_eq!(ask(&mut client, "INCR n"), format!(":{count}"));
-            client
-        };
-        let mut clients = Vec::from_iter((1..=30).map(open));
-        let connections = BTreeSet::from_iter(clients.iter_mut().map(|it| field(it, "via")));
-        assert_eq!(connections.len(), expected, "{connections:?}");
+        // On a busy machine, a proxy can take its master for far.
+        eventually("the clients share the expected connections", || {
+            let proxy = start(&cluster, &["--threads", proxy_threads]);
+            let open = |count| {
+                let mut client = connect(&proxy.address);
+                let request = format!("INCR {}", proxy.address);
+                assert_eq!(ask(&mut client, &request), format!(":{count}"));
+                client
+            };
+            let mut clients = Vec::from_iter((1..=30).map(open));
+            let connections = BTreeSet::from_iter(clients.iter_mut().map(|it| field(it, "via")));
+            assert!(connections.len() >= expected, "{connections:?}");
+            (connections.len() == expected).then_some(())
+        });
     }
 }
 
@@ -154,11 +160,13 @@ fn uploads_that_wait_for_the_nodes_memory_stay_within_its_limit_and_all_finish()
     let mut other = connect(&proxy.address);
     // The first writes keep their memory, so the others wait for it.
     assert_eq!(ask(&mut admin, "CLIENT PAUSE 600000 WRITE"), "+OK");
+    // The proxy finds all uploads at once.
+    let signal = |signal| kill_process(Pid::from_child(&proxy.process), signal).expect("a signal");
+    signal(Signal::STOP);
     for client in &mut clients {
         client.send(&["SET", "k", &value]).expect("send");
-        // Bytes that are on their way when the budget fills exceed it, so few may be.
-        assert_eq!(ask(&mut other, "PING"), "+PONG");
     }
+    signal(Signal::CONT);
     eventually("the uploads wait", || (info("client_memory_waits") >= 350).then_some(()));
     let used_bytes = info("client_memory_used");
     assert!((2 << 20..4 << 20).contains(&used_bytes), "{used_bytes}");

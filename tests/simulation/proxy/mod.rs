@@ -5,6 +5,7 @@
 //! stops for longer than the nodes keep its session. Requests may fail there, but none may run twice.
 
 pub mod departures;
+mod moves;
 mod packets;
 mod router_cases;
 mod routing;

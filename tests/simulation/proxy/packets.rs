@@ -21,7 +21,7 @@ const STALLED: usize = 1;
 /// The proxy drops this stream as soon as it has written all.
 const ABANDONED: usize = 3;
 
-struct Task(AtomicBool);
+pub struct Task(AtomicBool);
 
 impl Wake for Task {
     fn wake(self: Arc<Self>) {
@@ -30,7 +30,7 @@ impl Wake for Task {
 }
 
 impl Task {
-    fn new() -> Arc<Task> {
+    pub fn new() -> Arc<Task> {
         Arc::new(Task(true.into()))
     }
 
@@ -38,7 +38,7 @@ impl Task {
         self.0.load(Relaxed)
     }
 
-    fn run(self: &Arc<Self>) -> Option<Waker> {
+    pub fn run(self: &Arc<Self>) -> Option<Waker> {
         self.0.swap(false, Relaxed).then(|| self.clone().into())
     }
 }
@@ -318,14 +318,87 @@ fn waiting_uploads_stay_within_the_budget_and_delay_no_other() {
     pair.accepted.clear();
     pair.exchange();
     assert_eq!((budget.held_bytes(), budget.reserved_bytes()), (0, 0));
-    let mut stream = pair.proxy.open(false);
-    let mut context = Context::from_waker(Waker::noop());
-    let mut sent = 0;
-    while let Poll::Ready(Ok(count)) = Pin::new(&mut stream).poll_write(&mut context, &large) {
-        sent += count;
+    let (mut stream, mut context) = (pair.proxy.open(false), Context::from_waker(Waker::noop()));
+    let mut rest = &large[..WINDOW_BYTES_MIN];
+    while !rest.is_empty() {
+        let written = Pin::new(&mut stream).poll_write(&mut context, rest);
+        let Poll::Ready(Ok(count)) = written else { panic!("the restriction has not ended") };
+        rest = &rest[count..];
+        pair.exchange();
         pair.exchange();
     }
-    assert_eq!(sent, WINDOW_BYTES_MIN, "the restriction has not ended");
+}
+
+#[test]
+fn a_burst_of_large_uploads_brings_only_what_their_readers_take_without_a_reservation() {
+    let (budget, large) = (StreamBudget::new(0), vec![0; 1 << 20]);
+    let (mut pair, mut context) = (Pair::new(&budget), Context::from_waker(Waker::noop()));
+    let mut senders = [(); 200].map(|()| pair.proxy.open(false));
+    // The packets are still on their way, so no sender learns of a restriction.
+    let (mut on_the_way, mut packets) = (Vec::new(), Vec::new());
+    for _ in 0..3 * senders.len() {
+        senders.iter_mut().for_each(|it| drop(Pin::new(it).poll_write(&mut context, &large)));
+        pair.proxy.take_output(&mut packets, Waker::noop());
+        on_the_way.extend_from_slice(&packets);
+    }
+    let (mut input, mut buffer) = (&on_the_way[..], [0; 16 << 10]);
+    while let Some(stream) = pair.node.receive(&mut input).expect("the packets are valid") {
+        pair.accepted.push(stream);
+    }
+    assert_eq!(budget.held_bytes(), 0);
+    for stream in &mut pair.accepted {
+        let mut into = ReadBuf::new(&mut buffer);
+        assert!(Pin::new(stream).poll_read(&mut context, &mut into).is_ready());
+        assert_eq!(into.remaining(), 0);
+    }
+    assert_eq!((pair.accepted.len(), budget.held_bytes()), (senders.len(), 0));
+}
+
+#[test]
+fn a_demanded_reply_needs_one_grant_without_any_reservation() {
+    let (mut pair, mut context) =
+        (Pair::new(&StreamBudget::new(0)), Context::from_waker(Waker::noop()));
+    let (mut stream, mut buffer) = (pair.upload(b"x", 1).0, vec![0; 5 << 20]);
+    stream.demand(buffer.len());
+    assert!(
+        Pin::new(&mut stream).poll_read(&mut context, &mut ReadBuf::new(&mut buffer)).is_pending()
+    );
+    pair.exchange();
+    let mut rest = &buffer[..];
+    for _ in 0..1_000 {
+        if let Poll::Ready(count) = Pin::new(&mut pair.accepted[0]).poll_write(&mut context, rest) {
+            rest = &rest[count.expect("the stream is open")..];
+        }
+        pair.node.take_output(&mut Vec::new(), Waker::noop());
+    }
+    assert_eq!(rest.len(), 0);
+}
+
+#[test]
+fn behind_a_full_socket_small_writes_go_first_and_starve_no_other() {
+    let proxy = Multiplexer::new(Side::Proxy, StreamBudget::new(0));
+    let (mut context, bytes) = (Context::from_waker(Waker::noop()), [0; 16 << 10]);
+    let mut writes = |stream: &mut Substream, count: usize| {
+        Pin::new(stream).poll_write(&mut context, &bytes[..count]).is_ready()
+    };
+    let mut crowd = Vec::from_iter((0..100).map(|_| proxy.open(false)));
+    let mut small = [(); 20].map(|()| proxy.open(false));
+    crowd.retain_mut(|it| !writes(it, bytes.len()));
+    proxy.note_full_socket(Waker::noop());
+    proxy.take_output(&mut Vec::new(), Waker::noop());
+    crowd.retain_mut(|it| !writes(it, bytes.len()));
+    assert!(!writes(&mut small[0], 1_000));
+    proxy.take_output(&mut Vec::new(), Waker::noop());
+    assert!(writes(&mut small[0], 1_000) && crowd.len() > 90);
+    // The small writes alone would fill each turn.
+    for _ in 0..200 {
+        small.iter_mut().for_each(|it| while writes(it, 1_000) {});
+        crowd.retain_mut(|it| !writes(it, bytes.len()));
+        proxy.take_output(&mut Vec::new(), Waker::noop());
+        // A new stream has credit.
+        small.iter_mut().for_each(|it| _ = writes(it, 1_000).then(|| *it = proxy.open(false)));
+    }
+    assert_eq!(crowd.len(), 0);
 }
 
 #[test]
@@ -352,7 +425,8 @@ fn a_burst_before_the_restriction_keeps_only_its_unread_bytes() {
         pair.accepted.push(stream);
     }
     pair.exchange();
-    assert_eq!(budget.held_bytes(), streams * WINDOW_BYTES_MIN);
+    // The first piece is its reader's, which does not count it.
+    assert_eq!(budget.held_bytes(), streams * (WINDOW_BYTES_MIN - taken_bytes));
     for stream in &mut pair.accepted {
         let mut buffer = vec![0; taken_bytes];
         let mut into = ReadBuf::new(&mut buffer);
@@ -385,13 +459,22 @@ fn a_muted_stream_is_not_woken_but_gets_its_last_bytes() {
 
 #[test]
 fn the_rest_of_a_write_does_not_wait_for_a_crowd_of_new_ones() {
-    let (proxy, large) = (Multiplexer::new(Side::Proxy, StreamBudget::new(0)), vec![0; 1 << 20]);
+    let (proxy, large) =
+        (Multiplexer::new(Side::Proxy, StreamBudget::new(0)), vec![0; WINDOW_BYTES_MIN]);
     let mut context = Context::from_waker(Waker::noop());
-    let mut writes = |it: &mut Substream| Pin::new(it).poll_write(&mut context, &large).is_ready();
+    let mut writes =
+        |it: &mut Substream, bytes| Pin::new(it).poll_write(&mut context, bytes).is_ready();
+    let rest = &large[WINDOW_BYTES_MIN / 2..];
     let (mut begun, mut crowd) = (proxy.open(false), [(); 100].map(|()| proxy.open(false)));
-    assert!(writes(&mut begun) && !crowd.iter_mut().any(&mut writes) && !writes(&mut begun));
+    assert!(
+        writes(&mut begun, &large)
+            && !crowd.iter_mut().any(|it| writes(it, &large))
+            && !writes(&mut begun, rest)
+    );
     (0..2).for_each(|_| proxy.take_output(&mut Vec::new(), Waker::noop()));
-    assert!(writes(&mut crowd[0]) && !writes(&mut crowd[1]) && writes(&mut begun));
+    assert!(
+        writes(&mut crowd[0], &large) && !writes(&mut crowd[1], &large) && writes(&mut begun, rest)
+    );
 }
 
 #[test]

@@ -11,11 +11,14 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
+use socket2::SockRef;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::{CLOSED, Multiplexer, Substream};
 use crate::net::Stream;
 
+/// The most bytes that wait in the socket for the network. No small reply could pass them there.
+const UNSENT_BYTES_MAX: u32 = 16 << 10;
 /// After this many reads, the streams may run.
 const TURN_READS: usize = 4;
 /// The same for new streams, each of which costs a session.
@@ -41,7 +44,9 @@ pub struct Carrier {
 
 impl Carrier {
     pub fn new(socket: Stream, multiplexer: Multiplexer) -> Carrier {
-        multiplexer.0.lock().heard_at = Some(Instant::now());
+        // The connection works without this limit too.
+        let _ = SockRef::from(&socket).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+        multiplexer.note_input(Instant::now());
         Carrier { socket, multiplexer, output: Vec::new(), sent: 0, input: Vec::new() }
     }
 
@@ -56,7 +61,9 @@ impl Carrier {
             if self.multiplexer.has_ended() {
                 return Poll::Ready(Err(io::Error::other(CLOSED)));
             }
-            let _ = self.poll_write(context)?;
+            if self.poll_write(context)?.is_pending() {
+                self.multiplexer.note_full_socket(context.waker());
+            }
             let _ = self.poll_read(context, &mut accept)?;
             match self.multiplexer.has_streams() == has_streams {
                 true => Poll::Ready(Ok(())),
@@ -67,11 +74,7 @@ impl Carrier {
     }
 
     fn poll_write(&mut self, context: &mut Context) -> Poll<io::Result<()>> {
-        if self.poll_send(context)?.is_pending() {
-            // A full socket must not keep the owner from noticing the end of the last stream.
-            self.multiplexer.0.lock().output.owner = Some(context.waker().clone());
-            return Poll::Pending;
-        }
+        ready!(self.poll_send(context))?;
         self.multiplexer.take_output(&mut self.output, context.waker());
         self.sent = 0;
         self.poll_send(context)
@@ -112,9 +115,9 @@ impl Carrier {
                 if input.is_empty() {
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, CLOSED)));
                 }
-                self.multiplexer.0.lock().heard_at = Some(Instant::now());
+                self.multiplexer.note_input(Instant::now());
                 while let Some(stream) = self.multiplexer.receive(&mut input)? {
-                    *(if stream.is_deferred { &mut deferred } else { &mut opened }) += 1;
+                    *(if stream.is_deferred() { &mut deferred } else { &mut opened }) += 1;
                     accept(stream);
                     if opened == TURN_STREAMS || deferred == TURN_DEFERRED_STREAMS {
                         self.input = input.to_vec();

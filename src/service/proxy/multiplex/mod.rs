@@ -9,34 +9,39 @@
 //! - A stream's number is never used again, so late bytes cannot reach another client.
 //! - A stream sends only what its receiver has given credit for (`window`). So the receiver can always
 //!   read the connection, and a client that does not read holds up no other.
-//! - The receiver's streams are woken in the order in which the sender's were written (`output`).
+//! - The receiver's streams are woken in the order in which the sender's were written, unless the socket
+//!   has been full (`output`).
 //! - A reader gets all bytes that have arrived before it learns of the end of its stream.
 //! - Input that breaks a rule ends the connection, and with it all streams.
 
 mod carrier;
 mod output;
 mod packet;
+mod stream;
 mod window;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 pub(crate) use self::carrier::Carrier;
 use self::output::Output;
+pub use self::packet::Name;
 use self::packet::{Decoder, Header, Kind, Piece, violation};
+pub use self::stream::Substream;
+use self::stream::{Entry, Place, Turn};
 pub use self::window::WINDOW_BYTES_MIN;
-use self::window::{WITHHELD_BYTES, Window};
+use self::window::Window;
 pub use crate::client_memory::StreamBudget;
 use crate::planted::{Bug, plants};
 
 const CLOSED: &str = "the connection was closed";
+/// The shortest time between two confirmations of a proxy's bytes.
+const CONFIRM_INTERVAL: Duration = Duration::from_millis(250);
 
 /// An end of a shared connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,67 +56,100 @@ pub enum Side {
 #[derive(Clone)]
 pub struct Multiplexer(Arc<Mutex<State>>);
 
-/// One client's part of a shared connection. Dropping it closes both directions.
-pub struct Substream {
-    multiplexer: Multiplexer,
-    number: u64,
-    is_deferred: bool,
-}
-
 struct State {
     side: Side,
     stream_budget: Arc<StreamBudget>,
+    /// See [`Name::key`]. A proxy of release 0.8.0 has none.
+    key: Option<u64>,
     /// The streams that have a [`Substream`].
     streams: BTreeMap<u64, Box<Entry>>,
     next_number: u64,
+    /// The window that the last stream before a pause has needed.
+    last_window_bytes: usize,
     decoder: Decoder,
     output: Output,
     /// Why the connection has ended.
     end: Option<String>,
     /// When the socket last delivered a byte. It is `None` without a socket.
     heard_at: Option<Instant>,
-}
-
-struct Entry {
-    window: Window,
-    /// How many more bytes this side may send.
-    credit: usize,
-    turn: Turn,
-    /// Whether the latest write has left bytes behind.
-    has_begun_write: bool,
-    has_sent_close: bool,
-    /// Whether the other side has closed the stream, or the connection has ended.
-    is_closed: bool,
-    reader: Option<Waker>,
-    writer: Option<Waker>,
-}
-
-/// A stream's place in the queue of [`Output`].
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Turn {
-    None,
-    Awaited,
-    Given,
+    confirmed_at: Option<Instant>,
 }
 
 impl Multiplexer {
     /// Creates the end of a new connection, whose large buffers take their memory from `stream_budget`.
     pub fn new(side: Side, stream_budget: Arc<StreamBudget>) -> Multiplexer {
-        let (streams, decoder, end, heard_at) = Default::default();
-        let output = Output::new(stream_budget.empty_reservation());
-        let state =
-            State { side, stream_budget, streams, next_number: 0, decoder, output, end, heard_at };
-        Multiplexer(Arc::new(Mutex::new(state)))
+        Multiplexer(Arc::new(Mutex::new(State {
+            side,
+            output: Output::new(stream_budget.empty_reservation()),
+            stream_budget,
+            key: None,
+            streams: BTreeMap::new(),
+            next_number: 0,
+            last_window_bytes: 0,
+            decoder: Decoder::default(),
+            end: None,
+            heard_at: None,
+            confirmed_at: None,
+        })))
+    }
+
+    /// Gives a new connection a secret key at the proxy's end, so that its streams can move.
+    pub fn with_key(self, key: u64) -> Multiplexer {
+        self.0.lock().key = Some(key);
+        self.ping();
+        self
+    }
+
+    /// Asks the node for a sign of life.
+    pub(super) fn ping(&self) {
+        let State { key, output, .. } = &mut *self.0.lock();
+        key.inspect(|key| output.push(Header::new(Kind::Ping, *key), &[]));
+    }
+
+    pub(super) fn heard_at(&self) -> Option<Instant> {
+        self.0.lock().heard_at
+    }
+
+    /// Records that the socket has delivered bytes. A node confirms that now and then, because a ping may be
+    /// behind a long upload.
+    fn note_input(&self, now: Instant) {
+        let State { side, key, output, heard_at, confirmed_at, .. } = &mut *self.0.lock();
+        *heard_at = Some(now);
+        let is_due = confirmed_at.is_none_or(|at| now - at >= CONFIRM_INTERVAL);
+        if *side == Side::Node && key.is_some() && is_due {
+            *confirmed_at = Some(now);
+            output.push(Header::new(Kind::Pong, 0), &[]);
+        }
     }
 
     /// Opens a stream at the proxy's end. If the connection has ended, so has the stream.
     /// `is_deferred` asks the node to serve other streams first.
     pub fn open(&self, is_deferred: bool) -> Substream {
-        let mut state = self.0.lock();
-        let number = state.add_stream();
         let kind = if is_deferred { Kind::OpenDeferred } else { Kind::Open };
-        state.output.push(Header::new(kind, number), &[]);
-        Substream { multiplexer: self.clone(), number, is_deferred }
+        self.open_with(Header::new(kind, 0))
+    }
+
+    fn open_with(&self, mut opening: Header) -> Substream {
+        let mut state = self.0.lock();
+        let number = state.add_stream(opening.kind);
+        if opening.kind != Kind::OpenSuccessor {
+            opening.stream = number;
+        }
+        state.output.push(opening, &[]);
+        Substream { multiplexer: self.clone(), side: Side::Proxy, number, opening }
+    }
+
+    /// Moves the stream with this number to `successor`. Closes that if the stream has ended.
+    pub fn hand_over(&self, number: u64, successor: Substream) {
+        // A move must not give a second piece to an upload that waits for memory.
+        if self.0.lock().streams.get(&number).is_some_and(|entry| entry.is_exhausted()) {
+            successor.forfeit();
+        }
+        let successor = Arc::new(successor);
+        let State { streams, output, .. } = &mut *self.0.lock();
+        if let Some(entry) = streams.get_mut(&number) {
+            entry.move_to(&successor, number, output);
+        }
     }
 
     /// Takes bytes from the front of `input` until they are used up, or have opened a stream.
@@ -121,10 +159,11 @@ impl Multiplexer {
     pub fn receive(&self, input: &mut &[u8]) -> io::Result<Option<Substream>> {
         let received = self.0.lock().receive(input);
         let opened = received.inspect_err(|error| self.end(error))?;
-        Ok(opened.map(|header| Substream {
+        Ok(opened.map(|(number, opening)| Substream {
             multiplexer: self.clone(),
-            number: header.stream,
-            is_deferred: header.kind == Kind::OpenDeferred,
+            side: Side::Node,
+            number,
+            opening,
         }))
     }
 
@@ -145,6 +184,18 @@ impl Multiplexer {
     /// Ends the connection and all streams.
     pub fn end(&self, cause: &io::Error) {
         self.end_with(cause, Entry::close);
+    }
+
+    /// Ends a connection that delivers nothing. Its socket is reset.
+    pub(super) fn end_as_silent(&self) {
+        self.end(&io::Error::other("the connection has fallen silent"));
+    }
+
+    /// Records that the socket takes no more bytes for now. `owner` is woken by the end of the last stream.
+    pub fn note_full_socket(&self, owner: &Waker) {
+        let output = &mut self.0.lock().output;
+        output.note_full_socket();
+        remember(&mut output.owner, owner);
     }
 
     /// Like [`Multiplexer::end`], for a caller that knows that the streams will be woken anyway.
@@ -176,7 +227,7 @@ impl Multiplexer {
         self.0.lock().end.is_some()
     }
 
-    fn has_streams(&self) -> bool {
+    pub(crate) fn has_streams(&self) -> bool {
         !self.0.lock().streams.is_empty()
     }
 
@@ -189,42 +240,56 @@ impl Multiplexer {
 }
 
 impl State {
-    fn add_stream(&mut self) -> u64 {
-        let entry = Entry {
-            window: Window::new(self.stream_budget.empty_reservation()),
-            credit: WINDOW_BYTES_MIN,
-            turn: Turn::None,
-            has_begun_write: false,
-            has_sent_close: false,
-            is_closed: self.end.is_some(),
-            reader: None,
-            writer: None,
+    fn add_stream(&mut self, opening: Kind) -> u64 {
+        let mut window = Window::new(self.stream_budget.empty_reservation());
+        // Clients that use a connection one after another probably move values of the same size.
+        if self.streams.is_empty() && self.side == Side::Proxy {
+            window.preferred_bytes = window.preferred_bytes.max(self.last_window_bytes);
+        }
+        let place = match (self.key, opening) {
+            (None, _) => Place::Fixed,
+            (Some(_), Kind::OpenSuccessor) => Place::Settled,
+            (Some(_), _) => Place::Undecided,
         };
-        self.streams.insert(self.next_number, Box::new(entry));
+        self.streams
+            .insert(self.next_number, Box::new(Entry::new(window, place, self.end.is_some())));
+        self.output.is_shared = self.streams.len() > 1;
         self.next_number += 1;
         self.next_number - 1
     }
 
-    /// Returns the header that has opened a stream, if there is one.
-    fn receive(&mut self, input: &mut &[u8]) -> io::Result<Option<Header>> {
+    /// Returns the number of a stream that has been opened, and the header that has done so.
+    fn receive(&mut self, input: &mut &[u8]) -> io::Result<Option<(u64, Header)>> {
         if let Some(cause) = &self.end {
             return Err(io::Error::other(cause.clone()));
         }
         while let Some(piece) = self.decoder.next(input)? {
             match piece {
-                Piece::Header(header @ Header { kind: Kind::Open | Kind::OpenDeferred, .. }) => {
-                    if self.side == Side::Proxy || header.stream != self.next_number {
+                Piece::Header(header) => match (header.kind, self.side) {
+                    (Kind::Open | Kind::OpenDeferred, Side::Node)
+                        if header.stream == self.next_number =>
+                    {
+                        return Ok(Some((self.add_stream(header.kind), header)));
+                    }
+                    (Kind::OpenSuccessor, Side::Node) => {
+                        return Ok(Some((self.add_stream(header.kind), header)));
+                    }
+                    (Kind::Open | Kind::OpenDeferred | Kind::OpenSuccessor, _) => {
                         return Err(violation("a stream with the wrong number"));
                     }
-                    self.add_stream();
-                    return Ok(Some(header));
-                }
-                Piece::Header(Header {
-                    kind: kind @ (Kind::Restrict | Kind::Unrestrict), ..
-                }) => {
-                    self.output.is_restricted = kind == Kind::Restrict;
-                }
-                Piece::Header(header) => self.receive_header(header)?,
+                    (kind @ (Kind::Restrict | Kind::Unrestrict), _) => {
+                        self.output.is_restricted = kind == Kind::Restrict;
+                    }
+                    (Kind::Ping, Side::Node) => {
+                        self.key.get_or_insert(header.stream);
+                        self.output.push(Header::new(Kind::Pong, 0), &[]);
+                    }
+                    (Kind::Pong, Side::Proxy) => (),
+                    (Kind::Ping | Kind::Pong, _) => return Err(violation("a ping the wrong way")),
+                    (Kind::Data | Kind::Close | Kind::Moved | Kind::Stay | Kind::Forfeit, _) => {
+                        self.receive_header(header)?
+                    }
+                },
                 Piece::Bytes(number, bytes) => {
                     let entry = match plants(Bug::LateBytesReachNextStream) {
                         true => self.streams.range_mut(number..).next().map(|(_, entry)| entry),
@@ -241,157 +306,11 @@ impl State {
     }
 
     fn receive_header(&mut self, header: Header) -> io::Result<()> {
-        let entry = match self.streams.get_mut(&header.stream) {
-            Some(entry) if !entry.is_closed => entry,
+        match self.streams.get_mut(&header.stream) {
+            Some(entry) if !entry.is_closed => entry.receive(&header),
             // The packet was on its way when this side dropped the stream.
-            None if header.stream < self.next_number => return Ok(()),
-            _ => return Err(violation("a packet for a stream that is not open")),
-        };
-        if header.kind == Kind::Close {
-            entry.close();
-        }
-        if header.length > 0 {
-            entry.window.expect(&header)?;
-        }
-        entry.credit = entry.credit.saturating_add(header.credit as usize);
-        if header.credit > 0 && entry.turn != Turn::Awaited {
-            wake(&mut entry.writer);
-        }
-        Ok(())
-    }
-}
-
-impl Entry {
-    fn close(&mut self) {
-        self.is_closed = true;
-        wake(&mut self.reader);
-        wake(&mut self.writer);
-    }
-
-    fn send_close(&mut self, number: u64, output: &mut Output) {
-        if !std::mem::replace(&mut self.has_sent_close, true) {
-            output.push(Header::new(Kind::Close, number), &[]);
-        }
-    }
-}
-
-impl Substream {
-    /// Passes `work` the stream's entry, the output, and the cause for the error of a closed stream.
-    fn with<T>(&self, work: impl FnOnce(&mut Entry, &mut Output, &str) -> T) -> T {
-        let State { streams, output, end, .. } = &mut *self.multiplexer.0.lock();
-        let entry = streams.get_mut(&self.number).expect("a stream has an entry until its drop");
-        work(entry, output, end.as_deref().unwrap_or(CLOSED))
-    }
-
-    /// Returns whether the proxy has asked the node to serve other streams first.
-    pub(crate) fn is_deferred(&self) -> bool {
-        self.is_deferred
-    }
-
-    /// Ends the stream's whole connection if that has delivered nothing for so long. Its socket would
-    /// otherwise go on trying to deliver what the proxy has given up.
-    pub(super) fn reset_if_silent_for(&self, longest: Duration) {
-        if self.multiplexer.0.lock().heard_at.is_some_and(|at| at.elapsed() >= longest) {
-            self.multiplexer.end(&io::Error::other("the connection has fallen silent"));
-        }
-    }
-
-    /// Completes once the other side has closed the stream, without consuming input.
-    pub(crate) fn poll_closed(&self, context: &mut Context) -> Poll<()> {
-        self.with(|entry, _, _| match entry.is_closed {
-            true => Poll::Ready(()),
-            false => sleep(&mut entry.reader, context),
-        })
-    }
-}
-
-impl AsyncRead for Substream {
-    /// The end of a stream is an error, as after a reset. No side closes only one direction.
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        into: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        self.with(|entry, output, cause| {
-            let read = match (entry.window.is_empty(), entry.is_closed) {
-                (true, true) => return Poll::Ready(Err(reset(cause))),
-                (true, false) => sleep(&mut entry.reader, context),
-                (false, _) => {
-                    entry.window.read(into, output.restricts());
-                    Poll::Ready(Ok(()))
-                }
-            };
-            let credit = match read {
-                _ if entry.is_closed || entry.has_sent_close => 0,
-                Poll::Ready(_) => entry.window.grant_after_read(output.restricts()),
-                Poll::Pending => {
-                    entry.window.grant_before_sleep(output.restricts(), into.remaining())
-                }
-            };
-            if credit > 0 {
-                output.push(Header { credit, ..Header::new(Kind::Data, self.number) }, &[]);
-            }
-            read
-        })
-    }
-}
-
-impl AsyncWrite for Substream {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        self.with(|entry, output, cause| {
-            if entry.is_closed || entry.has_sent_close {
-                return Poll::Ready(Err(reset(cause)));
-            }
-            let credit = match output.is_restricted {
-                _ if plants(Bug::StreamCreditIgnored) => usize::MAX,
-                true => entry.credit.saturating_sub(WITHHELD_BYTES),
-                false => entry.credit,
-            };
-            if credit == 0 || entry.turn == Turn::Awaited {
-                return sleep(&mut entry.writer, context);
-            }
-            let allowed = bytes.len().min(credit);
-            let Some(count) = output.room_for(allowed, entry.turn == Turn::Given) else {
-                entry.turn = Turn::Awaited;
-                output.await_turn(self.number, allowed, entry.has_begun_write);
-                return sleep(&mut entry.writer, context);
-            };
-            (entry.turn, entry.credit) = (Turn::None, entry.credit.saturating_sub(count));
-            entry.has_begun_write = count < bytes.len();
-            let header = Header {
-                length: count as u32,
-                waiting: u32::try_from(bytes.len() - count).unwrap_or(u32::MAX),
-                credit: entry.window.grant_with_bytes(output.restricts()),
-                ..Header::new(Kind::Data, self.number)
-            };
-            output.push(header, &bytes[..count]);
-            Poll::Ready(Ok(count))
-        })
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.with(|entry, output, _| entry.send_close(self.number, output));
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl Drop for Substream {
-    fn drop(&mut self) {
-        let State { streams, output, .. } = &mut *self.multiplexer.0.lock();
-        if let Some(mut entry) = streams.remove(&self.number) {
-            entry.send_close(self.number, output);
-        }
-        // The owner waits for the end of the last stream.
-        if streams.is_empty() {
-            wake(&mut output.owner);
+            None if header.stream < self.next_number => Ok(()),
+            _ => Err(violation("a packet for a stream that is not open")),
         }
     }
 }
@@ -404,13 +323,4 @@ fn remember(task: &mut Option<Waker>, waker: &Waker) {
     if !task.as_ref().is_some_and(|known| known.will_wake(waker)) {
         *task = Some(waker.clone());
     }
-}
-
-fn sleep<T>(task: &mut Option<Waker>, context: &Context) -> Poll<T> {
-    remember(task, context.waker());
-    Poll::Pending
-}
-
-fn reset(cause: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionReset, cause)
 }

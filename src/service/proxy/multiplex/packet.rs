@@ -15,7 +15,7 @@ pub const HEADER_BYTES: usize = 1 + 8 + 4 + 4 + 4;
 pub enum Kind {
     /// Begins the stream with the next number. Only the proxy sends it.
     Open = 1,
-    /// Carries bytes, credit, or both. The numbers in other packets are 0.
+    /// Carries bytes, credit, or both. The numbers in other packets are 0, unless their kind says otherwise.
     Data,
     /// Ends the sender's side of a stream.
     Close,
@@ -25,6 +25,28 @@ pub enum Kind {
     Restrict,
     /// Ends that restriction.
     Unrestrict,
+    /// Asks the node for `Pong`, and has the connection's key in place of a stream. It is the first packet of a
+    /// proxy from release 0.9.0 on. Only after it may a side send this kind and the following ones.
+    Ping,
+    /// Says that the proxy's bytes are arriving.
+    Pong,
+    /// Like `Open`, for the successor of a stream on another connection. Its numbers hold that stream's [`Name`].
+    OpenSuccessor,
+    /// Says that the sender's further bytes go to the stream's successor.
+    Moved,
+    /// Lets the node send a stream's large writes without waiting for a move.
+    Stay,
+    /// Returns the first 16 KiB of a successor's credit, because its stream has used its own.
+    Forfeit,
+}
+
+/// Identifies a stream among those of all connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Name {
+    /// The random number that the proxy has chosen for the stream's connection.
+    pub key: u64,
+    /// The stream's number there.
+    pub stream: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +63,17 @@ pub struct Header {
 impl Header {
     pub fn new(kind: Kind, stream: u64) -> Header {
         Header { kind, stream, length: 0, waiting: 0, credit: 0 }
+    }
+
+    pub fn succeeding(Name { key, stream }: Name) -> Header {
+        let (waiting, credit) = ((key >> 32) as u32, key as u32);
+        Header { waiting, credit, ..Header::new(Kind::OpenSuccessor, stream) }
+    }
+
+    /// The inverse of [`Header::succeeding`].
+    pub fn predecessor(&self) -> Option<Name> {
+        let key = u64::from(self.waiting) << 32 | u64::from(self.credit);
+        (self.kind == Kind::OpenSuccessor).then_some(Name { key, stream: self.stream })
     }
 
     pub fn encode(&self) -> [u8; HEADER_BYTES] {
@@ -62,11 +95,20 @@ impl Header {
             Kind::OpenDeferred,
             Kind::Restrict,
             Kind::Unrestrict,
+            Kind::Ping,
+            Kind::Pong,
+            Kind::OpenSuccessor,
+            Kind::Moved,
+            Kind::Stay,
+            Kind::Forfeit,
         ]
         .into_iter()
         .find(|it| *it as u8 == tag);
         match kind {
             Some(kind) if kind == Kind::Data || length | waiting | credit == 0 => {
+                Ok(Header { kind, stream, length, waiting, credit })
+            }
+            Some(kind @ Kind::OpenSuccessor) if length == 0 => {
                 Ok(Header { kind, stream, length, waiting, credit })
             }
             _ => Err(violation("a malformed packet")),

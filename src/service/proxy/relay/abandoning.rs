@@ -3,20 +3,23 @@
 //! The bytes of such a round may still be on their way. A *closer* is a relay without a client, which logs
 //! in as the round's user and has the log close the round. Writes that arrive meanwhile wait for it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
+use std::task::Waker;
 
 use parking_lot::Mutex;
 
 use super::requests::Class;
-use super::{OpenRound, PRECEDENCE_POLL_US, Relay, Route, Upstream};
+use super::{OpenRound, Relay, Route, Upstream};
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::ROUND_REQUESTS_MAX;
 
 /// A client that closes after it has waited so long has gone. One that closes only its sending side does
 /// that right behind its requests.
 const GONE_AFTER_US: u64 = 250_000;
+/// How often held requests look for themselves whether they may go.
+const HELD_POLL_US: u64 = 100_000;
 /// A closer tries at least so often to reach a master that answers the router.
 const ATTEMPTS_MIN: u32 = 3;
 
@@ -27,6 +30,9 @@ pub struct Abandoned {
     next_number: AtomicU64,
     /// Their count, which spares writes the lock.
     count: AtomicUsize,
+    /// The clients with held requests, by their turn.
+    waiting: Mutex<BTreeMap<u64, Waker>>,
+    next_turn: AtomicU64,
 }
 
 /// The part of a relay that makes it a closer. Dropping it lets the waiting writes go.
@@ -44,7 +50,8 @@ pub struct Held {
     /// The number of the first round that they need not wait for.
     number: u64,
     count: usize,
-    since_us: u64,
+    /// Their place among all held requests.
+    turn: u64,
 }
 
 impl Abandoned {
@@ -62,6 +69,7 @@ impl Drop for Closing {
         let mut numbers = self.abandoned.numbers.lock();
         numbers.remove(&self.number);
         self.abandoned.count.store(numbers.len(), SeqCst);
+        std::mem::take(&mut *self.abandoned.waiting.lock()).into_values().for_each(Waker::wake);
     }
 }
 
@@ -95,10 +103,24 @@ impl Relay {
     /// another connection, so that write must run before the retry, or never. The client still gets a reply
     /// that is on its way.
     pub(super) fn check_departure(&mut self, now_us: u64) {
-        self.has_gone = now_us >= self.active_at_us + GONE_AFTER_US
-            && !self.is_blocked()
-            && !self.requests.has_input()
-            && self.has_unanswered_write();
+        if now_us >= self.active_at_us + GONE_AFTER_US && !self.requests.has_input() {
+            self.take_for_gone();
+        }
+    }
+
+    /// Records that the client's connection has failed. An element that it pops would be lost.
+    pub(in crate::proxy) fn note_reset(&mut self) {
+        if self.may_block() && !self.has_gone {
+            self.take_for_gone();
+        }
+    }
+
+    pub(super) fn may_block(&self) -> bool {
+        self.requests.unanswered().iter().any(|it| it.may_block)
+    }
+
+    fn take_for_gone(&mut self) {
+        self.has_gone = !self.is_blocked() && self.has_unanswered_write();
         if let Some(open) = self.round.as_ref().filter(|_| self.has_gone) {
             self.abandoned_round = Some((open.round, false));
         }
@@ -114,8 +136,8 @@ impl Relay {
 
     /// Returns when to ask again, if the client's next round must wait for a closer. A blocked command that
     /// is sent again has arrived long before.
-    pub(super) fn await_closers(&mut self, now_us: u64) -> Option<u64> {
-        let (abandoned, held) = (&self.context.abandoned, self.held.take());
+    pub(super) fn await_closers(&mut self, now_us: u64, held: Option<Held>) -> Option<u64> {
+        let abandoned = &self.context.abandoned;
         if abandoned.count.load(SeqCst) == 0
             || self.sent > 0
             || self.blocked.is_some()
@@ -126,16 +148,26 @@ impl Relay {
         let held = held.unwrap_or_else(|| Held {
             number: abandoned.next_number.load(SeqCst),
             count: self.requests.unanswered().len(),
-            since_us: now_us,
+            turn: abandoned.next_turn.fetch_add(1, SeqCst),
         });
         if abandoned.numbers.lock().first().is_none_or(|first| *first >= held.number) {
             // The requests behind these may have arrived after a later round was abandoned.
             self.window = self.window.min(held.count);
             return None;
         }
-        let pause_us = PRECEDENCE_POLL_US + now_us.saturating_sub(held.since_us) / 8;
         self.held = Some(held);
-        Some(now_us + pause_us)
+        Some(now_us + HELD_POLL_US)
+    }
+
+    /// Has `waker` woken when held requests may go. A thread then sends them in the order of their arrival.
+    pub(in crate::proxy) fn wake_when_released(&self, waker: &Waker) {
+        let (Some(held), abandoned) = (&self.held, &self.context.abandoned) else { return };
+        let numbers = abandoned.numbers.lock();
+        if numbers.first().is_some_and(|first| *first < held.number) {
+            abandoned.waiting.lock().insert(held.turn, waker.clone());
+        } else {
+            waker.wake_by_ref();
+        }
     }
 
     /// Ends a closer whose round is closed. It also ends one that the master does not let in, because that

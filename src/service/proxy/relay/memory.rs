@@ -53,6 +53,17 @@ impl Relay {
         self.is_frame_reserved == Some(false)
     }
 
+    /// Returns how many further bytes of a large frame the relay has the memory for.
+    pub(in crate::proxy) fn demanded_bytes(&self) -> usize {
+        match (self.streaming, self.is_frame_reserved) {
+            (Some(header), _) => self.output_bytes_max.min(header.output_bytes as usize),
+            (None, Some(true)) => self
+                .incomplete_frame_bytes()
+                .map_or(0, |bytes| bytes.saturating_sub(self.from_node.len())),
+            (None, _) => 0,
+        }
+    }
+
     /// Records what the relay waits for, before its connection sleeps.
     pub(in crate::proxy) fn record_wait(&self, memory: &Account, awaits_memory: bool) {
         let awaits_request = self.requests.is_empty() && !awaits_memory;

@@ -168,6 +168,16 @@ pub enum Action {
     Close,
 }
 
+/// What a client is about to use its connection to the master for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Need {
+    /// It is new, or waits for a reply.
+    Requests,
+    /// It waits only for messages or invalidations.
+    Messages,
+    Nothing,
+}
+
 /// The state of the connection to the master.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Upstream {
@@ -422,9 +432,14 @@ impl Relay {
         self.flags.is_some_and(|flags| flags.is_listener) && self.kept.has_subscriptions()
     }
 
-    /// Returns whether the client waits for messages or invalidations, and for no reply.
-    pub(super) fn only_listens(&self) -> bool {
-        self.flags.is_some_and(|flags| flags.is_listener) && !self.awaits_reply()
+    /// Returns how the client needs its next connection.
+    pub(super) fn need(&self) -> Need {
+        match self.flags {
+            _ if self.awaits_reply() => Need::Requests,
+            None => Need::Requests,
+            Some(flags) if flags.is_listener => Need::Messages,
+            Some(_) => Need::Nothing,
+        }
     }
 
     pub(super) fn awaits_reply(&self) -> bool {
@@ -464,7 +479,7 @@ impl Relay {
         }
         self.answer_quit();
         self.check_closing(now_us, route);
-        let close_at_us = self.close_at_us(now_us);
+        let (close_at_us, held) = (self.close_at_us(now_us), self.held.take());
         if self.is_closing || close_at_us.is_some_and(|us| us <= now_us) {
             (self.is_closing, self.unsent) = (true, None);
             self.abandon_round();
@@ -487,7 +502,7 @@ impl Relay {
                 retry_at_us = Some(now_us + PRECEDENCE_POLL_US);
             }
             (_, Some(_)) => {
-                retry_at_us = self.await_closers(now_us);
+                retry_at_us = self.await_closers(now_us, held);
                 if retry_at_us.is_none() {
                     self.send_requests(now_us, route.since);
                 }
@@ -707,7 +722,7 @@ impl Relay {
         self.trouble = Trouble::NoConnection;
         (self.must_disconnect, self.failures, self.last_error) =
             (true, self.failures + 1, Some(error));
-        (self.from_node, self.to_node, self.is_frame_reserved, self.held) = Default::default();
+        (self.from_node, self.to_node, self.is_frame_reserved) = Default::default();
         // The client may have a part of a reply.
         if self.streaming.take().is_some() || !self.is_replaceable() {
             self.close_unrestored();

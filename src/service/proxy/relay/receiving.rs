@@ -179,7 +179,8 @@ impl Relay {
             self.end_round();
         }
         if answered > 0 {
-            (self.blocked, self.active_at_us, self.has_gone) = (None, now_us, false);
+            (self.blocked, self.active_at_us) = (None, now_us);
+            self.has_gone = self.has_gone && self.may_block();
             self.window = (self.window + answered).min(ROUND_REQUESTS_MAX as usize);
             self.input_ended_at_us = self.input_ended_at_us.map(|_| now_us);
         }

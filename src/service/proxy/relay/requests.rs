@@ -45,6 +45,8 @@ pub struct Queued {
     pub command: Option<Connection>,
     /// Whether no request may run after this one unless a node has handled it.
     pub is_barrier: bool,
+    /// Whether the command is one that can wait for keys.
+    pub may_block: bool,
     pub script: Option<Box<ScriptUse>>,
 }
 
@@ -251,13 +253,28 @@ fn classify(request: RawRequest) -> Queued {
         let is_barrier = is(name, "POST") || is(name, "HOST:");
         let bytes = if name == NAME { Bytes::from_static(UNKNOWN_COMMAND) } else { request.bytes };
         // The nodes may be of a later release, and know the command.
-        return Queued { bytes, class: Class::MayWrite, command: None, is_barrier, script: None };
+        return Queued {
+            bytes,
+            class: Class::MayWrite,
+            command: None,
+            is_barrier,
+            may_block: false,
+            script: None,
+        };
     };
     let spec = parent.subcommand(argument).unwrap_or(parent);
     let script = ScriptUse::of(spec, &request).map(Box::new);
     let command = if let Kind::Connection(command) = spec.kind { Some(command) } else { None };
     let is_barrier = command == Some(Connection::Client) && is(argument, "REPLY");
-    Queued { class: class_of(spec, argument), command, is_barrier, script, bytes: request.bytes }
+    let may_block = spec.more.waits.is_some();
+    Queued {
+        class: class_of(spec, argument),
+        command,
+        is_barrier,
+        may_block,
+        script,
+        bytes: request.bytes,
+    }
 }
 
 fn class_of(spec: &Spec, argument: &[u8]) -> Class {

@@ -55,6 +55,8 @@ pub struct Client {
     address: SocketAddr,
     /// The address of the connection that the client shares with others. `address` is then an alias.
     via: Option<Arc<str>>,
+    /// What has replaced `via`, once the client has moved to another connection.
+    moved_via: OnceLock<Arc<str>>,
     created: Instant,
     is_tls: OnceLock<bool>,
     /// The address that the client has connected to, if it has a TCP connection of its own.
@@ -164,7 +166,12 @@ impl Client {
 
     /// Returns the address of the connection that the client shares with others, if it does.
     pub(super) fn via(&self) -> Option<&str> {
-        self.via.as_deref()
+        self.moved_via.get().or(self.via.as_ref()).map(|via| &**via)
+    }
+
+    /// Records that the client has moved to the connection from `via`.
+    pub(in crate::server) fn note_move(&self, via: &Arc<str>) {
+        self.moved_via.get_or_init(|| via.clone());
     }
 
     /// Returns whether the connection uses TLS. It is `None` on a port without TLS, and until the
@@ -469,6 +476,7 @@ impl ClientRegistry {
             id,
             address,
             via,
+            moved_via: OnceLock::new(),
             created: Instant::now(),
             is_tls: OnceLock::new(),
             has_closed: AtomicBool::new(false),

@@ -68,6 +68,7 @@ impl ClientListener {
             refusals: Arc::new(Refusals::new()),
             threads: threads.clients().len(),
             is_closed: Arc::default(),
+            movable: Arc::default(),
         };
         let port =
             Arc::new(Port { admission: admission.clone(), make_handler: Box::new(make_handler) });

@@ -26,6 +26,7 @@ mod handler;
 mod immediate;
 mod input;
 pub mod listener;
+mod movable;
 pub mod node_links;
 pub mod opening;
 mod port;
@@ -59,7 +60,7 @@ pub use self::immediate::{ImmediateHandler, ImmediateReplies};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
-use crate::client_memory::{Account, Buffer, Urgency};
+use crate::client_memory::{Account, Buffer, PIECE_BYTES, Urgency};
 use crate::net::{AnyStream, Stream};
 use crate::proxy::control::SHARE;
 use crate::proxy::transport::Transport;
@@ -158,6 +159,8 @@ struct State<H: ConnectionHandler> {
     unfinished: Option<H::Ticket>,
     /// Whether the connection has a socket that can be shared.
     may_share: bool,
+    /// Whether it is a stream of a shared connection.
+    is_stream: bool,
 }
 
 impl<H: ConnectionHandler> Connection<H> {
@@ -193,6 +196,7 @@ impl<H: ConnectionHandler> Connection<H> {
             login_deadline: None,
             unfinished: None,
             may_share: false,
+            is_stream: matches!(stream, Transport::Shared(_)),
         };
         Connection { stream, state: Box::new(state) }
     }
@@ -603,7 +607,13 @@ impl<H: ConnectionHandler> State<H> {
     }
 
     fn readable_bytes(&self, urgency: Urgency) -> usize {
-        self.memory().readable_bytes(self.held_input_bytes(), self.input.missing_bytes(), urgency)
+        let (held_bytes, missing_bytes) = (self.held_input_bytes(), self.input.missing_bytes());
+        let bytes = self.memory().readable_bytes(held_bytes, missing_bytes, urgency);
+        // A stream's read gives its sender credit. Thousands of uploads must not get that before any is counted.
+        match PIECE_BYTES.saturating_sub(held_bytes) {
+            uncounted @ 1.. if self.is_stream && missing_bytes > uncounted => bytes.min(uncounted),
+            _ => bytes,
+        }
     }
 
     /// Reads behind earlier requests, as far as the memory for clients allows.

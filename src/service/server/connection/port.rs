@@ -1,6 +1,6 @@
 //! Serves the connections of one port, from their admission to their end.
 //!
-//! A proxy may use one connection for many clients, at once or, up to release 0.7.0, in turn. Each of them
+//! A proxy may use one connection for many clients, at once or in turn. Each of them
 //! gets a new registration and a new handler, so only the socket outlives a client.
 
 use std::net::SocketAddr;
@@ -9,6 +9,7 @@ use std::sync::atomic::AtomicBool;
 
 use tokio::time::timeout;
 
+use super::movable::Movable;
 use super::opening::{ClientPortTls, send_and_close};
 use super::refusal::Refusals;
 use super::{Connection, ConnectionHandler, Kept};
@@ -32,6 +33,7 @@ pub(super) struct Admission {
     pub threads: usize,
     /// Whether the listener accepts no more clients.
     pub is_closed: Arc<AtomicBool>,
+    pub movable: Arc<Movable>,
 }
 
 /// Creates a handler from the client and the index of its I/O thread.

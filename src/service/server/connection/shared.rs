@@ -14,6 +14,7 @@ use std::task::{Context, Waker};
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
 
+use super::movable::Listing;
 use super::port::{Admission, PROTECTED, Port};
 use super::refusal::TOO_MANY_CLIENTS;
 use super::{Connection, ConnectionHandler, MALFORMED};
@@ -31,6 +32,7 @@ struct Source {
     /// Whether the connection uses TLS, and the user in its certificate, if that counts for its clients.
     tls: Option<(bool, Option<String>)>,
     thread: usize,
+    multiplexer: Multiplexer,
 }
 
 impl<H: ConnectionHandler> Port<H> {
@@ -47,13 +49,13 @@ impl<H: ConnectionHandler> Port<H> {
         let tls = admission.tls.as_ref().filter(|_| !is_from_node);
         let tls = tls.map(|tls| (socket.is_tls(), tls.certified_user(&socket)));
         let via = address.to_string().into();
-        let source = Arc::new(Source { address, via, is_from_node, tls, thread });
+        let multiplexer = Multiplexer::new(Side::Node, registry.budget().stream_budget().clone());
+        let source = Arc::new(Source { address, via, is_from_node, tls, thread, multiplexer });
         // The connection takes the place of the client that has just left, so no limit applies.
         let mut place = registry.register_below(usize::MAX, address);
         let agreement = format!(":{}\r\n", admission.threads);
         let Ok(Ok(())) = timeout(idle_max, socket.send(agreement.as_bytes())).await else { return };
-        let multiplexer = Multiplexer::new(Side::Node, registry.budget().stream_budget().clone());
-        let mut carrier = Carrier::new(socket, multiplexer);
+        let mut carrier = Carrier::new(socket, source.multiplexer.clone());
         let error = loop {
             let idle = place.as_ref().map(|it| it.client().clone());
             let Some(idle) = idle.filter(|_| !admission.is_closed.load(Ordering::SeqCst)) else {
@@ -88,7 +90,11 @@ impl<H: ConnectionHandler> Port<H> {
         source: &Arc<Source>,
         place: &mut Option<Registration>,
     ) {
-        let Admission { registry, is_closed, .. } = &self.admission;
+        let Admission { registry, is_closed, movable, .. } = &self.admission;
+        if let Some(name) = stream.predecessor() {
+            movable.hand_over(name, stream, &source.via);
+            return drop(place.take_if(|_| source.multiplexer.has_streams()));
+        }
         let clients_max = registry.clients_max().saturating_add(place.is_some().into());
         let Some(registration) = registry.register_stream(clients_max, source.address, &source.via)
         else {
@@ -99,18 +105,26 @@ impl<H: ConnectionHandler> Port<H> {
         if is_closed.load(Ordering::SeqCst) {
             registration.client().finish();
         }
+        let list = |name| movable.list(name, &source.multiplexer, registration.client());
+        let listing = stream.name().map(list);
         let (port, source) = (self.clone(), source.clone());
         if stream.is_deferred() {
             tasks::spawn(async move {
                 pacing::await_turn().await;
-                port.start_stream(stream, registration, &source);
+                port.start_stream(stream, registration, listing, &source);
             });
         } else {
-            port.start_stream(stream, registration, &source);
+            port.start_stream(stream, registration, listing, &source);
         }
     }
 
-    fn start_stream(&self, stream: Substream, registration: Registration, source: &Source) {
+    fn start_stream(
+        &self,
+        stream: Substream,
+        registration: Registration,
+        listing: Option<Listing>,
+        source: &Source,
+    ) {
         let (client, limits) = (registration.client(), self.admission.limits);
         client.set_from_node(source.is_from_node);
         let mut handler = (self.make_handler)(client.clone(), source.thread);
@@ -124,7 +138,7 @@ impl<H: ConnectionHandler> Port<H> {
             return refuse(stream, error.as_bytes());
         }
         let connection = Connection::on(Transport::Shared(stream), handler, registration, limits);
-        tasks::spawn(async move { drop(connection.serve().await) });
+        tasks::spawn(async move { drop((connection.serve().await, listing)) });
     }
 }
 
