@@ -23,8 +23,8 @@ use self::files::Files;
 use self::members::{Found, Members};
 use self::present::Present;
 use self::services::{
-    Account, BACKUP_UNIT, NODE_ARGS, NODE_UNIT, PROXY_ARGS, PROXY_UNIT, Service, is_active,
-    systemctl,
+    Account, BACKUP_ARGS, BACKUP_UNIT, NODE_ARGS, NODE_UNIT, PROXY_ARGS, PROXY_UNIT, Service,
+    is_active, systemctl,
 };
 use crate::admin::init::bundle::{Bundle, CONFIG};
 use crate::check::{self, Finding};
@@ -152,7 +152,8 @@ fn directory_to_empty(
 ) -> anyhow::Result<Option<PathBuf>> {
     if options.begins_backup {
         ensure!(bundle.has_backup, "this bundle has no backup; leave out --new-backup");
-        return services::backup_directory(present).map(Some);
+        let dir = services::backup_directory(present)?;
+        return check_unshared(&dir).map(|()| Some(dir));
     }
     if !options.empties_node {
         return Ok(None);
@@ -163,6 +164,24 @@ fn directory_to_empty(
         "the node still runs; stop it before you empty it"
     );
     Ok(Some(dir.clone()))
+}
+
+/// Fails if a backup shares `dir` with other data, which would be moved with it. A backup has only plain files, and
+/// works beside subdirectories, such as that of a running node.
+fn check_unshared(dir: &Path) -> anyhow::Result<()> {
+    let is_own = |name: &str| {
+        ["lost+found", "old-moving"].contains(&name) || data_directory::is_set_aside(name)
+    };
+    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
+        ensure!(
+            entry.file_type().is_ok_and(|it| it.is_file())
+                || is_own(&entry.file_name().to_string_lossy()),
+            "nothing was changed: {} is no part of the backup, but would be moved with it. Give --to in \
+             {BACKUP_ARGS} a directory of its own, restart {BACKUP_UNIT}, and leave out --new-backup",
+            entry.path().display()
+        );
+    }
+    Ok(())
 }
 
 /// Moves the files in `dir` into a subdirectory.
@@ -298,4 +317,26 @@ fn apply(bundle: &Bundle, options: &Options, plan: &Plan) -> anyhow::Result<()> 
         Entry::Start | Entry::Join => members()?.await_role(&data.node, grows),
         Entry::ByCertificate => members::await_admission(&data.node),
     }
+}
+
+#[test]
+fn a_backup_is_set_aside_only_if_its_directory_has_no_other_data() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let dir = directory.path();
+    // An earlier move was interrupted.
+    for name in ["lost+found", "old-1", "old-moving"] {
+        std::fs::create_dir(dir.join(name)).expect("creates");
+    }
+    for name in ["manifest", "old-moving/0.snapshot"] {
+        std::fs::write(dir.join(name), "").expect("writes");
+    }
+    check_unshared(dir).expect("only the backup is there");
+    let kept = data_directory::set_aside(&RealDisk, dir).expect("moves");
+    assert_eq!(kept, Some(dir.join("old-2")));
+    for name in ["lost+found", "old-1", "old-2/manifest", "old-2/0.snapshot"] {
+        assert!(dir.join(name).exists(), "{name}");
+    }
+    std::fs::create_dir(dir.join("n1")).expect("creates");
+    let error = check_unshared(dir).expect_err("a node is there too").to_string();
+    assert!(error.contains("n1 is no part of the backup"), "{error}");
 }
