@@ -18,7 +18,7 @@ pub fn keep(directory: &Path) -> anyhow::Result<()> {
         return Ok(());
     }
     // The lock belongs to the user that has worked here, and the directory may be anybody's mount point.
-    let lock = directory.join("lock").metadata().ok();
+    let lock = lock_of(directory);
     let is_used = lock.is_some();
     let Some(model) = lock.or_else(|| nearest(directory)).filter(|it| it.uid() != 0) else {
         return Ok(());
@@ -34,6 +34,11 @@ pub fn keep(directory: &Path) -> anyhow::Result<()> {
             )
         }),
     }
+}
+
+/// Returns the lock file of `directory`. A symbolic link does not count, because it can name anybody's file.
+fn lock_of(directory: &Path) -> Option<Metadata> {
+    directory.join("lock").symlink_metadata().ok().filter(Metadata::is_file)
 }
 
 /// Returns `directory`, or else the one in which it will be created. A home directory does not count, because
@@ -59,4 +64,15 @@ pub fn resume() {
         let _ = set_thread_res_uid(Uid::ROOT, Uid::ROOT, Uid::ROOT);
         let _ = set_thread_res_gid(getgid(), getgid(), getgid());
     }
+}
+
+#[test]
+fn a_link_in_place_of_the_lock_does_not_choose_the_owner() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (lock, other) = (directory.path().join("lock"), directory.path().join("other"));
+    std::fs::write(&other, "").expect("writes");
+    std::os::unix::fs::symlink(&other, &lock).expect("links");
+    assert!(lock_of(directory.path()).is_none());
+    std::fs::rename(&other, &lock).expect("renames");
+    assert!(lock_of(directory.path()).is_some());
 }
