@@ -40,6 +40,7 @@ use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
 use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::proxy::resumption::Place;
 use crate::server::clients::registry::Client;
+use crate::server::clients::state::UnblockSignal;
 use crate::server::{ClientRefusal, ClientSubmission};
 
 /// Called exactly once with the result of a batch of commands that was submitted to the log.
@@ -80,6 +81,7 @@ struct Waiter {
     /// The connection to wake; `None` if the session polls for the command's result instead.
     client: Option<Arc<Client>>,
     tracking_client: Option<TrackingClient>,
+    unblocked: UnblockSignal,
     /// The name of the client's user.
     user: Bytes,
     /// The round of the command, if it came through a proxy.
@@ -116,6 +118,11 @@ impl Waiter {
         if let Some(client) = &self.client {
             client.notify();
         }
+    }
+
+    /// Returns whether its timeout or CLIENT UNBLOCK has ended its claim to new elements.
+    fn is_over(&self) -> bool {
+        self.is_expired || self.unblocked.is_set()
     }
 
     /// Appends its command as the item at `position`.
@@ -232,7 +239,11 @@ impl Blocked {
     /// log index, and `earlier` the command's place on an earlier connection.
     pub(in crate::server) fn enter(
         &self,
-        (client, tracking_client): (Option<Arc<Client>>, Option<TrackingClient>),
+        (client, tracking_client, unblocked): (
+            Option<Arc<Client>>,
+            Option<TrackingClient>,
+            UnblockSignal,
+        ),
         (user, round): (Bytes, Option<RoundMark>),
         (index, earlier): (u64, Option<Place>),
         db: u8,
@@ -253,6 +264,7 @@ impl Blocked {
         let waiter = Waiter {
             client,
             tracking_client,
+            unblocked,
             user,
             round,
             db,
@@ -467,7 +479,7 @@ impl Blocked {
                         break;
                     }
                     let waiter = waiters.get_mut(number).expect("every queued id has a waiter");
-                    if waiter.is_expired || kind.is_some_and(|kind| kind != waiter.kind) {
+                    if waiter.is_over() || kind.is_some_and(|kind| kind != waiter.kind) {
                         continue;
                     }
                     if *sharing == Sharing::Readers {

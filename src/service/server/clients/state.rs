@@ -52,6 +52,16 @@ pub(in crate::server) enum Unblock {
 const NOT_BLOCKED: u8 = 0;
 const BLOCKED: u8 = 1;
 
+/// Shows other threads whether CLIENT UNBLOCK has ended a client's wait, even before its session has noticed.
+#[derive(Default)]
+pub(in crate::server) struct UnblockSignal(Arc<AtomicU8>);
+
+impl UnblockSignal {
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::SeqCst) > BLOCKED
+    }
+}
+
 /// The values set by CLIENT SETNAME and CLIENT SETINFO. An empty string means unset.
 #[derive(Clone, Debug, Default)]
 pub(in crate::server) struct Labels {
@@ -88,7 +98,7 @@ pub(in crate::server) struct ClientState {
     killed: AtomicBool,
     /// Whether the client is waiting in a blocking command: [`NOT_BLOCKED`], [`BLOCKED`], or an
     /// [`Unblock`] value after CLIENT UNBLOCK.
-    blocked: AtomicU8,
+    blocked: Arc<AtomicU8>,
     /// One more than the number of commands queued in MULTI; 0 outside of a transaction.
     pub(super) queued: AtomicUsize,
     /// One more than the last command's index in the command table; 0 before the first command.
@@ -391,6 +401,10 @@ impl ClientState {
         let before =
             self.blocked.compare_exchange(NOT_BLOCKED, BLOCKED, Ordering::SeqCst, Ordering::SeqCst);
         [Unblock::Timeout, Unblock::Error].into_iter().find(|how| before == Err(*how as u8))
+    }
+
+    pub(in crate::server) fn unblock_signal(&self) -> UnblockSignal {
+        UnblockSignal(self.blocked.clone())
     }
 
     pub fn clear_blocked(&self) {

@@ -116,7 +116,7 @@ impl Waiter {
     pub(super) fn is_idle(&self) -> bool {
         self.found == Found::Nothing
             && self.found_nothing
-            && !(self.is_expired || self.awaits_entries() || self.is_due)
+            && !(self.is_over() || self.awaits_entries() || self.is_due)
     }
 }
 

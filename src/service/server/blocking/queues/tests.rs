@@ -3,6 +3,7 @@ use crate::command::admission::{Origin, admit};
 use crate::command::limits::held_replies_too_large;
 use crate::node::standby::{Arrival, Listed};
 use crate::server::blocking::names::Names;
+use crate::server::clients::state::{ClientState, Unblock};
 
 type Proposed = Arc<Mutex<Vec<(u32, Respond)>>>;
 
@@ -20,7 +21,7 @@ fn enter(blocked: &Blocked, keys: &str) -> WaiterId {
         format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
     let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
     blocked.enter(
-        (None, None),
+        (None, None, UnblockSignal::default()),
         (DEFAULT_USER.into(), None),
         (0, None),
         0,
@@ -242,6 +243,24 @@ fn a_listed_waiter_leaves_once_its_entries_have_ended() {
     assert!(list(&blocked).is_none(), "further entries would keep it for ever");
     (listed.respond)(Ok([Ending::RolledBack(Reply::NullArray)].into_iter().collect()));
     assert_eq!((blocked.give_up(waiter), blocked.count()), (Found::Nothing, 0));
+}
+
+#[test]
+fn an_unblocked_waiter_takes_nothing_although_its_session_has_not_run() {
+    let (blocked, proposed) = blocked();
+    let (waiters, client) = (idle(&blocked, 2), ClientState::default());
+    let signal = client.unblock_signal();
+    blocked.queues.lock().waiters.get_mut(&waiters[0]).expect("it waits").unblocked = signal;
+    assert!(client.block().is_none() && client.unblock(Unblock::Timeout));
+    let demand = push(&blocked);
+    let listed = list(&blocked).expect("the second one is idle");
+    assert_eq!(Vec::from_iter(listed.standby.clients.iter().map(|it| it.id)), [waiters[1].serial]);
+    (listed.respond)(Ok([NotRun::EntryFull].into_iter().collect()));
+    drop(demand);
+    fill(&blocked, "a", 1);
+    answer(&proposed, &[Some("a")]);
+    assert!(matches!(blocked.status(waiters[1]), Found::Answer(_)));
+    assert_eq!(blocked.give_up(waiters[0]), Found::Nothing);
 }
 
 #[test]

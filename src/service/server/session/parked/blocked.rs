@@ -101,7 +101,8 @@ impl BlockedCall {
         let left_ms = timeout_ms.saturating_sub(data.pipeline.round.waited_ms);
         let until_us =
             (timeout_ms > 0).then(|| cx.now_us().saturating_add(left_ms.saturating_mul(1000)));
-        let client = (cx.client.connection().cloned(), data.tracking.tracking_client(cx.client));
+        let tracking_client = data.tracking.tracking_client(cx.client);
+        let client = (cx.client.connection().cloned(), tracking_client, cx.client.unblock_signal());
         let user = cx.rights.user().as_ref().expect("the command was admitted").name().clone();
         let earlier = data.pipeline.round.place;
         let yields_until_us = earlier.map_or(0, |_| cx.now_us() + RETURN_GRACE_US);
