@@ -456,7 +456,7 @@ impl Blocked {
         let mut queues = self.queues.lock();
         let Queues { waiters, by_key, listing, .. } = &mut *queues;
         // A proposal would stand behind the queued writes to its key, so their entries serve these instead.
-        let mut left_to_list: Vec<(WaiterId, Key)> = Vec::new();
+        let mut left_to_list: Vec<(WaiterId, Key, Type)> = Vec::new();
         served.retain(|(number, _)| {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
             let Some(waiter) = waiter else { return false };
@@ -495,7 +495,7 @@ impl Blocked {
                     }
                     if waiter.is_idle() && listing.is_in_demand(&key.1) {
                         waiter.passed_over = true;
-                        left_to_list.push((*number, key.clone()));
+                        left_to_list.push((*number, key.clone(), waiter.kind));
                     } else {
                         waiter.found = Found::Proposed;
                         served.push((*number, Some(key.clone())));

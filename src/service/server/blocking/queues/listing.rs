@@ -17,7 +17,7 @@ use crate::command::apply::{Ending, NotRun};
 use crate::command::batch::{Standby, StandbyClient, StandbyQueue};
 use crate::command::parse::command_bytes;
 use crate::command::spec::Sharing;
-use crate::keyspace::{ReadyKey, order_hash};
+use crate::keyspace::{ReadyKey, Type, order_hash};
 use crate::node::standby::{Arrival, Listed};
 use crate::node::{Callback, Outcome, SubmissionReplies};
 use crate::planted::{Bug, plants};
@@ -103,6 +103,8 @@ struct Chosen {
     key: Key,
     sharing: Sharing,
     waiters: Vec<WaiterId>,
+    /// The type of key that each of them waits for.
+    kinds: Vec<Type>,
     has_more: bool,
 }
 
@@ -167,7 +169,10 @@ impl Queues {
         listing.limited_entries += u64::from(is_limited || waiters_left == 0);
         let listed = chosen.into_iter().filter(|(_, (waiters, _))| !waiters.is_empty());
         listed
-            .map(|((key, sharing), (waiters, has_more))| Chosen { key, sharing, waiters, has_more })
+            .map(|((key, sharing), (listed, has_more))| {
+                let kinds = listed.iter().map(|number| waiters[number].kind).collect();
+                Chosen { key, sharing, waiters: listed, kinds, has_more }
+            })
             .collect()
     }
 }
@@ -207,21 +212,21 @@ impl Blocked {
     pub(super) fn after_listing(
         self: &Arc<Self>,
         listing: &mut Listing,
-        waiters: Vec<(WaiterId, Key)>,
+        waiters: Vec<(WaiterId, Key, Type)>,
         then: Callback,
     ) -> Callback {
-        let elements = waiters.iter().map(|(_, (_, key))| (order_hash(key), 1)).collect();
+        let elements = waiters.iter().map(|(_, (_, key), _)| (order_hash(key), 1)).collect();
         let Some(demand) = listing.demand(self, elements) else { return then };
         let limited_entries = listing.limited_entries;
         Box::new(move || {
             let blocked = demand.blocked.clone();
             drop(demand);
             let (queues, mut again, mut left) = (blocked.queues.lock(), Vec::new(), Vec::new());
-            for (number, (db, key)) in waiters {
+            for (number, (db, key), kind) in waiters {
                 match queues.waiters.get(&number).filter(|it| !it.is_expired) {
                     Some(waiter) if waiter.passed_over => again.push((number, Some((db, key)))),
                     None if queues.listing.limited_entries != limited_entries => {
-                        left.push(ReadyKey { db, key, kind: None, elements: 1 });
+                        left.push(ReadyKey { db, key, kind: Some(kind), elements: 1 });
                     }
                     _ => (),
                 }
@@ -296,7 +301,7 @@ impl Blocked {
         let mut again = Vec::new();
         let mut guard = self.queues.lock();
         let Queues { waiters, listing, .. } = &mut *guard;
-        for Chosen { key, sharing, waiters: listed, has_more } in chosen {
+        for Chosen { key, sharing, waiters: listed, kinds, has_more } in chosen {
             let replies = || listed.iter().filter_map(reply_of);
             if replies().any(is_null) {
                 for number in &listed {
@@ -307,7 +312,10 @@ impl Blocked {
                 listing.drained.insert((key, sharing));
             } else if let (true, elements @ 1..) = (has_more, replies().count() as u64) {
                 // The elements may be those of an earlier entry, so this one need not report the key.
-                listing.left.push(ReadyKey { db: key.0, key: key.1, kind: None, elements });
+                // A waiter for another type would get WRONGTYPE.
+                let last = listed.iter().rposition(|number| reply_of(number).is_some());
+                let kind = last.map(|position| kinds[position]);
+                listing.left.push(ReadyKey { db: key.0, key: key.1, kind, elements });
             }
         }
         for number in numbers {

@@ -295,3 +295,18 @@ fn the_entry_of_a_queued_write_serves_the_elements_of_an_earlier_one() {
         assert!(matches!(blocked.status(waiter), Found::Answer(_)) && proposed.lock().is_empty());
     }
 }
+
+#[test]
+fn elements_that_an_entry_leaves_are_not_offered_to_waiters_for_another_type() {
+    let (blocked, proposed) = blocked();
+    let waiters = idle(&blocked, 4);
+    blocked.queues.lock().waiters.get_mut(&waiters[2]).expect("it waits").kind = Type::SortedSet;
+    let demand = push(&blocked);
+    let listed = list(&blocked).expect("two are listed");
+    (listed.respond)(Ok(["a", "b"].map(Reply::bulk).map(Ending::Applied).into_iter().collect()));
+    drop(demand);
+    fill(&blocked, "a", 9);
+    assert_eq!(blocked.status(waiters[2]), Found::Nothing);
+    answer(&proposed, &[Some("a")]);
+    assert!(matches!(blocked.status(waiters[3]), Found::Answer(_)));
+}
