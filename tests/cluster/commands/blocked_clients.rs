@@ -128,6 +128,19 @@ fn a_waiter_gets_no_error_from_a_write_that_leaves_its_key_empty() {
 }
 
 #[test]
+fn invalidations_keep_their_place_in_a_pipeline_that_serves_a_waiter() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    let mut worker = block(&cluster, &mut wire, "BLMOVE jobs taken LEFT LEFT 0", 1);
+    wire.ask("HELLO 3; CLIENT TRACKING ON; GET cached; LLEN taken");
+    wire.send("RPUSH jobs job; LLEN taken; SET cached new; GET cached; INCR count");
+    let replies = [(); 7].map(|()| test_support::text::of(&wire.reply()));
+    let place = |text: &str| replies.iter().position(|reply| reply.contains(text));
+    assert_eq!(["taken", "cached", "new"].map(place), [1, 4, 5].map(Some), "{replies:?}");
+    assert_eq!(worker.reply(), Reply::bulk("job"));
+}
+
+#[test]
 fn timeouts_fire_while_every_entry_lists_the_waiter() {
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);

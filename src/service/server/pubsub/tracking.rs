@@ -227,16 +227,14 @@ impl Tracking {
             return;
         }
         let mut changes: Vec<Change> = Vec::with_capacity(changed.keys.len());
-        let mut causes = changed.keys.iter().filter_map(|access| access.item).peekable();
+        let accesses = changed.keys.iter().zip(items_begun(&changed.keys));
         let signalled = if plants(Bug::OnlyFirstKeyInvalidated) { 1 } else { usize::MAX };
-        for KeyAccess { key, item, read } in changed.keys.iter().take(signalled) {
-            // An expiry or eviction belongs to no item, so it may follow any before the next access.
-            let reached = if item.is_some() { causes.next() } else { causes.peek().copied() };
+        for (KeyAccess { key, item, read }, begun) in accesses.take(signalled) {
             let has_begun = |(position, _): &(u32, u64)| {
                 if plants(Bug::InvalidationsOvertakeReads) {
                     return false;
                 }
-                reached.is_none_or(|it| *position <= it)
+                *position < begun
             };
             while let Some((_, client)) = items.next_if(has_begun) {
                 table.begin_item(client, &changes);
@@ -260,6 +258,23 @@ impl Tracking {
             tracker.announced = 0;
         }
     }
+}
+
+/// Returns for each access of an entry how many of its items may have begun before it.
+fn items_begun(accesses: &[KeyAccess]) -> Vec<u32> {
+    // `next` is the lowest position among the later accesses.
+    let (mut begun, mut next) = (vec![0; accesses.len()], u32::MAX);
+    for (begun, access) in begun.iter_mut().zip(accesses).rev() {
+        *begun = match access.item {
+            // The command of a blocked client has one of the last positions, but runs between other items.
+            Some(position) if position > next => next,
+            Some(position) => position + 1,
+            // An expiry or eviction belongs to no item, so it may follow any before the next access.
+            None => next.saturating_add(1),
+        };
+        next = next.min(access.item.unwrap_or(next));
+    }
+    begun
 }
 
 impl Table {
