@@ -51,6 +51,35 @@ fn what_the_proxy_has_given_up_stays_given_up() {
 }
 
 #[test]
+fn the_queued_write_of_a_client_that_has_gone_does_not_follow_its_retry() {
+    let (cluster, network) = Network::with_node("lease = '10s'");
+    let (proxy, mut direct) =
+        (network.start_proxy(&["--timeout", "1m"]), connect(cluster.address(0)));
+    // How long the client waits before its last request, and after it.
+    for (before_ms, after_ms) in [(100, 600), (1_500, 0)] {
+        let [mut leaver, mut other] = [(); 2].map(|()| connect(&proxy.address));
+        move_away(&mut leaver);
+        let flow = network.flow(&field(&mut leaver, "via"));
+        // The first write runs, and its reply is late.
+        network.delay_ms.store(300, Relaxed);
+        leaver.send(&["SET", "first", "1"]).expect("send");
+        eventually("it has run", || (ask(&mut direct, "DEL first") == ":1").then_some(()));
+        flow.is_silent.store(true, Relaxed);
+        network.delay_ms.store(0, Relaxed);
+        sleep(Duration::from_millis(before_ms));
+        leaver.send(&["SET", "key", "older"]).expect("send");
+        sleep(Duration::from_millis(after_ms));
+        drop(leaver);
+        // Nothing shows that the proxy has seen the close, or that it sends nothing more.
+        sleep(Duration::from_millis(300));
+        assert_eq!(ask(&mut other, "SET key newer"), "+OK");
+        flow.is_silent.store(false, Relaxed);
+        sleep(Duration::from_millis(500));
+        assert_eq!(ask(&mut other, "GET key"), "\"newer\"", "after {before_ms} ms");
+    }
+}
+
+#[test]
 fn a_silent_connection_is_replaced_and_the_proxy_is_not_ready_meanwhile() {
     let (_cluster, network) = Network::with_node("lease = '2s'");
     let http = format!("127.0.0.1:{}", free_ports(1));

@@ -18,6 +18,8 @@ use crate::proxy::protocol::ROUND_REQUESTS_MAX;
 /// A client that closes after it has waited so long has gone. One that closes only its sending side does
 /// that right behind its requests.
 const GONE_AFTER_US: u64 = 250_000;
+/// The same for a client that has gone on sending while it got no reply, as one does that many threads share.
+const GONE_WHILE_SENDING_AFTER_US: u64 = 1_000_000;
 /// How often held requests look for themselves whether they may go.
 const HELD_POLL_US: u64 = 100_000;
 /// A closer tries at least so often to reach a master that answers the router.
@@ -101,9 +103,11 @@ impl Relay {
 
     /// Takes a client whose input ends now for gone if it has waited in vain for a write. It may retry on
     /// another connection, so that write must run before the retry, or never. The client still gets a reply
-    /// that is on its way.
+    /// that is on its way. One that has replies left to read has not waited.
     pub(super) fn check_departure(&mut self, now_us: u64) {
-        if now_us >= self.active_at_us + GONE_AFTER_US && !self.requests.has_input() {
+        let has_waited = now_us >= self.active_at_us + GONE_AFTER_US
+            || now_us >= self.unanswered_since_us + GONE_WHILE_SENDING_AFTER_US;
+        if has_waited && !self.requests.has_input() && !self.is_output_full() {
             self.take_for_gone();
         }
     }
@@ -115,7 +119,7 @@ impl Relay {
         }
     }
 
-    pub(super) fn may_block(&self) -> bool {
+    fn may_block(&self) -> bool {
         self.requests.unanswered().iter().any(|it| it.may_block)
     }
 
@@ -130,7 +134,7 @@ impl Relay {
         self.sent == 0 || !matches!(self.upstream, Upstream::Ready(_))
     }
 
-    fn has_unanswered_write(&self) -> bool {
+    pub(super) fn has_unanswered_write(&self) -> bool {
         self.requests.unanswered().iter().any(|it| it.class == Class::MayWrite)
     }
 

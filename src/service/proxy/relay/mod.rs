@@ -270,6 +270,8 @@ pub struct Relay {
     input_ended_at_us: Option<u64>,
     /// When a request last arrived or was answered.
     active_at_us: u64,
+    /// Since when there are requests, and none has been answered.
+    unanswered_since_us: u64,
     /// Whether the client has stopped waiting, so that nothing more is sent for it.
     has_gone: bool,
     has_given_up: bool,
@@ -328,6 +330,7 @@ impl Relay {
             logged_out_at_us: None,
             input_ended_at_us: None,
             active_at_us: 0,
+            unanswered_since_us: 0,
             has_gone: false,
             has_given_up: false,
             is_withdrawing: false,
@@ -561,6 +564,9 @@ impl Relay {
             || is_logged_in.is_none() && !even_before_first_frame
         {
             return;
+        }
+        if self.requests.is_empty() {
+            self.unanswered_since_us = now_us;
         }
         let count = self.requests.decode(is_logged_in != Some(false));
         if count > 0 {

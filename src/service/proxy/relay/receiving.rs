@@ -179,8 +179,9 @@ impl Relay {
             self.end_round();
         }
         if answered > 0 {
-            (self.blocked, self.active_at_us) = (None, now_us);
-            self.has_gone = self.has_gone && self.may_block();
+            (self.blocked, self.active_at_us, self.unanswered_since_us) = (None, now_us, now_us);
+            // A further write would follow the retry of it. Reads do no harm, and the client may await them.
+            self.has_gone = self.has_gone && self.has_unanswered_write();
             self.window = (self.window + answered).min(ROUND_REQUESTS_MAX as usize);
             self.input_ended_at_us = self.input_ended_at_us.map(|_| now_us);
         }
