@@ -71,7 +71,7 @@ const FIELDS: &[Field] = &[
     field!("log_base_index", log_base_index),
     field!("head_hash", snapshot_hash),
     field!("head_mismatch", health.snapshot_mismatch),
-    field!("history_conflict", health.history_conflict),
+    field!("history_conflict", health.history_conflict or "-1"),
     field!("log_rank", log_rank),
     field!("catch_up", catch_up or "none"),
     field!("queue", queued_submissions),
@@ -85,12 +85,12 @@ const FIELDS: &[Field] = &[
     field!("memory_used_bytes", memory_bytes),
     field!("memory_limit_bytes", memory_limit_bytes),
     field!("cache_limit_bytes", cache_limit_bytes),
-    field!("engine_cache_bytes", engine_cache_bytes),
+    field!("engine_cache_bytes", engine_cache_bytes or "-1"),
     field!("cache_warning", health.cache_warning),
     field!("engine_warning", health.engine_warning),
     field!("job_warning", health.job_warning),
     field!("backlogs", backlogs),
-    field!("backup_stalled", health.backup_stalled),
+    field!("backup_stalled", health.backup_stalled or "-1"),
 ];
 
 /// The INFO fields that a node reports before it has opened its transaction log.
@@ -151,9 +151,10 @@ const OPTIONAL_FIELDS: &[Field] = &[
     field!("origin", origin),
 ];
 
-/// The numeric fields that are left out while they are unknown. Monitoring tools would take an empty
-/// value for a text, and databases refuse a field that changes its type.
-pub const OMITTED_NUMBERS: [&str; 3] = ["history_conflict", "engine_cache_bytes", "backup_stalled"];
+/// The numeric fields that are -1 while they are unknown. Monitoring tools would take an empty value
+/// for a text, and databases refuse a field that changes its type.
+pub const OPTIONAL_NUMBERS: [&str; 3] =
+    ["history_conflict", "engine_cache_bytes", "backup_stalled"];
 
 /// Returns the field names and values of the `arakoon` section of INFO, in order.
 pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
@@ -166,8 +167,6 @@ pub fn encode(node: &NodeInfo) -> Vec<(String, String)> {
     let table = table.chain(if has_list { MEMBER_FIELDS } else { &[] });
     let table = table.chain(OPTIONAL_FIELDS.iter().filter(|it| !(it.encode)(node).is_empty()));
     let fields = table.map(|field| (field.name.to_owned(), (field.encode)(node)));
-    let fields =
-        fields.filter(|(name, text)| !text.is_empty() || !OMITTED_NUMBERS.contains(&&**name));
     let members = (1..).zip(&node.members).map(|(number, member)| {
         let MemberInfo { name, client, peer, zone, role, state, replaces } = member;
         let mut value = format!("name={name},client={client},peer={peer}");
@@ -480,7 +479,9 @@ mod tests {
         for line in ["read_only:no", "catch_up:none", "trouble:"] {
             assert!(reply.lines().any(|it| it == line), "{line} is not in {reply}");
         }
-        assert!(OMITTED_NUMBERS.iter().all(|name| !reply.contains(name)), "{reply}");
+        for name in OPTIONAL_NUMBERS {
+            assert!(reply.lines().any(|it| it == format!("{name}:-1")), "{name} in {reply}");
+        }
         assert_eq!(decode(&split(&reply)), node);
     }
 

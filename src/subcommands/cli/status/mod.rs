@@ -21,7 +21,7 @@ use crate::client::{ClientError, Report};
 use crate::node::clock::wall_ms;
 use crate::status::diagnosis::RESTARTING;
 use crate::status::disagreements::describe_claim;
-use crate::status::info_fields::OMITTED_NUMBERS;
+use crate::status::info_fields::OPTIONAL_NUMBERS;
 use crate::status::{MemberInfo, NodeInfo, NodeState};
 use crate::terminal::print;
 use crate::terminal::table;
@@ -286,12 +286,13 @@ fn to_json(cluster: &ClusterStatus) -> Value {
 
 /// Returns a node's INFO fields without the list of members. Unsigned integers become JSON numbers.
 fn info_json(report: &Report) -> Map<String, Value> {
-    let value = |text: &str| text.parse::<u64>().map_or_else(|_| json!(text), Value::from);
+    let value = |name: &str, text: &str| match text.parse::<u64>() {
+        Ok(number) => Value::from(number),
+        Err(_) if OPTIONAL_NUMBERS.contains(&name) => json!(""),
+        Err(_) => json!(text),
+    };
     let fields = report.fields.iter().filter(|(name, _)| !name.starts_with("member"));
-    // Scripts find these keys even if the numbers are unknown.
-    let unknown = OMITTED_NUMBERS.iter().filter(|_| report.status.has_opened_log());
-    let unknown = unknown.map(|name| (name.to_string(), json!("")));
-    unknown.chain(fields.map(|(name, text)| (name.clone(), value(text)))).collect()
+    fields.map(|(name, text)| (name.clone(), value(name, text))).collect()
 }
 
 /// Returns what an operator should know about a node: its problems, or else the meaning of an
