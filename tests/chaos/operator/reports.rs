@@ -148,13 +148,17 @@ impl Operator<'_> {
     }
 
     /// Checks that `status` names the nodes whose config lacks a member, and none with the present one.
+    /// A released program knows only the file from its start, and ours reads it again.
     fn compare_configs(&mut self, status: &Outcome) -> Attempt<()> {
         let line = status.text.lines().find_map(|line| line.strip_prefix("The config of "));
         let named = super::advice::nodes_in(line.unwrap_or_default());
         let present = std::fs::read_to_string(self.cluster().directory.join(CONFIG))?;
         let members = self.cluster().members.clone();
         for member_id in self.spared() {
-            let read = &self.node(member_id).config_read;
+            let node = self.node(member_id);
+            let rereads =
+                !node.config_read.is_empty() && node.process.program == test_support::program();
+            let read = if rereads { &present } else { &node.config_read };
             let lacks = |it: &usize| !read.contains(&format!("name = \"{}\"", name_of(it)));
             let is_right = match named.contains(&member_id) {
                 true => *read != present,
