@@ -2,7 +2,7 @@
 """Measures Arakoon on this machine, beside other servers or an earlier program. Each call runs one mode.
 
 Without a mode, this runs --overview redis. It needs Rust and Python 3, and installs the other servers that a mode
-needs; those from Debian need root. Three further modes have options of their own, and need root:
+needs; those from Debian need root. Four further modes have options of their own, and need root:
 
     compat/bench --compare --help       where a program is worse than an earlier one
     compat/bench --fixed-rate --help    waits with data of real size on limited disks
@@ -23,7 +23,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
 from launcher import DEFAULT_ENGINE, ENGINES
-from speed import (by_keys, cliffs, cold_writes, compared_calls, documents, experiments, instructions,
+from speed import (by_keys, cliffs, cold_writes, compared_calls, documents, entries, experiments, instructions,
                    plot, real_programs, report, resources, through_proxy, transfer)
 from speed.compare import main as compare
 from speed.fixed_rate import main as fixed_rate
@@ -58,7 +58,8 @@ def parse():
          help="JSON, indexed writes, queries and vector search, with this fraction of the data [1]")
     mode("--confined", type=positive, nargs="?", const=resources.DATA_MB, metavar="MB",
          help=f"this much data within limited memory, as root [{resources.DATA_MB}]")
-    mode("--instructions", action="store_true", help="instructions for each command on the apply thread, by callgrind")
+    mode("--instructions", action="store_true", help="instructions for each command on all threads, by callgrind")
+    mode("--entries", action="store_true", help="log entries for the operations of concurrent clients")
     mode("--programs", action="store_true", help="the master's processor time and log bytes for real programs' work")
     mode("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
     mode("--cold-writes", type=float, nargs="?", const=1.0, metavar="SCALE",
@@ -67,9 +68,9 @@ def parse():
     add = parser.add_argument
     add("--group", type=int, default=resources.GROUP_MIB, metavar="MIB",
         help=f"for --confined: each node's control group [{resources.GROUP_MIB}]")
-    add("--record", action="store_true", help="for --instructions: write the counts to speed/instructions.txt")
+    add("--record", action="store_true", help="for --instructions and --entries: write the counts to speed/")
     add("--check", action="store_true",
-        help="for --instructions: leave Redis out, and fail if a count has grown by a twentieth")
+        help="for --instructions and --entries: fail if a count has grown beyond the recorded one")
     add("--profiles", type=Path, metavar="DIRECTORY", help="for --instructions: keep callgrind's output of each load")
     add("--baseline", type=Path, metavar="PROGRAM",
         help="an earlier program, for --transfer, --instructions, --programs and --cliffs")
@@ -100,8 +101,10 @@ def parse():
         return arguments
     if arguments.plot and not arguments.results:
         parser.error("--plot needs --overview")
-    if (arguments.record or arguments.check or arguments.profiles) and not arguments.instructions:
-        parser.error("--record, --check and --profiles need --instructions")
+    if (arguments.record or arguments.check) and not (arguments.instructions or arguments.entries):
+        parser.error("--record and --check need --instructions or --entries")
+    if arguments.profiles and not arguments.instructions:
+        parser.error("--profiles needs --instructions")
     if arguments.record and arguments.check:
         parser.error("--record cannot be combined with --check")
     if (arguments.record or arguments.check) and arguments.engine != DEFAULT_ENGINE:
@@ -143,7 +146,7 @@ def file_system(directory):
 
 
 def measure(arguments):
-    program = (arguments.program or build("dev" if arguments.instructions else "dist")).resolve()
+    program = (arguments.program or build("dev" if arguments.instructions or arguments.entries else "dist")).resolve()
     parent = arguments.directory or target_directory()
     parent.mkdir(parents=True, exist_ok=True)
     if file_system(parent) == "tmpfs":
@@ -161,6 +164,9 @@ def measure(arguments):
         if arguments.instructions:
             table, failures = instructions.measure(setting, arguments.only, arguments.record, arguments.check,
                                                    arguments.profiles)
+            return results | {"tables": [table], "failures": failures}
+        if arguments.entries:
+            table, failures = entries.measure(setting, arguments.only, arguments.record, arguments.check)
             return results | {"tables": [table], "failures": failures}
         return results | {"tables": tables(setting, arguments)}
 
@@ -184,7 +190,7 @@ def tables(setting, arguments):
         return real_programs.measure(setting, arguments.only, arguments.short)
     if arguments.cold_writes:
         return [cold_writes.measure(setting, arguments.cold_writes, arguments.only)]
-    if arguments.cliffs and arguments.baseline:
+    if arguments.baseline:
         return compared_calls.measure(setting, arguments.baseline, arguments.only)
     return cliffs.measure(setting, arguments.only)
 

@@ -1,11 +1,14 @@
-"""Runs a server under callgrind, and counts the instructions of the thread that executes its writes."""
+"""Runs a server under callgrind, and counts the instructions of all its threads."""
 
+import contextlib
 import ctypes
 import errno
 import platform
 import re
 import struct
 import subprocess
+import time
+from collections import Counter
 from pathlib import Path
 
 from launcher import Server
@@ -19,6 +22,9 @@ BPF_LOAD, BPF_JUMP_IF_EQUAL, BPF_RETURN = 0x20, 0x15, 0x06
 CALL_NUMBER, FIRST_ARGUMENT = 0, 16
 PRCTL_NUMBERS = {"x86_64": 157, "aarch64": 167}
 VGDB_SECONDS_MAX = 120
+IDLE_SECONDS = 1
+# The numbers of callgrind's dumps.
+IDLE_DUMP, LOAD_DUMP = 1, 2
 
 
 def refuse_get_auxv() -> None:
@@ -59,34 +65,52 @@ class Callgrind:
         # Valgrind runs one thread at a time. Without fair turns, a node's consensus thread lets its lease expire.
         options += ["--fair-sched=yes"]
         server.restart(["valgrind", "--tool=callgrind", *options], refuse_get_auxv)
-        self.thread = self.thread_number(server.writing_thread) if server.writing_thread else 1
 
     def monitor(self, *words: str) -> str:
         """Runs a monitor command of valgrind, without interrupting the server through ptrace."""
         command = ["vgdb", self.pipes, f"--pid={self.server.process.pid}", "--max-invoke-ms=0", *words]
         return subprocess.run(command, capture_output=True, text=True, check=True, timeout=VGDB_SECONDS_MAX).stdout
 
-    def thread_number(self, name: str) -> int:
-        """Returns valgrind's number for the thread with this name."""
+    def thread_names(self) -> dict[int, str]:
+        """Returns the names of the running threads, by valgrind's number."""
+        names = {}
         for number, task in re.findall(r"Thread (\d+): .*\(lwpid (\d+)\)", self.monitor("v.info", "scheduler")):
-            file = Path(f"/proc/{self.server.process.pid}/task/{task}/comm")
-            if file.exists() and file.read_text().strip() == name:
-                return int(number)
-        raise SystemExit(f"{self.server.name} has no thread named {name}")
+            with contextlib.suppress(OSError):
+                names[int(number)] = Path(f"/proc/{self.server.process.pid}/task/{task}/comm").read_text().strip()
+        return names | {1: "main"}
 
     def start(self) -> None:
+        """First measures the idle server, whose timers would otherwise count for more on a slower machine."""
         self.monitor("instrumentation", "on")
+        self.times = [time.monotonic()]
+        time.sleep(IDLE_SECONDS)
+        self.dump()
+
+    def dump(self) -> None:
+        self.monitor("dump")
+        self.times.append(time.monotonic())
 
     def stop(self) -> None:
-        self.monitor("dump")
+        self.dump()
         self.monitor("instrumentation", "off")
 
-    def profile(self) -> Path:
-        """Returns the file with the writing thread's profile between `start` and `stop`."""
-        return self.output.with_name(f"{self.output.name}.1-{self.thread:02}")
+    def profiles(self, dump: int = LOAD_DUMP) -> list[tuple[str, Path]]:
+        """Returns each thread's name, and the file with its profile."""
+        names, files = self.thread_names(), sorted(self.output.parent.glob(f"{self.output.name}.{dump}-*"))
+        return [(names.get(int(file.name.rsplit("-", 1)[1]), "ended"), file) for file in files]
 
-    def instructions(self) -> int:
-        total = re.search(rb"^totals: (\d+)", self.profile().read_bytes(), re.MULTILINE)
-        if not total or not int(total[1]):
+    def totals(self, dump: int) -> Counter[str]:
+        counts: Counter[str] = Counter()
+        for name, file in self.profiles(dump):
+            total = re.search(rb"^totals: (\d+)", file.read_bytes(), re.MULTILINE)
+            counts[name] += int(total[1]) if total else 0
+        return counts
+
+    def instructions(self) -> Counter[str]:
+        """Returns the counts between `start` and `stop` by thread name, less what each thread executes when idle."""
+        began, loaded, ended = self.times
+        scale = (ended - loaded) / (loaded - began)
+        idle = Counter({name: round(count * scale) for name, count in self.totals(IDLE_DUMP).items()})
+        if not (counts := self.totals(LOAD_DUMP) - idle):
             raise SystemExit(f"callgrind counted no instructions of {self.server.name}")
-        return int(total[1])
+        return counts

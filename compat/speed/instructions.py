@@ -1,4 +1,4 @@
-"""Counts the instructions that the apply thread executes for a command, beside Redis' main thread."""
+"""Counts the instructions that all threads of a node execute for a command, beside those of Redis."""
 
 import hashlib
 import random
@@ -17,10 +17,14 @@ from speed.experiments import Setting, say
 from speed.libraries import BULLMQ
 from speed.load import VALUE_BYTES
 from speed.pipelined import Command, in_chunks
+from speed.recorded import Recorded, loads_named
 
-RECORDED = Path(__file__).resolve().with_name("instructions.txt")
-HEADER = "# Instructions of the apply thread for each command. `compat/bench --instructions --record` writes this file."
-GROWTH_MAX = 0.05
+RECORDED = Recorded("instructions", "Instructions for each command.")
+# Timers and the speed of the disk decide how much these threads do during a load.
+BACKGROUND_THREADS = "load-ahead", "flush", "check"
+# Each load has two counts, whose names end like this: without those threads, and with them.
+FOREGROUND, ALL = "", ", with background threads"
+GROWTH_MAX = {FOREGROUND: 0.05, ALL: 1.0}
 ELEMENTS = 100_000
 SMALL_HASHES, SMALL_HASH_FIELDS = 1000, 10
 COMMANDS = 3000
@@ -32,6 +36,7 @@ JOBS = 100
 # Valgrind on a busy machine can stall a node for longer than its lease. The node then replies with these errors.
 LEASE_LOST = re.compile("CLUSTERDOWN|TRYAGAIN|UNCERTAIN")
 ATTEMPTS_MAX = 3
+RECOUNTS_MAX = 3
 # Debian's Redis has no indexes, so it does not run this load.
 INDEXED = "HSET of three indexed fields"
 SCRIPT_NAME = hashlib.sha1(TWO_CALLS.encode()).hexdigest()
@@ -83,6 +88,10 @@ class Jobs:
         return callgrind, JOBS
 
 
+def strings() -> list[Command]:
+    return in_chunks(["MSET"], ([f"key:{it:012}", value(it)] for it in range(ELEMENTS)))
+
+
 def large_hash() -> list[Command]:
     return in_chunks(["HSET", "hash"], ([field(it), value(it)] for it in range(ELEMENTS)))
 
@@ -110,10 +119,8 @@ def indexed_hashes() -> list[Command]:
 
 
 LOADS: dict[str, Pipelines | Jobs] = {
-    "SET": Pipelines(
-        lambda: in_chunks(["MSET"], ([f"key:{it:012}", value(it)] for it in range(ELEMENTS))),
-        lambda element, number: ["SET", f"key:{element:012}", value(number)],
-    ),
+    "GET": Pipelines(strings, lambda element, _: ["GET", f"key:{element:012}"]),
+    "SET": Pipelines(strings, lambda element, number: ["SET", f"key:{element:012}", value(number)]),
     "LPUSH": Pipelines(
         lambda: in_chunks(["LPUSH", "list"], ([value(it)] for it in range(ELEMENTS))),
         lambda _, number: ["LPUSH", "list", value(number)],
@@ -144,48 +151,39 @@ LOADS: dict[str, Pipelines | Jobs] = {
 }
 
 
-def count(load: str, server: Server, profiles: Path | None) -> int:
-    """Returns the instructions for one command or job. Each load gets a new server, so none depends on another."""
+def count(load: str, server: Server, profiles: Path | None) -> dict[str, int]:
+    """Returns both counts for one command or job. Each load gets a new server, so none depends on another."""
     with server:
         callgrind, units = LOADS[load].count(server)
-        instructions = round(callgrind.instructions() / units)
+        by_thread = callgrind.instructions()
         if profiles:
             profiles.mkdir(parents=True, exist_ok=True)
-            name = re.sub(r"\W+", "-", f"{load} {server.name}".lower())
-            shutil.copy(callgrind.profile(), profiles / f"callgrind.out.{name}")
-    say(f"{load}: {server.name} {instructions:,} instructions")
-    return instructions
+            for thread, file in callgrind.profiles():
+                name = re.sub(r"\W+", "-", f"{load} {server.name} {thread}{file.suffix}".lower())
+                shutil.copy(file, profiles / f"callgrind.out.{name}")
+    instructions = round(by_thread.total() / units)
+    threads = ", ".join(f"{name} {it // units:,}" for name, it in by_thread.most_common() if it >= units)
+    say(f"{load}: {server.name} {instructions:,} instructions ({threads})")
+    background = sum(by_thread[it] for it in BACKGROUND_THREADS)
+    return {FOREGROUND: instructions - round(background / units), ALL: instructions}
 
 
-def read_recorded() -> dict[str, int]:
-    lines = RECORDED.read_text().splitlines() if RECORDED.exists() else []
-    pairs = (line.rsplit(":", 1) for line in lines if not line.startswith("#"))
-    return {load: int(instructions) for load, instructions in pairs}
-
-
-def write_recorded(counts: dict[str, int]) -> None:
-    RECORDED.write_text("\n".join([HEADER, *(f"{load}: {counts[load]}" for load in LOADS if load in counts)]) + "\n")
-
-
-def loads_named(only: str) -> list[str]:
-    """Returns the load with exactly this name, or else those with this text in their names."""
-    found = [only] if only in LOADS else [load for load in LOADS if only.lower() in load.lower()]
-    if not found:
-        raise SystemExit(f'no load has "{only}" in its name; there are: {", ".join(LOADS)}')
-    return found
-
-
-def has_grown(instructions: int, recorded: int | None) -> bool:
-    return recorded is None or instructions >= recorded * (1 + GROWTH_MAX)
+def grown(load: str, counts: dict[str, int], recorded: dict[str, int]) -> list[str]:
+    """Describes the counts that are too high."""
+    return [
+        f"{load}{part}: {count} instructions, and the recorded count is {recorded.get(load + part, 'missing')}."
+        for part, count in counts.items()
+        if count >= recorded.get(load + part, 0) * (1 + GROWTH_MAX[part])
+    ]
 
 
 def measure(
     setting: Setting, only: str, record: bool, check: bool, profiles: Path | None
 ) -> tuple[dict[str, Any], list[str]]:
-    """Returns a table for `report.py`, and the failures of the check. The check does not measure Redis."""
+    """Returns a table for `report.py`, and the failures of the check. Neither it nor a record measures Redis."""
     programs = {"Arakoon": setting.program} | ({"Baseline": setting.baseline} if setting.baseline else {})
 
-    def of_node(load: str, name: str) -> int:
+    def of_node(load: str, name: str) -> dict[str, int]:
         attempts = 1
         while True:
             try:
@@ -196,31 +194,34 @@ def measure(
                 say(f"{load}: {name} lost its lease, so the load is repeated")
                 attempts += 1
 
-    recorded, rows, failures = read_recorded(), [], []
-    for load in loads_named(only):
-        before = recorded.get(load)
+    has_redis = not (check or record)
+    recorded, rows, failures = RECORDED.read(), [], []
+    for load in loads_named(LOADS, only):
         counts = {name: of_node(load, name) for name in programs}
-        if check and has_grown(counts["Arakoon"], before):
-            # On a busy machine, a flush can start by its timer and add to one count.
-            counts["Arakoon"] = min(counts["Arakoon"], of_node(load, "Arakoon"))
-        if not check and load != INDEXED:
+        # A busy machine adds to a count, because it splits pipelines.
+        for _ in range(RECOUNTS_MAX):
+            if check and grown(load, counts["Arakoon"], recorded):
+                counts["Arakoon"] = {
+                    part: min(it, counts["Arakoon"][part]) for part, it in of_node(load, "Arakoon").items()
+                }
+        if has_redis and load != INDEXED:
             counts["Redis"] = count(load, Redis(setting.directory), profiles)
-        ours = counts["Arakoon"]
-        if check and has_grown(ours, before):
-            failures.append(f"{load} takes {ours} instructions, and the recorded count is {before or 'missing'}.")
-        change = [f"{before / 1000:,.1f}", f"{ours / before - 1:+.1%}"] if before else ["", ""]
-        absent = [""] if not check and "Redis" not in counts else []
-        rows.append([load, *(f"{it / 1000:,.1f}" for it in counts.values()), *absent, *change])
-        if record:
-            write_recorded(read_recorded() | {load: ours})
+        failures += grown(load, counts["Arakoon"], recorded) if check else []
+        for part, ours in counts["Arakoon"].items():
+            before = recorded.get(load + part)
+            change = [f"{before / 1000:,.1f}", f"{ours / before - 1:+.1%}"] if before else ["", ""]
+            absent = [""] if has_redis and "Redis" not in counts else []
+            rows.append([load + part, *(f"{it[part] / 1000:,.1f}" for it in counts.values()), *absent, *change])
+            if record:
+                RECORDED.write(load + part, ours, [name + it for name in LOADS for it in GROWTH_MAX])
     if failures:
-        failures.append("If that is intended, run: compat/bench --instructions --record")
+        failures.append(RECORDED.advice())
     table = {
-        "title": "Thousands of instructions for each command on the apply thread",
-        "headings": ["Load", *programs, *([] if check else ["Redis"]), "Recorded", "Change"],
+        "title": "Thousands of instructions for each command",
+        "headings": ["Load", *programs, *(["Redis"] if has_redis else []), "Recorded", "Change"],
         "rows": rows,
         "notes": f"Counted by callgrind on a standalone node ({setting.engine}), over {COMMANDS:,} commands in "
         f"pipelines of {PIPELINE}, or {JOBS} jobs. Large collections have {ELEMENTS:,} elements, and values "
-        f"{VALUE_BYTES} bytes." + ("" if check else " Redis' count is that of its main thread, which includes I/O."),
+        f"{VALUE_BYTES} bytes.",
     }
     return table, failures
