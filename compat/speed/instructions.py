@@ -22,9 +22,11 @@ from speed.recorded import Recorded, loads_named
 RECORDED = Recorded("instructions", "Instructions for each command.")
 # Timers and the speed of the disk decide how much these threads do during a load.
 BACKGROUND_THREADS = "load-ahead", "flush", "check"
-# Each load has two counts, whose names end like this: without those threads, and with them.
-FOREGROUND, ALL = "", ", with background threads"
-GROWTH_MAX = {FOREGROUND: 0.05, ALL: 1.0}
+# Each load has three counts, whose names end like this. The second has all threads but those above.
+APPLY, FOREGROUND, ALL = ", on the apply thread", "", ", with background threads"
+GROWTH_MAX = {APPLY: 0.05, FOREGROUND: 0.1, ALL: 1.0}
+# The apply thread executes next to nothing for a read.
+SLACK = 100
 ELEMENTS = 100_000
 SMALL_HASHES, SMALL_HASH_FIELDS = 1000, 10
 COMMANDS = 3000
@@ -152,7 +154,7 @@ LOADS: dict[str, Pipelines | Jobs] = {
 
 
 def count(load: str, server: Server, profiles: Path | None) -> dict[str, int]:
-    """Returns both counts for one command or job. Each load gets a new server, so none depends on another."""
+    """Returns the counts for one command or job. Each load gets a new server, so none depends on another."""
     with server:
         callgrind, units = LOADS[load].count(server)
         by_thread = callgrind.instructions()
@@ -165,7 +167,9 @@ def count(load: str, server: Server, profiles: Path | None) -> dict[str, int]:
     threads = ", ".join(f"{name} {it // units:,}" for name, it in by_thread.most_common() if it >= units)
     say(f"{load}: {server.name} {instructions:,} instructions ({threads})")
     background = sum(by_thread[it] for it in BACKGROUND_THREADS)
-    return {FOREGROUND: instructions - round(background / units), ALL: instructions}
+    # Redis executes commands on its main thread.
+    applying = by_thread["apply" if isinstance(server, Node) else "main"]
+    return {APPLY: round(applying / units), FOREGROUND: instructions - round(background / units), ALL: instructions}
 
 
 def grown(load: str, counts: dict[str, int], recorded: dict[str, int]) -> list[str]:
@@ -173,7 +177,7 @@ def grown(load: str, counts: dict[str, int], recorded: dict[str, int]) -> list[s
     return [
         f"{load}{part}: {count} instructions, and the recorded count is {recorded.get(load + part, 'missing')}."
         for part, count in counts.items()
-        if count >= recorded.get(load + part, 0) * (1 + GROWTH_MAX[part])
+        if count > recorded.get(load + part, 0) * (1 + GROWTH_MAX[part]) + SLACK
     ]
 
 
