@@ -1,7 +1,7 @@
 //! Takes a submission from its session through the log, as the scheduler (`server/blocking/scheduler.rs`)
 //! decides.
 //!
-//! If its guard fails, it takes its old place again and begins anew. If some of its items go back to the
+//! If its guard fails, it returns to its old place and starts again. If some of its items go back to the
 //! session, the place goes with them.
 
 use std::sync::{Arc, Weak};
