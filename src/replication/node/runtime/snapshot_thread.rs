@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use super::flush::stall_delay;
 use super::processor_time::waited_for_processor;
 use super::shared::{ReadJob, SnapshotWork, ThreadContext};
-use super::snapshot_turn::{Place, Step, Turn};
+use super::snapshot_turn::{Step, Turn, TurnOrder};
 use crate::node::environment::Input;
 use crate::node::handle::Handle;
 use crate::node::snapshot::{FrozenState, SnapshotFileError, SnapshotInfo, interval_bytes_min};
@@ -42,9 +42,10 @@ pub(super) fn run(log: &Reader, every_bytes: u64, node: &Handle, context: &Threa
             return (context.fatal)(&format!("cannot remove a snapshot: {error}"));
         }
         let Some(frozen) = frozen else { continue };
-        let place = node.status().map_or(Place::ALONE, |it| Place::of(&it.membership, it.master));
+        let order =
+            node.status().map_or(TurnOrder::ALONE, |it| TurnOrder::of(&it.membership, it.master));
         let index = frozen.position.index;
-        let written = write(&frozen, log, every_bytes, place, context);
+        let written = write(&frozen, log, every_bytes, order, context);
         drop(frozen);
         context.snapshot_delay_us.store(0, Ordering::Relaxed);
         match written {
@@ -74,14 +75,14 @@ fn write(
     frozen: &FrozenState,
     log: &Reader,
     every_bytes: u64,
-    place: Place,
+    order: TurnOrder,
     context: &ThreadContext,
 ) -> Result<SnapshotInfo, SnapshotFileError> {
     let (account, began, index) = (context.space.latest(), Instant::now(), frozen.position.index);
     let log_bytes_max = account.log_bytes_during_snapshot(every_bytes);
     let interval_bytes = interval_bytes_min(every_bytes, account.snapshot);
     let rows_bytes = account.data.bytes_max();
-    let turn = Turn::new(place, rows_bytes, log_bytes_max.min(interval_bytes));
+    let turn = Turn::new(order, rows_bytes, log_bytes_max.min(interval_bytes));
     // The rows are read, and the file is written and read back.
     let all_bytes = (rows_bytes + 2 * account.next_snapshot_bytes()).max(1) as f64;
     let (step, mut before_turn_bytes) = (Cell::new(Step::Hurry), 0);
@@ -219,7 +220,7 @@ fn a_busy_processor_lengthens_the_pauses_but_not_beyond_the_urgency() {
 fn no_write_stalls_for_a_snapshot_that_keeps_to_its_turn() {
     const LOG_BYTES_MAX: u64 = 400_000_000;
     for (position, nodes) in [(0, 1), (0, 3), (2, 3), (6, 7)] {
-        let turn = Turn::new(Place { position, nodes }, 1_000_000_000, LOG_BYTES_MAX);
+        let turn = Turn::new(TurnOrder { position, nodes }, 1_000_000_000, LOG_BYTES_MAX);
         let (mut done, before_bytes) = (0.0, turn.log_bytes_before());
         for second in 0.. {
             let logged_bytes = second * 1_000_000;

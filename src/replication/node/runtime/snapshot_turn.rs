@@ -21,21 +21,21 @@ const ROWS_BYTES_MIN: u64 = 16 << 20;
 
 /// A node's place in the order of turns.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Place {
+pub(super) struct TurnOrder {
     /// The number of turns before this node's.
     pub position: u64,
     pub nodes: u64,
 }
 
-impl Place {
-    pub const ALONE: Place = Place { position: 0, nodes: 1 };
+impl TurnOrder {
+    pub const ALONE: TurnOrder = TurnOrder { position: 0, nodes: 1 };
 
     /// The master goes first, because it requests the next snapshot. The others follow by their ids.
-    pub fn of(membership: &Membership, master: Option<NodeId>) -> Place {
+    pub fn of(membership: &Membership, master: Option<NodeId>) -> TurnOrder {
         let order = |node| (Some(node) != master, node);
         let with_data = membership.iter().filter(|(_, it)| !it.is_witness());
         let others = with_data.map(|(node, _)| node).filter(|node| *node != membership.own_id());
-        others.fold(Place::ALONE, |Place { position, nodes }, node| Place {
+        others.fold(TurnOrder::ALONE, |TurnOrder { position, nodes }, node| TurnOrder {
             position: position + u64::from(order(node) < order(membership.own_id())),
             nodes: nodes + 1,
         })
@@ -63,8 +63,8 @@ pub(super) struct Turn {
 
 impl Turn {
     /// Divides `log_bytes_max` among the nodes. One more part remains for a snapshot that is late.
-    pub fn new(place: Place, rows_bytes: u64, log_bytes_max: u64) -> Turn {
-        Turn { position: place.position, rows_bytes, log_bytes: log_bytes_max / (place.nodes + 1) }
+    pub fn new(order: TurnOrder, rows_bytes: u64, log_bytes_max: u64) -> Turn {
+        Turn { position: order.position, rows_bytes, log_bytes: log_bytes_max / (order.nodes + 1) }
     }
 
     /// Returns the most that is logged before this turn begins.
@@ -94,7 +94,8 @@ mod tests {
     /// 10 s, while the log grows at this rate.
     fn spans(rows_mb: u64, logged_kb_per_second: u64) -> [(u64, u64); 3] {
         [0, 1, 2].map(|position| {
-            let turn = Turn::new(Place { position, nodes: 3 }, rows_mb * 1_000_000, 400_000_000);
+            let turn =
+                Turn::new(TurnOrder { position, nodes: 3 }, rows_mb * 1_000_000, 400_000_000);
             let mut done = 0_u32;
             let worked = (1..).step_by(10).filter(|ms| {
                 let (elapsed, logged_bytes) =

@@ -33,7 +33,7 @@ use self::output::Output;
 pub use self::packet::Name;
 use self::packet::{Decoder, Header, Kind, Piece, violation};
 pub use self::stream::Substream;
-use self::stream::{Entry, Place, Turn};
+use self::stream::{Entry, Mobility, Turn};
 pub use self::window::WINDOW_BYTES_MIN;
 use self::window::Window;
 pub use crate::client_memory::StreamBudget;
@@ -246,13 +246,13 @@ impl State {
         if self.streams.is_empty() && self.side == Side::Proxy {
             window.preferred_bytes = window.preferred_bytes.max(self.last_window_bytes);
         }
-        let place = match (self.key, opening) {
-            (None, _) => Place::Fixed,
-            (Some(_), Kind::OpenSuccessor) => Place::Settled,
-            (Some(_), _) => Place::Undecided,
+        let mobility = match (self.key, opening) {
+            (None, _) => Mobility::Fixed,
+            (Some(_), Kind::OpenSuccessor) => Mobility::Settled,
+            (Some(_), _) => Mobility::Undecided,
         };
         self.streams
-            .insert(self.next_number, Box::new(Entry::new(window, place, self.end.is_some())));
+            .insert(self.next_number, Box::new(Entry::new(window, mobility, self.end.is_some())));
         self.output.is_shared = self.streams.len() > 1;
         self.next_number += 1;
         self.next_number - 1

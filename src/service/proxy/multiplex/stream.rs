@@ -51,7 +51,7 @@ pub(super) struct Entry {
     pub is_closed: bool,
     has_received: bool,
     is_heavy: bool,
-    place: Place,
+    mobility: Mobility,
     /// Whether a large write waits for a move, and the proxy knows that.
     awaits_move: bool,
     pub successor: Option<Arc<Substream>>,
@@ -63,7 +63,7 @@ pub(super) struct Entry {
 
 /// Whether a stream is about to move.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Mobility {
     /// Its large writes wait for a move.
     Undecided,
     /// It is a successor, or has been told to stay.
@@ -81,7 +81,7 @@ pub(super) enum Turn {
 }
 
 impl Entry {
-    pub fn new(window: Window, place: Place, is_closed: bool) -> Entry {
+    pub fn new(window: Window, mobility: Mobility, is_closed: bool) -> Entry {
         Entry {
             window,
             credit: WINDOW_BYTES_MIN,
@@ -91,7 +91,7 @@ impl Entry {
             is_closed,
             has_received: false,
             is_heavy: false,
-            place,
+            mobility,
             awaits_move: false,
             successor: None,
             has_moved: false,
@@ -134,7 +134,7 @@ impl Entry {
     }
 
     fn stay(&mut self) {
-        (self.place, self.awaits_move) = (Place::Settled, false);
+        (self.mobility, self.awaits_move) = (Mobility::Settled, false);
         wake(&mut self.writer);
     }
 
@@ -167,13 +167,13 @@ impl Entry {
     /// Returns how much of a write of `bytes` may be sent now.
     fn sendable_bytes(&mut self, bytes: usize, output: &Output, side: Side) -> usize {
         let is_large = bytes >= SLOW_BYTES && (output.is_slow || bytes > self.credit);
-        let waits = self.place == Place::Undecided && self.has_received && is_large;
+        let waits = self.mobility == Mobility::Undecided && self.has_received && is_large;
         self.is_heavy |= waits || bytes >= HEAVY_BYTES;
         // A restriction comes too late for a burst, above all on hundreds of separate connections.
-        let is_crowded = match self.place {
-            Place::Undecided => output.has_crowd(),
-            Place::Settled => output.is_shared,
-            Place::Fixed => false,
+        let is_crowded = match self.mobility {
+            Mobility::Undecided => output.has_crowd(),
+            Mobility::Settled => output.is_shared,
+            Mobility::Fixed => false,
         };
         match output.is_restricted || is_crowded || bytes > self.credit {
             _ if plants(Bug::StreamCreditIgnored) => usize::MAX,
@@ -243,7 +243,7 @@ impl Substream {
     /// Lets large writes go on without a move, at the proxy's end. The stream may still move later.
     pub fn stay(&self) {
         self.with(|entry, output, _| {
-            if entry.place == Place::Undecided && !entry.has_sent_close {
+            if entry.mobility == Mobility::Undecided && !entry.has_sent_close {
                 entry.stay();
                 output.push(Header::new(Kind::Stay, self.number), &[]);
             }
@@ -349,7 +349,7 @@ impl Substream {
             };
             (entry.turn, entry.credit) = (Turn::None, entry.credit.saturating_sub(count));
             entry.has_begun_write = count < bytes.len();
-            entry.awaits_move = entry.place == Place::Undecided
+            entry.awaits_move = entry.mobility == Mobility::Undecided
                 && entry.has_begun_write
                 && credit == ANNOUNCED_BYTES
                 && self.side == Side::Node;

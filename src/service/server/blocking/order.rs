@@ -90,7 +90,11 @@ impl Order {
     }
 
     /// Returns a place behind all others. `deadline_us` is on the monotonic clock.
-    pub(in crate::server) fn enter(self: &Arc<Self>, marks: Vec<Mark>, deadline_us: u64) -> Place {
+    pub(in crate::server) fn enter(
+        self: &Arc<Self>,
+        marks: Vec<Mark>,
+        deadline_us: u64,
+    ) -> OrderTicket {
         self.place(self.with(|scheduler| {
             let number = scheduler.next_number();
             scheduler.mark(number, marks, deadline_us);
@@ -99,8 +103,8 @@ impl Order {
     }
 
     /// Takes over the place that [`Turn::take_place`] has returned.
-    pub(in crate::server) fn place(self: &Arc<Self>, number: u64) -> Place {
-        Place { order: Some(self.clone()), number }
+    pub(in crate::server) fn place(self: &Arc<Self>, number: u64) -> OrderTicket {
+        OrderTicket { order: Some(self.clone()), number }
     }
 
     /// Returns whether a place below `rank` has one of the marks.
@@ -115,13 +119,13 @@ impl Order {
 }
 
 /// A request's place in the order. Dropping it lets later requests pass.
-pub(in crate::server) struct Place {
+pub(in crate::server) struct OrderTicket {
     /// It is `None` once a write has taken the place over.
     order: Option<Arc<Order>>,
     number: u64,
 }
 
-impl Place {
+impl OrderTicket {
     pub fn number(&self) -> u64 {
         self.number
     }
@@ -133,7 +137,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for OrderTicket {
     fn drop(&mut self) {
         if let Some(order) = &self.order {
             order.with(|scheduler| scheduler.leave(self.number));

@@ -14,7 +14,7 @@ use super::branch::{
 use super::cache::{Cache, CachedNodes};
 use super::content::Root;
 use super::insertion_order::{ORDERED_STRING_BYTES_MAX, allows_order};
-use super::leaf::{Entry, Place, entries, entry_at, entry_bytes, find, put, seek};
+use super::leaf::{Entry, LeafPosition, entries, entry_at, entry_bytes, find, put, seek};
 use super::node::Data;
 use super::order::{Layout, Order, SortKey};
 use super::read::Found;
@@ -427,7 +427,7 @@ impl Edit<'_> {
                 return Ok((leaf.len(), found));
             }
             (None, Order::Bytes) => {
-                let Place { offset, entry, .. } = seek(leaf, &self.key, self.layout)?;
+                let LeafPosition { offset, entry, .. } = seek(leaf, &self.key, self.layout)?;
                 return Ok((offset, entry));
             }
             (Some(rank), _) => {

@@ -87,7 +87,7 @@ fn find_unsorted(leaf: &[u8], name: &[u8], layout: Layout) -> Result<Option<Entr
 }
 
 /// Where an element is, or would be inserted, in a sorted leaf.
-pub struct Place {
+pub struct LeafPosition {
     /// The number of elements before it.
     pub rank: u64,
     pub offset: usize,
@@ -96,7 +96,7 @@ pub struct Place {
 }
 
 /// Searches a leaf whose elements are in the order of their bytes.
-pub fn seek(leaf: &[u8], key: &SortKey, layout: Layout) -> Result<Place, StoreError> {
+pub fn seek(leaf: &[u8], key: &SortKey, layout: Layout) -> Result<LeafPosition, StoreError> {
     let (mut rank, mut offset) = (0, 0);
     while let Some(last) = nth_entry(leaf, offset, STRIDE as u64 - 1, layout)?
         && key.compare(leaf, last.name.clone()).is_gt()
@@ -106,11 +106,11 @@ pub fn seek(leaf: &[u8], key: &SortKey, layout: Layout) -> Result<Place, StoreEr
     while let Some(entry) = entry_at(leaf, offset, layout)? {
         match key.compare(leaf, entry.name.clone()) {
             Ordering::Greater => (rank, offset) = (rank + 1, entry.end()),
-            Ordering::Equal => return Ok(Place { rank, offset, entry: Some(entry) }),
+            Ordering::Equal => return Ok(LeafPosition { rank, offset, entry: Some(entry) }),
             Ordering::Less => break,
         }
     }
-    Ok(Place { rank, offset, entry: None })
+    Ok(LeafPosition { rank, offset, entry: None })
 }
 
 /// Decodes the entry that follows `skip` others from the offset `at` on.

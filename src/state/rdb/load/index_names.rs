@@ -26,7 +26,7 @@ pub(super) enum Seen {
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Place {
+enum DefinitionPart {
     #[default]
     BeforeName,
     Fields,
@@ -37,7 +37,7 @@ enum Place {
 #[derive(Default)]
 pub(super) struct IndexNames {
     pub names: Vec<Bytes>,
-    place: Place,
+    part: DefinitionPart,
     /// The last five items.
     recent: Vec<Seen>,
 }
@@ -47,15 +47,18 @@ impl IndexNames {
         use Seen::{Float, Name, Number};
         self.recent.push(item);
         self.recent.drain(..self.recent.len().saturating_sub(5));
-        match (self.place, &self.recent[..]) {
-            (Place::BeforeName, [Name(name), Number(_), Number(1..), Name(_), Number(_)]) => {
+        match (self.part, &self.recent[..]) {
+            (
+                DefinitionPart::BeforeName,
+                [Name(name), Number(_), Number(1..), Name(_), Number(_)],
+            ) => {
                 self.names.extend((self.names.len() < NAMES_MAX).then(|| name.clone()));
-                self.place = Place::Fields;
+                self.part = DefinitionPart::Fields;
             }
-            (Place::Fields, [.., Name(kind)]) if kind == "HASH" || kind == "JSON" => {
-                self.place = Place::Rule;
+            (DefinitionPart::Fields, [.., Name(kind)]) if kind == "HASH" || kind == "JSON" => {
+                self.part = DefinitionPart::Rule;
             }
-            (Place::Rule, [.., Float]) => self.place = Place::BeforeName,
+            (DefinitionPart::Rule, [.., Float]) => self.part = DefinitionPart::BeforeName,
             _ => {}
         }
     }

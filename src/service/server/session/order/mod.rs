@@ -30,7 +30,7 @@ use crate::planted::{Bug, clear_if_planted, plants};
 use crate::server::blocking::names::{
     Mark, Names, awaited_by_change, awaited_by_message, marks_of_change,
 };
-use crate::server::blocking::order::Place;
+use crate::server::blocking::order::OrderTicket;
 use crate::server::blocking::scheduler::{Earlier, Turn};
 use crate::server::{ClientSubmission, Shared};
 
@@ -58,13 +58,13 @@ pub enum Position {
 #[derive(Default)]
 pub struct Arrivals {
     /// Those of the current request.
-    request: (Names, Option<Place>),
+    request: (Names, Option<OrderTicket>),
     /// So many of its first slots have been without a write since it has had its place.
     drained: Cell<usize>,
     /// Since when it has waited in [`Position::Behind`].
     behind_since_us: Option<u64>,
     /// Those of the requests in the next submission.
-    batch: (Names, Option<Place>),
+    batch: (Names, Option<OrderTicket>),
     /// See [`Arrivals::log_as_no_op`].
     no_op_keys: usize,
     /// The names and the place of the items that the log has returned.
@@ -72,13 +72,13 @@ pub struct Arrivals {
     /// Whether the cluster version had guards at the last submission.
     has_guards: bool,
     /// The changes of subscriptions that have arrived and are not in effect, oldest first.
-    subscriptions: Vec<(BTreeSet<Name>, Place)>,
+    subscriptions: Vec<(BTreeSet<Name>, OrderTicket)>,
     /// The changes that the client's proxy must send again.
     skipped: Vec<Name>,
     /// The place of the current transaction's changes.
-    transaction: Option<Place>,
+    transaction: Option<OrderTicket>,
     /// The same for the previous request, until those changes are in effect.
-    last_transaction: Option<Place>,
+    last_transaction: Option<OrderTicket>,
 }
 
 impl Arrivals {
@@ -86,7 +86,7 @@ impl Arrivals {
     fn rank(&self) -> u64 {
         let oldest = self.subscriptions.first().map(|(_, place)| place);
         let own = [self.request.1.as_ref(), self.transaction.as_ref(), oldest];
-        own.into_iter().flatten().map(Place::number).min().unwrap_or(u64::MAX)
+        own.into_iter().flatten().map(OrderTicket::number).min().unwrap_or(u64::MAX)
     }
 
     /// Gives the current request a place if it has none. It lasts for `extra_us` beyond the usual time.
@@ -213,7 +213,7 @@ impl Arrivals {
         let (names, place) = std::mem::take(&mut self.batch);
         let no_op_keys = std::mem::take(&mut self.no_op_keys).min(names.keys.len());
         let deadline_us = shared.clock.now_us().saturating_add(PLACE_US);
-        let place = place.map(Place::into_number);
+        let place = place.map(OrderTicket::into_number);
         self.returned.lock().gives_way = false;
         QueuedSubmission {
             submission,

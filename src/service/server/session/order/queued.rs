@@ -13,7 +13,7 @@ use crate::command::batch::Guard;
 use crate::command::limits::limit_reply;
 use crate::node::{Outcome, Refusal, Respond};
 use crate::server::blocking::names::Names;
-use crate::server::blocking::order::{Order, Place, Write};
+use crate::server::blocking::order::{Order, OrderTicket, Write};
 use crate::server::blocking::queues::{Blocked, Demand};
 use crate::server::blocking::scheduler::{Fate, Proposal, Turn};
 use crate::server::{ClientSubmission, Shared};
@@ -32,7 +32,7 @@ pub trait Log: Send + Sync {
 #[derive(Default)]
 pub(super) struct Returned {
     pub names: Option<Names>,
-    pub place: Option<Place>,
+    pub place: Option<OrderTicket>,
     /// Whether the session has waited for its client to read. It then gets no place.
     pub gives_way: bool,
 }

@@ -22,7 +22,7 @@ pub(super) struct Entry<'b> {
 }
 
 /// The place of a key in a block.
-pub(super) struct Place<'b> {
+pub(super) struct KeyPosition<'b> {
     /// The offset of the first entry that is not below the key, or the end of the block.
     at: usize,
     /// The number of bytes that the key shares with the entry before that, and with that entry.
@@ -84,7 +84,7 @@ pub(super) fn find<'b>(
     block: &'b [u8],
     (mut at, mut matched): (usize, usize),
     key: &[u8],
-) -> Result<Place<'b>, StoreError> {
+) -> Result<KeyPosition<'b>, StoreError> {
     while at < block.len() {
         let entry = entry_at(block, at).ok_or_else(damaged)?;
         if entry.shared <= matched {
@@ -94,13 +94,19 @@ pub(super) fn find<'b>(
             if entry.shared < matched || own >= wanted {
                 let (shared_before, shared_after) = (matched, entry.shared + more);
                 let is_equal = own.is_none() && wanted.is_none();
-                return Ok(Place { at, shared_before, shared_after, entry: Some(entry), is_equal });
+                return Ok(KeyPosition {
+                    at,
+                    shared_before,
+                    shared_after,
+                    entry: Some(entry),
+                    is_equal,
+                });
             }
             matched += more;
         }
         at = entry.payload.end;
     }
-    Ok(Place { at, shared_before: matched, shared_after: 0, entry: None, is_equal: false })
+    Ok(KeyPosition { at, shared_before: matched, shared_after: 0, entry: None, is_equal: false })
 }
 
 /// Returns the first key of a block that is above `key`.
@@ -121,7 +127,8 @@ pub(super) struct Changed {
 
 /// Returns a block in which `key` has this payload, or is absent.
 pub(super) fn set(block: &[u8], key: &[u8], payload: Option<&[u8]>) -> Result<Changed, StoreError> {
-    let Place { at, shared_before, shared_after, entry, is_equal } = find(block, (0, 0), key)?;
+    let KeyPosition { at, shared_before, shared_after, entry, is_equal } =
+        find(block, (0, 0), key)?;
     let mut out = Vec::with_capacity(block.len() + key.len() + payload.map_or(0, <[u8]>::len) + 8);
     out.extend_from_slice(&block[..at]);
     if let Some(payload) = payload {

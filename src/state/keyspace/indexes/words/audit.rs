@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::block::{self, Entry, Holders, Place};
+use super::block::{self, Entry, Holders, PostingKey};
 use super::changes::changes;
 use super::node::{Node, ROOT};
 use super::tables::{KEYS, NORMS, encode_norms, take_slot};
@@ -16,7 +16,7 @@ use crate::store::{Rows, StoreError};
 
 type RowMap = BTreeMap<Vec<u8>, Bytes>;
 /// The places of a subtree: from the first one to below the second.
-type Extent<'e> = (Place<'e>, Place<'e>);
+type Extent<'e> = (PostingKey<'e>, PostingKey<'e>);
 
 /// No name begins with the highest byte.
 pub(super) const EVERYTHING: Extent = ((&[], 0), (&[u8::MAX], 0));
@@ -117,7 +117,7 @@ impl Contents {
         mut block: &'b [u8],
         (mut first, end): Extent<'b>,
     ) -> Result<(), StoreError> {
-        let mut pass = |place: Place<'b>| {
+        let mut pass = |place: PostingKey<'b>| {
             let lowest = std::mem::replace(&mut first, (place.0, place.1.saturating_add(1)));
             require(lowest <= place && place < end)
         };

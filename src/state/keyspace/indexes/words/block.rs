@@ -73,7 +73,7 @@ pub(super) fn put_signed(out: &mut Vec<u8>, number: i64) {
 }
 
 /// A name and a document number. All postings of an index are in this order.
-pub(super) type Place<'p> = (&'p [u8], u64);
+pub(super) type PostingKey<'p> = (&'p [u8], u64);
 
 /// The counts of a list, or a change of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -275,7 +275,10 @@ fn merge_entries(out: &mut Vec<u8>, old: Entry, new: Entry) -> Result<(), Malfor
 }
 
 /// Removes what is below `place` from a block, and returns it.
-pub(super) fn split_below(block: &mut Bytes, (name, number): Place) -> Result<Bytes, Malformed> {
+pub(super) fn split_below(
+    block: &mut Bytes,
+    (name, number): PostingKey,
+) -> Result<Bytes, Malformed> {
     let mut above = &block[..];
     let (below, entry) = take_until(&mut above, name)?;
     let Some(entry) = entry.filter(|_| number > 0) else { return Ok(block.split_to(below.len())) };
@@ -289,7 +292,7 @@ pub(super) fn split_below(block: &mut Bytes, (name, number): Place) -> Result<By
 }
 
 /// Returns the place that divides a block most evenly, unless it cannot be divided.
-pub(super) fn middle(block: &[u8]) -> Result<Option<Place<'_>>, Malformed> {
+pub(super) fn middle(block: &[u8]) -> Result<Option<PostingKey<'_>>, Malformed> {
     let (mut rest, mut best) = (block, None);
     let mut consider = |bytes_above: usize, place| {
         let error = bytes_above.abs_diff(block.len() / 2);

@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;
 use std::ops::Range;
 
-use super::block::{Entry, Holders, Place, Run};
+use super::block::{Entry, Holders, PostingKey, Run};
 use super::reading::Page;
 use crate::keyspace::indexes::documents::Documents;
 use crate::keyspace::{ReadError, next_key};
@@ -20,7 +20,7 @@ const HEAP_WORK: usize = 16;
 /// Returns the first page of the postings from `first` on whose names are below `end`.
 pub(super) fn read_page(
     documents: &Documents,
-    first: Place,
+    first: PostingKey,
     end: &[u8],
 ) -> Result<Page, ReadError> {
     let page =

@@ -10,7 +10,7 @@
 use bytes::Bytes;
 
 use super::block::{
-    self, Malformed, Place, put_signed, put_string, take_number, take_signed, take_string,
+    self, Malformed, PostingKey, put_signed, put_string, take_number, take_signed, take_string,
 };
 use crate::keyspace::indexes::damaged;
 use crate::keyspace::indexes::layout::IndexSpace;
@@ -22,12 +22,12 @@ pub(super) const ROOT: u64 = 0;
 /// An inner node is split above this number. All nodes of a cluster must use the same value.
 pub(super) const CHILDREN_MAX: usize = 16;
 
-/// A [`Place`] that owns its name.
+/// A [`PostingKey`] that owns its name.
 #[derive(Clone, Default)]
 pub(super) struct Bound(pub Bytes, pub u64);
 
 impl Bound {
-    pub fn place(&self) -> Place<'_> {
+    pub fn place(&self) -> PostingKey<'_> {
         (&self.0, self.1)
     }
 }

@@ -4,7 +4,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 
-use super::block::{self, Place};
+use super::block::{self, PostingKey};
 use super::node::{Bound, Node, ROOT};
 use crate::keyspace::indexes::layout::IndexSpace;
 use crate::planted::{Bug, plants};
@@ -37,7 +37,7 @@ impl TreeReader {
     pub(super) fn page(
         &mut self,
         (rows, space): (&dyn Rows, IndexSpace),
-        first: Place,
+        first: PostingKey,
         end: &[u8],
     ) -> Result<Page, StoreError> {
         if self.bytes > KEPT_BYTES_MAX {
