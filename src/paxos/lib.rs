@@ -63,6 +63,7 @@
 
 mod bootstrap;
 mod clock;
+mod dispatch;
 mod election;
 mod follower;
 mod handover;

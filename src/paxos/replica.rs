@@ -14,9 +14,9 @@
 use std::collections::VecDeque;
 
 use super::bootstrap::Bootstrap;
-use super::election::{Campaign, ReceivedPromise};
+use super::election::Campaign;
 use super::follower::FollowerState;
-use super::leader::{HeartbeatGrant, LeaderState};
+use super::leader::LeaderState;
 use super::log::Log;
 use super::member_list::MemberList;
 use super::message::Message;
@@ -26,7 +26,7 @@ use super::saves::PendingSave;
 use super::settings::Settings;
 use super::survey::Probing;
 use super::types::{
-    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, SaveId, Value,
+    Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Save, SaveId, Value,
 };
 use arakoon_planted::{Bug, clear_if_planted, plants};
 
@@ -367,112 +367,27 @@ impl Replica {
             Message::Bootstrap { members } => self.join_cluster(members),
             // A node that has not joined a cluster yet ignores all other messages.
             _ if self.state.members.is_empty() => {}
-            Message::PreVote { attempt } => self.on_pre_vote(from, attempt),
-            Message::PreVoteReply { attempt, willing, round } => {
-                self.on_pre_vote_reply(from, attempt, willing, round);
-            }
-            Message::Prepare { ballot } => self.on_prepare(from, ballot),
-            Message::Promise {
-                ballot,
-                accepted,
-                last,
-                base,
-                chosen,
-                time_ms,
-                chosen_ballot,
-                base_ballot,
-            } => {
-                let promise = ReceivedPromise {
-                    node: from,
-                    incarnation,
-                    accepted,
-                    last,
-                    base,
-                    chosen,
-                    chosen_ballot,
-                    base_ballot,
-                    time_ms,
-                    heard_us: self.now_us,
-                };
-                self.on_promise(ballot, promise);
-            }
-            Message::Reject { ballot, promised } => self.on_reject(ballot, promised),
-            Message::Fetch { ballot, from: first } => self.on_fetch(from, ballot, first),
-            Message::Suffix { ballot, previous, entries } => {
-                self.on_suffix(from, ballot, previous, entries);
-            }
-            Message::Accept { ballot, previous, entries, chosen, adopted } => {
-                self.on_accept(from, ballot, previous, entries, chosen, adopted);
-            }
-            Message::Accepted { ballot, index, vote } => {
-                self.on_accepted(from, incarnation, ballot, index, vote);
-            }
-            Message::Gap { ballot, chosen } => self.on_gap(from, incarnation, ballot, chosen),
-            Message::Heartbeat {
-                ballot,
-                sent_at_us,
-                lease_us,
-                last,
-                chosen,
-                witness_needs_after,
-                read_lease_us,
-            } => {
-                self.on_heartbeat(
-                    from,
-                    ballot,
-                    sent_at_us,
-                    (lease_us, read_lease_us),
-                    last,
-                    chosen,
-                );
-                if self.leader() == Some(from) && self.state.promised == ballot {
-                    self.following.witness_needs_after = witness_needs_after.unwrap_or_default();
-                }
-            }
-            Message::HeartbeatReply {
-                ballot,
-                sent_at_us,
-                granted,
-                index,
-                vote,
-                disk_is_healthy,
-                is_catching_up,
-                store_has_stalled,
-                read_lease_us,
-            } => {
-                let grant = HeartbeatGrant {
-                    sent_at_us,
-                    granted,
-                    read_lease_us,
-                    disk_is_healthy: disk_is_healthy == Some(true),
-                    is_catching_up: is_catching_up == Some(true),
-                    store_has_stalled: store_has_stalled == Some(true),
-                };
-                self.on_heartbeat_reply(from, incarnation, ballot, grant, index, vote);
-            }
-            Message::Behind { ballot, adopted } => self.on_behind(from, ballot, adopted),
-            Message::Skip { ballot, adopted, position, members, list } => {
-                self.on_skip(from, (ballot, adopted), position, &members, list.as_deref());
-            }
-            Message::MembersHint { accepted, last, list } => {
-                self.on_hint(Rank::new(accepted, last), *list);
-            }
-            Message::Survey { ballot, round_us } => self.on_survey(ballot, round_us),
-            Message::Probe { ballot, round_us, .. } => self.on_probe(from, ballot, round_us),
-            Message::ProbeReply { ballot, round_us, votes } => {
-                self.on_probe_reply(from, ballot, round_us, votes);
-            }
-            Message::CanCommit { ballot, round_us, node, ability } => {
-                self.on_can_commit(from, (ballot, round_us), node, ability);
-            }
-            // Only the node that owns a ballot can release its lease.
-            Message::Release { ballot }
-                if ballot.node == from || plants(Bug::ReleaseFromAnyNode) =>
-            {
-                self.on_release(ballot);
-            }
-            Message::Nominate { ballot } if ballot.node == from => self.on_nominate(ballot),
-            Message::Release { .. } | Message::Nominate { .. } => {}
+            Message::PreVote { .. }
+            | Message::PreVoteReply { .. }
+            | Message::Prepare { .. }
+            | Message::Promise { .. }
+            | Message::Reject { .. }
+            | Message::Fetch { .. }
+            | Message::Suffix { .. }
+            | Message::Release { .. }
+            | Message::Nominate { .. } => self.on_election_message(from, incarnation, message),
+            Message::Accept { .. }
+            | Message::Accepted { .. }
+            | Message::Gap { .. }
+            | Message::Behind { .. }
+            | Message::Skip { .. }
+            | Message::MembersHint { .. } => self.on_log_message(from, incarnation, message),
+            Message::Heartbeat { .. }
+            | Message::HeartbeatReply { .. }
+            | Message::Survey { .. }
+            | Message::Probe { .. }
+            | Message::ProbeReply { .. }
+            | Message::CanCommit { .. } => self.on_health_message(from, incarnation, message),
         }
         self.check_invariants();
     }

@@ -140,94 +140,16 @@ pub fn open(
         return Err(StartError::OtherMembers { directory, known, listed });
     }
 
-    while let Some(snapshot) = snapshots.newest().filter(|newest| is_beyond(&log, &found, newest)) {
-        // The log's entries are given up only for a snapshot that can be read.
-        let verified = if found.last > Index(0) { snapshots.verify(snapshot.name) } else { Ok(()) };
-        match verified {
-            Ok(()) => {
-                reset_log(&mut log, &mut found, &snapshot, incarnation, &settings.paxos)?;
-                break;
-            }
-            Err(error) if snapshots.note_failure(snapshot.name, &error) => {}
-            Err(error) => return Err(error.into()),
-        }
-    }
+    skip_to_snapshot(&mut log, &mut found, &snapshots, &settings.paxos)?;
     let newest = snapshots.newest();
-    let mut rebuilder = Rebuilder::new(log.reader(), &snapshots, directory, &settings.early_stop);
-    let (store, mut opened) = if settings.membership.own().is_witness() {
-        // A witness has no snapshot, and needs none to replace its empty store.
-        Store::open(settings.store.clone(), place)?
-    } else {
-        rebuilder.open_store(&**disk, settings.store.clone(), place)?
-    };
-    if opened.rebuild_reason.is_none() && is_of_other_cluster(&store, &found.state) {
-        let reason = "the store has other members than the log".to_owned();
-        opened.rebuild_reason = Some(RebuildReason::Marked(reason));
-    }
-    let is_witness_by_config =
-        settings.membership.own().is_witness() && found.state.member_list.is_none();
-    if is_witness_by_config && (opened.applied > 0 || newest.is_some()) {
-        return Err(StartError::WitnessWithData(directory.to_path_buf()));
-    }
-    let is_ahead = opened.rebuild_reason.is_none() && opened.applied > found.last.0;
-    if is_ahead && settings.membership.count() == 1 {
-        return Err(LostLog::outdated(directory));
-    }
-    let applied = match matches_log(&opened, &found) {
-        // A witness applies nothing, so its store stays empty however much log it has compacted.
-        _ if settings.membership.own().is_witness() => {
-            verify_log(&log.reader(), found.base.index)?;
-            store.reset_to_rows(0, std::iter::empty()).map(|_| 0)?
-        }
-        true => match verify_log(&log.reader(), Index(opened.applied)) {
-            // The snapshot may be beyond the damage. If it is not, the rebuild refuses.
-            Err(LogError::Damaged { .. })
-                if newest.as_ref().is_some_and(|newest| newest.name.index.0 > opened.applied) =>
-            {
-                let reason = "the log after the store's last entry is damaged".to_owned();
-                opened.rebuild_reason = Some(RebuildReason::Marked(reason));
-                rebuilder.rebuild(&store, &opened)?
-            }
-            verified => verified.map(|()| opened.applied)?,
-        },
-        false => rebuilder.rebuild(&store, &opened)?,
-    };
-    // Check the version before reading any other row, because a row of a newer version might look
-    // damaged. Real damage is handled below.
-    if let Ok(found) = ClusterRecord::read_version(&store.read()) {
-        let checked = NewerVersion::check(found, settings.versions.highest);
-        checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
-    }
-    let StoredState { applied, incarnations, list, cluster, users } =
-        match read_state(&store, applied) {
-            Ok(state) => state,
-            Err(StoreError::Damaged(reason)) => {
-                let reason = format!("the start found damage: {reason}");
-                let opened =
-                    Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
-                let applied = rebuilder.rebuild(&store, &opened)?;
-                read_state(&store, applied)?
-            }
-            Err(error) => return Err(error.into()),
-        };
-    let chosen = found.chosen.max(applied.index);
+    let (store, stored) =
+        open_store(&**disk, directory, place, &settings, &log, &found, &snapshots)?;
+    let StoredState { applied, incarnations, list, cluster, users } = stored;
     merge_members(&mut found.state, &incarnations, incarnation, &settings.paxos);
     merge_list(&mut found.state, list.as_ref());
-    let mut recovered = Recovered {
-        state: found.state,
-        base: found.base,
-        last: found.last,
-        chosen,
-        runs: found.ballots,
-        ..Recovered::default()
-    };
-    match note_changes_of_voters(&log, found.chosen, &mut recovered) {
-        // The changes in the applied entries have just been merged from the store.
-        Err(StartError::Log(LogError::Damaged { .. })) => {
-            note_changes_of_voters(&log, chosen, &mut recovered)?;
-        }
-        noted => noted?,
-    }
+    let recovered = paxos_state(&log, found, applied.index)?;
+    let log_bytes_since_snapshot =
+        bytes_since_snapshot(&log, recovered.base.index, newest.as_ref());
     let applier = Applier::new(store.clone(), applied, Arc::new(users));
     let start = DriverSetup {
         eviction: applier.counts().eviction().clone(),
@@ -246,20 +168,153 @@ pub fn open(
         snapshot_every_bytes: settings.snapshot_every_bytes,
         versions: settings.versions,
         user_seed: Arc::default(),
-        log_bytes_since_snapshot: match &newest {
-            Some(snapshot) if snapshot.is_origin() => u64::MAX,
-            Some(snapshot) if snapshot.position.index >= found.base.index => {
-                log.bytes_since(snapshot.position.index.next())
-            }
-            // The log does not continue from any snapshot, so a lagging follower could not catch
-            // up. `u64::MAX` makes a new snapshot due immediately.
-            _ if found.base.index > Index(0) => u64::MAX,
-            _ => log.bytes_since(Index(1)),
-        },
+        log_bytes_since_snapshot,
         seed,
         now_us,
     };
     Ok(OpenedNode { log, snapshots, store, applier, cluster, start })
+}
+
+/// Lets the log continue from the newest readable snapshot, if that lies beyond it.
+fn skip_to_snapshot(
+    log: &mut TransactionLog,
+    found: &mut transaction_log::Recovered,
+    snapshots: &SnapshotDirectory,
+    paxos: &Settings,
+) -> Result<(), StartError> {
+    let incarnation = found.identity.incarnation;
+    while let Some(snapshot) = snapshots.newest().filter(|newest| is_beyond(log, found, newest)) {
+        // The log's entries are given up only for a snapshot that can be read.
+        let verified = if found.last > Index(0) { snapshots.verify(snapshot.name) } else { Ok(()) };
+        match verified {
+            Ok(()) => {
+                reset_log(log, found, &snapshot, incarnation, paxos)?;
+                break;
+            }
+            Err(error) if snapshots.note_failure(snapshot.name, &error) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+/// Opens the store, and rebuilds it if it is damaged or does not match the log.
+fn open_store(
+    disk: &dyn Disk,
+    directory: &Path,
+    place: StoreLocation,
+    settings: &NodeSettings,
+    log: &TransactionLog,
+    found: &transaction_log::Recovered,
+    snapshots: &SnapshotDirectory,
+) -> Result<(Store, StoredState), StartError> {
+    let newest = snapshots.newest();
+    let mut rebuilder = Rebuilder::new(log.reader(), snapshots, directory, &settings.early_stop);
+    let (store, mut opened) = if settings.membership.own().is_witness() {
+        // A witness has no snapshot, and needs none to replace its empty store.
+        Store::open(settings.store.clone(), place)?
+    } else {
+        rebuilder.open_store(disk, settings.store.clone(), place)?
+    };
+    if opened.rebuild_reason.is_none() && is_of_other_cluster(&store, &found.state) {
+        let reason = "the store has other members than the log".to_owned();
+        opened.rebuild_reason = Some(RebuildReason::Marked(reason));
+    }
+    let is_witness_by_config =
+        settings.membership.own().is_witness() && found.state.member_list.is_none();
+    if is_witness_by_config && (opened.applied > 0 || newest.is_some()) {
+        return Err(StartError::WitnessWithData(directory.to_path_buf()));
+    }
+    let is_ahead = opened.rebuild_reason.is_none() && opened.applied > found.last.0;
+    if is_ahead && settings.membership.count() == 1 {
+        return Err(LostLog::outdated(directory));
+    }
+    let applied = match matches_log(&opened, found) {
+        // A witness applies nothing, so its store stays empty however much log it has compacted.
+        _ if settings.membership.own().is_witness() => {
+            verify_log(&log.reader(), found.base.index)?;
+            store.reset_to_rows(0, std::iter::empty()).map(|_| 0)?
+        }
+        true => match verify_log(&log.reader(), Index(opened.applied)) {
+            // The snapshot may be beyond the damage. If it is not, the rebuild refuses.
+            Err(LogError::Damaged { .. })
+                if newest.as_ref().is_some_and(|newest| newest.name.index.0 > opened.applied) =>
+            {
+                let reason = "the log after the store's last entry is damaged".to_owned();
+                opened.rebuild_reason = Some(RebuildReason::Marked(reason));
+                rebuilder.rebuild(&store, &opened)?
+            }
+            verified => verified.map(|()| opened.applied)?,
+        },
+        false => rebuilder.rebuild(&store, &opened)?,
+    };
+    let stored = read_or_rebuild(&store, applied, &mut rebuilder, directory, settings)?;
+    Ok((store, stored))
+}
+
+/// Reads the store's state at `applied`. Damage that this finds causes one rebuild.
+fn read_or_rebuild(
+    store: &Store,
+    applied: u64,
+    rebuilder: &mut Rebuilder,
+    directory: &Path,
+    settings: &NodeSettings,
+) -> Result<StoredState, StartError> {
+    // Check the version before reading any other row, because a row of a newer version might look
+    // damaged. Real damage is handled below.
+    if let Ok(found) = ClusterRecord::read_version(&store.read()) {
+        let checked = NewerVersion::check(found, settings.versions.highest);
+        checked.map_err(|error| StartError::Newer { directory: directory.to_path_buf(), error })?;
+    }
+    match read_state(store, applied) {
+        Ok(state) => Ok(state),
+        Err(StoreError::Damaged(reason)) => {
+            let reason = format!("the start found damage: {reason}");
+            let opened = Opened { applied, rebuild_reason: Some(RebuildReason::Marked(reason)) };
+            let applied = rebuilder.rebuild(store, &opened)?;
+            Ok(read_state(store, applied)?)
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Returns the state from which Paxos continues, if the store has applied the entries up to `applied`.
+fn paxos_state(
+    log: &TransactionLog,
+    found: transaction_log::Recovered,
+    applied: Index,
+) -> Result<Recovered, StartError> {
+    let chosen = found.chosen.max(applied);
+    let mut recovered = Recovered {
+        state: found.state,
+        base: found.base,
+        last: found.last,
+        chosen,
+        runs: found.ballots,
+        ..Recovered::default()
+    };
+    match note_changes_of_voters(log, found.chosen, &mut recovered) {
+        // The changes in the applied entries have just been merged from the store.
+        Err(StartError::Log(LogError::Damaged { .. })) => {
+            note_changes_of_voters(log, chosen, &mut recovered)?;
+        }
+        noted => noted?,
+    }
+    Ok(recovered)
+}
+
+/// Returns how much the log, which begins after `base`, has grown since the `newest` snapshot.
+fn bytes_since_snapshot(log: &TransactionLog, base: Index, newest: Option<&SnapshotInfo>) -> u64 {
+    match newest {
+        Some(snapshot) if snapshot.is_origin() => u64::MAX,
+        Some(snapshot) if snapshot.position.index >= base => {
+            log.bytes_since(snapshot.position.index.next())
+        }
+        // The log does not continue from any snapshot, so a lagging follower could not catch
+        // up. `u64::MAX` makes a new snapshot due immediately.
+        _ if base > Index(0) => u64::MAX,
+        _ => log.bytes_since(Index(1)),
+    }
 }
 
 /// The inputs for choosing the incarnation (the id of one lifetime of a member's disk) of a node

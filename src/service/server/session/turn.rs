@@ -9,7 +9,7 @@ use resp::Request;
 use super::attachment::Phase;
 use super::context::{Context, Response, Wait};
 use super::dispatch::dispatch;
-use super::proxied::{self, Next};
+use super::proxied::{self, Before, Next};
 use super::respond::Responder;
 use super::rewind::Recorded;
 use super::state::SessionState;
@@ -122,24 +122,8 @@ fn handle_requests(
     responder: &mut Responder,
     requests: &mut VecDeque<Request>,
 ) -> Step {
-    if cx.client.is_killed() {
-        requests.clear();
-        return Step::Close;
-    }
-    if requests.is_empty() {
-        // A blocked command stays in the request queue unless the connection is closing. If the
-        // queue is empty, any blocked command must therefore be cancelled.
-        responder.cancel_blocked();
-    }
-    loop {
-        let step = match responder.resume_counting(cx) {
-            Ok(Response::Close(_)) => Some(Step::Close),
-            Ok(_) => break,
-            Err(wait) => begin_wait(cx, responder, wait),
-        };
-        if let Some(step) = step {
-            return step;
-        }
+    if let Some(step) = finish_earlier_work(cx, responder, requests) {
+        return step;
     }
     let began_us = if requests.len() > 1 { cx.now_us() } else { u64::MAX };
     loop {
@@ -170,76 +154,17 @@ fn handle_requests(
                 None => continue,
             },
         };
-        let (request, state) = (&requests[0], &mut *responder.state);
-        state.reply_mode.begin_request();
-        let recorded = state.pipeline.rewind.recorded();
-        state.accounting.begin_request(recorded.in_statistics);
-        state.reader.begin_request(requests.len());
-        // Collect the commands to show to MONITOR before running the request, because EXEC consumes
-        // the transaction's queue.
-        let monitored = cx.shared.stats.monitors().any().then(|| {
-            monitor::commands_to_show(cx.client.db(), &state.transaction, &request.arguments)
-        });
-        let response = match dispatch(cx, state, requests) {
-            Ok(response) => response,
+        match handle_request(cx, responder, requests, before) {
+            Ok(Some(step)) => return step,
+            Ok(None) => {}
             Err(wait) => match begin_wait(cx, responder, wait) {
                 Some(step) => return step,
                 None => continue,
             },
-        };
-        if before.as_ref().is_some_and(|before| proxied::intercept(cx, state, before, &response)) {
-            return Step::Close;
-        }
-        let closes = matches!(response, Response::Close(_)) || state.exporting.is_syncing();
-        let ends_submission = matches!(response, Response::Batched { is_last: true });
-        state.pipeline.arrivals.end_request(matches!(response, Response::Batched { .. }));
-        responder.respond(response);
-
-        let state = &mut *responder.state;
-        if let Some(mut commands) = monitored {
-            commands.retain(|_| !recorded.in_monitor);
-            let mut script_calls = state.reader.take_script_calls();
-            // A script that was submitted to the log runs again when it is applied, and MONITOR
-            // shows the commands that it calls then. Drop the calls from this first run, so that
-            // they are not shown twice.
-            script_calls.retain(|_| !state.pipeline.has_items());
-            if state.accounting.was_run() {
-                monitor::show(cx, commands, script_calls);
-            }
-        }
-        state.accounting.end_command(cx, &request.arguments, requests.len() == 1);
-        state.reader.release_room(cx, responder.out.len());
-        state.reader.end_request();
-        if let Some(before) = before {
-            proxied::after_request(state, before, &request.arguments, closes);
-        }
-        if closes {
-            requests.clear();
-            return Step::Close;
-        }
-        if !ends_submission {
-            responder.unpark();
-        }
-
-        let state = &mut *responder.state;
-        let recorded = Recorded {
-            in_statistics: state.accounting.is_counted(),
-            in_monitor: recorded.in_monitor || state.accounting.was_run(),
-        };
-        let request = requests.pop_front().expect("the handled request is still queued");
-        state.pipeline.rewind.end_request(request, recorded);
-        // Replies are suppressed for a whole batch at a time, so a write that follows CLIENT REPLY
-        // SKIP must be alone in its batch.
-        let skips_write = state.reply_mode.end_request() && state.pipeline.has_items();
-        if ends_submission || skips_write || state.pipeline.is_full() {
-            return submit(cx, state);
-        }
-        // Nothing may move or hold back output that has gaps.
-        if !state.reader.spooled.is_empty() {
-            return Step::Idle;
         }
         if is_output_full(cx, responder.out.len())
-            || !requests.is_empty() && has_slice_ended(cx, state, began_us, requests.len())
+            || !requests.is_empty()
+                && has_slice_ended(cx, responder.state, began_us, requests.len())
         {
             break;
         }
@@ -252,6 +177,109 @@ fn handle_requests(
         return submit(cx, state);
     }
     await_settings(cx, responder).unwrap_or(Step::Idle)
+}
+
+/// Ends what an earlier turn has left open. Returns the step that must come before any further request.
+#[inline]
+fn finish_earlier_work(
+    cx: Context,
+    responder: &mut Responder,
+    requests: &mut VecDeque<Request>,
+) -> Option<Step> {
+    if cx.client.is_killed() {
+        requests.clear();
+        return Some(Step::Close);
+    }
+    if requests.is_empty() {
+        // A blocked command stays in the request queue unless the connection is closing. If the
+        // queue is empty, any blocked command must therefore be cancelled.
+        responder.cancel_blocked();
+    }
+    loop {
+        let step = match responder.resume_counting(cx) {
+            Ok(Response::Close(_)) => Some(Step::Close),
+            Ok(_) => return None,
+            Err(wait) => begin_wait(cx, responder, wait),
+        };
+        if step.is_some() {
+            return step;
+        }
+    }
+}
+
+/// Dispatches the first request, accounts for it and removes it from the queue. Returns the step that ends the
+/// turn, if the request calls for one. A request that has to wait stays in the queue.
+#[inline]
+fn handle_request(
+    cx: Context,
+    responder: &mut Responder,
+    requests: &mut VecDeque<Request>,
+    before: Option<Before>,
+) -> Result<Option<Step>, Wait> {
+    let (request, state) = (&requests[0], &mut *responder.state);
+    state.reply_mode.begin_request();
+    let recorded = state.pipeline.rewind.recorded();
+    state.accounting.begin_request(recorded.in_statistics);
+    state.reader.begin_request(requests.len());
+    // Collect the commands to show to MONITOR before running the request, because EXEC consumes
+    // the transaction's queue.
+    let monitored =
+        cx.shared.stats.monitors().any().then(|| {
+            monitor::commands_to_show(cx.client.db(), &state.transaction, &request.arguments)
+        });
+    let response = dispatch(cx, state, requests)?;
+    if before.as_ref().is_some_and(|before| proxied::intercept(cx, state, before, &response)) {
+        return Ok(Some(Step::Close));
+    }
+    let closes = matches!(response, Response::Close(_)) || state.exporting.is_syncing();
+    let ends_submission = matches!(response, Response::Batched { is_last: true });
+    state.pipeline.arrivals.end_request(matches!(response, Response::Batched { .. }));
+    responder.respond(response);
+
+    let state = &mut *responder.state;
+    if let Some(mut commands) = monitored {
+        commands.retain(|_| !recorded.in_monitor);
+        let mut script_calls = state.reader.take_script_calls();
+        // A script that was submitted to the log runs again when it is applied, and MONITOR
+        // shows the commands that it calls then. Drop the calls from this first run, so that
+        // they are not shown twice.
+        script_calls.retain(|_| !state.pipeline.has_items());
+        if state.accounting.was_run() {
+            monitor::show(cx, commands, script_calls);
+        }
+    }
+    state.accounting.end_command(cx, &request.arguments, requests.len() == 1);
+    state.reader.release_room(cx, responder.out.len());
+    state.reader.end_request();
+    if let Some(before) = before {
+        proxied::after_request(state, before, &request.arguments, closes);
+    }
+    if closes {
+        requests.clear();
+        return Ok(Some(Step::Close));
+    }
+    if !ends_submission {
+        responder.unpark();
+    }
+
+    let state = &mut *responder.state;
+    let recorded = Recorded {
+        in_statistics: state.accounting.is_counted(),
+        in_monitor: recorded.in_monitor || state.accounting.was_run(),
+    };
+    let request = requests.pop_front().expect("the handled request is still queued");
+    state.pipeline.rewind.end_request(request, recorded);
+    // Replies are suppressed for a whole batch at a time, so a write that follows CLIENT REPLY
+    // SKIP must be alone in its batch.
+    let skips_write = state.reply_mode.end_request() && state.pipeline.has_items();
+    if ends_submission || skips_write || state.pipeline.is_full() {
+        return Ok(Some(submit(cx, state)));
+    }
+    // Nothing may move or hold back output that has gaps.
+    if !state.reader.spooled.is_empty() {
+        return Ok(Some(Step::Idle));
+    }
+    Ok(None)
 }
 
 #[inline]

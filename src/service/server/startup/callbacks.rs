@@ -15,6 +15,7 @@ use crate::directory::cluster_identity::ClusterFile;
 use crate::directory::disk_plan::DiskPlan;
 use crate::directory::users_marker::UsersMarker;
 use crate::disk::RealDisk;
+use crate::keyspace::ClusterRecord;
 use crate::node::runtime::Fatal;
 use crate::node::{NodeDependencies, NodeEvent, PeerOutbox};
 use crate::paxos::{Membership, NodeId};
@@ -30,6 +31,26 @@ pub(super) struct ClusterListeners {
     pub master_events: Arc<MasterEvents>,
     pub file: Arc<ClusterFile>,
     pub members: watch::Sender<Arc<Membership>>,
+}
+
+impl ClusterListeners {
+    /// `record` is the cluster that the store names, and `stored` the one in the file `cluster`.
+    pub fn new(
+        options: &ServerOptions,
+        record: Option<&ClusterRecord>,
+        stored: Option<ClusterIdentity>,
+    ) -> ClusterListeners {
+        let peers = Arc::new(PeerOutbox::default());
+        if let Some(record) = record {
+            peers.set_cluster(record.identity, record.version);
+        }
+        ClusterListeners {
+            peers,
+            master_events: Arc::default(),
+            file: Arc::new(ClusterFile::new(&options.node().dir, stored)),
+            members: watch::Sender::new(options.membership.clone()),
+        }
+    }
 }
 
 /// Returns the settings and callbacks that the node's threads are started with.

@@ -22,7 +22,7 @@ use crate::directory::users_marker::UsersMarker;
 use crate::directory::{data_directory, lost_log, open};
 use crate::disk::RealDisk;
 use crate::node::startup::{CLUSTER_FILE, OpenedNode, StartError, finish_switch};
-use crate::paxos::{Incarnation, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId};
 use crate::server::connection::socket::Socket;
 use crate::server::dumps;
 use crate::server::http::HttpServer;
@@ -89,30 +89,14 @@ pub async fn load(
     let directory = &options.node().dir;
     let is_restart = directory.join(CLUSTER_FILE).exists();
     let mut sockets = load_redis_files(options, &mut mode, host, &tls, &threads).await?;
-    data_directory::create(&RealDisk, directory)?;
-    let lock = data_directory::lock(directory)?;
-    finish_switch(&RealDisk, directory)?;
-    let copied = options.clone();
-    spawn_blocking(move || lost_log::replace_if_accepted(&copied)).await??;
+    let lock = lock_directory(options).await?;
     let stored = ClusterIdentity::read(directory)?;
     let users_marker = UsersMarker::read(directory)?;
     let options = open::in_member_order(options, stored.as_ref())?;
     let node = options.node();
-    if options.membership.own().is_removed() {
-        bail!(
-            "{} was removed from its cluster; to use this machine again, move {} away and run `arakoon member add`. With --rejoin, it is enough to add the name again",
-            node.name,
-            node.dir.display()
-        );
-    }
-
-    match &mode {
-        Mode::Redis(_) if options.membership.count() > 1 => bail!(
-            "{} belongs to a cluster of several nodes; start it with `arakoon serve`",
-            node.dir.display()
-        ),
-        Mode::Redis(_) => {}
-        _ => dumps::retire(directory)?,
+    check_membership(&options, &mode)?;
+    if !matches!(mode, Mode::Redis(_)) {
+        dumps::retire(directory)?;
     }
     // One of several members cannot change the users by itself, so its password acts like `[auth]`.
     if let (Mode::Password(password), 2..) = (&mode, options.membership.count()) {
@@ -120,44 +104,8 @@ pub async fn load(
         (user_seed, mode) = (Arc::new(seed.map_err(anyhow::Error::msg)?), Mode::Configured);
     }
 
-    // Check now that the peer address can be bound, so that a failure is reported before recovery,
-    // which can take a long time.
-    let peer = match options.standalone {
-        true => None,
-        false => {
-            Some(addresses::listen(node.peer_listening(), "the other nodes").await?.local_addr()?)
-        }
-    };
-    let clients = match mode {
-        Mode::Redis(_) => None,
-        _ => Some(addresses::listen_for_clients(&node.client, host.limits.clients_max).await?),
-    };
-    let http = match &node.http {
-        Some(address) => Some(serve_http(address, &tls).await?),
-        None => None,
-    };
-    // These ports stay closed while the node loads, so that their clients try another node at once.
-    let mut bound = Vec::from_iter(clients.as_ref().map(TcpListener::local_addr).transpose()?);
-    for (key, address) in node.further_client_ports() {
-        bound.push(addresses::listen(address, &format!("{key} clients")).await?.local_addr()?);
-    }
-    let mut exposed = UnauthenticatedPorts::by_config(&options.config.tls, &bound, peer);
-    if let Mode::Redis(redis) = &mode {
-        exposed.clients = redis.is_exposed(&options.config.tls);
-    }
-    let logins = match (&mode, users_marker.at_start) {
-        (Mode::Redis(redis), _) => redis.logins(),
-        (Mode::Password(password), _) => {
-            let rule = format!("#{}", PasswordHash::of(password)).into();
-            Logins::among(User::open_default().with_rules(&[rule]).into_iter().collect())
-        }
-        (Mode::Configured, Some(index)) => Logins::among(logins_file::read(directory, index)),
-        // A witness never learns whether there are users.
-        _ if options.membership.own().is_witness() || !user_seed.users().is_empty() => {
-            Logins::among(Vec::new())
-        }
-        _ => Logins::open(),
-    };
+    let BoundPorts { clients, http, exposed } = bind(&options, &mode, host, &tls).await?;
+    let logins = logins_while_loading(&options, &mode, &users_marker, &user_seed);
     sockets.extend(clients.map(Socket::Tcp));
     let mut ports = LoadingPorts::start(&options, host, &tls, &threads, logins)?;
     ports.add(sockets)?;
@@ -177,17 +125,7 @@ pub async fn load(
     if let Some(recovered) = recovered.as_ref().filter(|it| stored.as_ref() != Some(it)) {
         // The file named `cluster` was lost, was never written, or lags behind the log.
         recovered.write(directory).context("cannot write the file `cluster`")?;
-        let started = &options.membership;
-        let is_as_started = match &recovered.list {
-            Some((list, id)) => {
-                *id == started.own_id()
-                    && list.get(*id).is_some_and(|own| {
-                        own.is_witness() == started.own().is_witness() && !own.is_removed()
-                    })
-            }
-            None => recovered.members == started.names(),
-        };
-        if !is_as_started {
+        if !is_as_started(recovered, &options.membership) {
             return Ok(LoadOutcome::MemberOrderChanged);
         }
     }
@@ -215,6 +153,116 @@ pub async fn load(
         lock,
     };
     Ok(LoadOutcome::Ready(Box::new(loaded)))
+}
+
+/// Creates and locks the data directory, and completes what an earlier run has begun in it.
+async fn lock_directory(options: &ServerOptions) -> anyhow::Result<File> {
+    let directory = &options.node().dir;
+    data_directory::create(&RealDisk, directory)?;
+    let lock = data_directory::lock(directory)?;
+    finish_switch(&RealDisk, directory)?;
+    let copied = options.clone();
+    spawn_blocking(move || lost_log::replace_if_accepted(&copied)).await??;
+    Ok(lock)
+}
+
+/// Refuses a node whose list of members does not let it start in `mode`.
+fn check_membership(options: &ServerOptions, mode: &Mode) -> anyhow::Result<()> {
+    let node = options.node();
+    if options.membership.own().is_removed() {
+        bail!(
+            "{} was removed from its cluster; to use this machine again, move {} away and run `arakoon member add`. With --rejoin, it is enough to add the name again",
+            node.name,
+            node.dir.display()
+        );
+    }
+    if matches!(mode, Mode::Redis(_)) && options.membership.count() > 1 {
+        bail!(
+            "{} belongs to a cluster of several nodes; start it with `arakoon serve`",
+            node.dir.display()
+        );
+    }
+    Ok(())
+}
+
+/// The ports that answer while the node loads.
+struct BoundPorts {
+    clients: Option<TcpListener>,
+    http: Option<HttpServer>,
+    exposed: UnauthenticatedPorts,
+}
+
+/// Opens the ports for clients and HTTP, and checks that the others can be opened later.
+async fn bind(
+    options: &ServerOptions,
+    mode: &Mode,
+    host: &Host,
+    tls: &NodeTls,
+) -> anyhow::Result<BoundPorts> {
+    let node = options.node();
+    // Check now that the peer address can be bound, so that a failure is reported before recovery,
+    // which can take a long time.
+    let peer = match options.standalone {
+        true => None,
+        false => {
+            Some(addresses::listen(node.peer_listening(), "the other nodes").await?.local_addr()?)
+        }
+    };
+    let clients = match mode {
+        Mode::Redis(_) => None,
+        _ => Some(addresses::listen_for_clients(&node.client, host.limits.clients_max).await?),
+    };
+    let http = match &node.http {
+        Some(address) => Some(serve_http(address, tls).await?),
+        None => None,
+    };
+    // These ports stay closed while the node loads, so that their clients try another node at once.
+    let mut bound = Vec::from_iter(clients.as_ref().map(TcpListener::local_addr).transpose()?);
+    for (key, address) in node.further_client_ports() {
+        bound.push(addresses::listen(address, &format!("{key} clients")).await?.local_addr()?);
+    }
+    let mut exposed = UnauthenticatedPorts::by_config(&options.config.tls, &bound, peer);
+    if let Mode::Redis(redis) = mode {
+        exposed.clients = redis.is_exposed(&options.config.tls);
+    }
+    Ok(BoundPorts { clients, http, exposed })
+}
+
+/// Returns who may log in before the store, which holds the users, is open.
+fn logins_while_loading(
+    options: &ServerOptions,
+    mode: &Mode,
+    users_marker: &UsersMarker,
+    user_seed: &Seed,
+) -> Logins {
+    match (mode, users_marker.at_start) {
+        (Mode::Redis(redis), _) => redis.logins(),
+        (Mode::Password(password), _) => {
+            let rule = format!("#{}", PasswordHash::of(password)).into();
+            Logins::among(User::open_default().with_rules(&[rule]).into_iter().collect())
+        }
+        (Mode::Configured, Some(index)) => {
+            Logins::among(logins_file::read(&options.node().dir, index))
+        }
+        // A witness never learns whether there are users.
+        _ if options.membership.own().is_witness() || !user_seed.users().is_empty() => {
+            Logins::among(Vec::new())
+        }
+        _ => Logins::open(),
+    }
+}
+
+/// Returns whether the recovered state gives this node the member id and role that it was opened with.
+fn is_as_started(recovered: &ClusterIdentity, started: &Membership) -> bool {
+    match &recovered.list {
+        Some((list, id)) => {
+            *id == started.own_id()
+                && list.get(*id).is_some_and(|own| {
+                    own.is_witness() == started.own().is_witness() && !own.is_removed()
+                })
+        }
+        None => recovered.members == started.names(),
+    }
 }
 
 async fn serve_http(address: &str, tls: &NodeTls) -> anyhow::Result<HttpServer> {

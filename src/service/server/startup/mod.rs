@@ -26,16 +26,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 
-use self::callbacks::ClusterListeners;
+use self::callbacks::{ClusterListeners, MasterEvents};
 pub use self::load::{LoadOutcome, LoadedNode, load};
-use self::mode::Mode;
+use self::mode::{Mode, RedisMode};
 use self::peer_links::PeerLinks;
 use self::supervision::Supervision;
 use crate::config::Config;
 use crate::directory::ServerOptions;
-use crate::directory::cluster_identity::ClusterFile;
 use crate::keyspace::V5;
 use crate::net::tasks;
 use crate::node::backup::Source;
@@ -45,6 +44,7 @@ use crate::node::{
     EarlyStop, Ended, Handle, Node, Outbox, PeerOutbox, Status, clock, take_use_report,
 };
 use crate::paxos::Incarnation;
+use crate::peers::Profile;
 use crate::proxy::Proxy;
 use crate::server::Backend;
 use crate::server::Shared;
@@ -129,38 +129,19 @@ impl Server {
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
         let shared =
             start_shared(&options.config, incarnation, loaded.tls, users, loaded.exposed, host)?;
-        let peers = Arc::new(PeerOutbox::default());
-        if let Some(record) = &opened.cluster {
-            peers.set_cluster(record.identity, record.version);
-        }
-
-        let identity = loaded.stored.as_ref().map(|stored| stored.identity);
-        let listeners = ClusterListeners {
-            peers: peers.clone(),
-            master_events: Arc::default(),
-            file: Arc::new(ClusterFile::new(&options.node().dir, loaded.stored)),
-            members: watch::Sender::new(options.membership.clone()),
-        };
-        let callbacks = callbacks::for_node(
-            &options,
-            host,
-            &shared,
-            &listeners,
-            user_seed,
-            loaded.users_marker,
-        );
+        let (stored, marker) = (loaded.stored, loaded.users_marker);
+        let listeners = ClusterListeners::new(&options, opened.cluster.as_ref(), stored.clone());
+        let callbacks = callbacks::for_node(&options, host, &shared, &listeners, user_seed, marker);
         let node = Node::spawn(opened, callbacks, threads.driver())
             .context("cannot start the node's threads")?;
 
-        let ClusterListeners { master_events, file, members, .. } = listeners;
+        let ClusterListeners { peers, master_events, file, members } = listeners;
         let (proxy_links, from_proxies) = mpsc::channel(PROXY_LINKS_QUEUED_MAX);
-        let mut profile = profile_of(&options.config);
-        profile.sentinel.clone_from(&options.node().sentinel);
         let links = PeerLinks {
             at_start: options.membership.clone(),
             address: options.node().peer_listening().to_owned(),
-            profile: Arc::new(profile),
-            identity,
+            profile: own_profile(&options),
+            identity: stored.map(|stored| stored.identity),
             incarnation,
             handle: node.handle().clone(),
             inbox: node.inbox(),
@@ -194,51 +175,17 @@ impl Server {
         let backend = Arc::new(backend.replaying(replayed.clone()));
         shared.replayed.get_or_init(|| replayed);
         tasks::spawn(health_log::replay_progress(backend.clone()));
-        if !options.membership.own().is_witness() {
-            super::events::attach_blocked_clients(&shared, node.handle());
-            let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
-            super::events::attach_broker(
-                &shared,
-                node.handle(),
-                options.membership.own_id(),
-                times,
-            );
-        }
+        attach_to_log(&options, &shared, node.handle());
         master_events.attach(backend.clone(), shared.clone());
         ports.during(&loaded.mode, loaded.mode.apply(&shared, &backend)).await??;
         let (mut sockets, mut config_file) = (ports.finish().await, None);
         if let Mode::Redis(redis) = loaded.mode {
-            let redis = *redis;
-            for (name, value) in redis.directives {
-                shared.parameters.set_directive(name, value);
-            }
-            config_file = redis.config_file;
-            if sockets.is_empty() {
-                sockets = redis.ports.open()?;
-            }
-            let dumps = Dumps::new(redis.files, node.handle().clone());
-            dump_writer::start(dumps, redis.prefers_valkey, shared.clone(), backend.clone())?;
+            config_file = start_as_redis(*redis, &mut sockets, node.handle(), &shared, &backend)?;
         }
-        shared.description.get_or_init(|| description::at_start(&options, &sockets));
-        let mut listener = match options.membership.own().is_witness() {
-            true => accept_as_witness(sockets, host, &threads, &shared, &backend)?,
-            false => accept_clients(
-                sockets,
-                &options.config,
-                config_file,
-                host,
-                &threads,
-                &shared,
-                &backend,
-            )?,
-        };
+        let mut listener =
+            accept(sockets, &options, config_file, host, &threads, &shared, &backend)?;
         links.propagate_parameters();
-        if let Some(address) = &options.node().sentinel {
-            let socket = addresses::listen_for_clients(address, host.limits.clients_max).await?;
-            accept_as_sentinel(&mut listener, socket, &options, &shared, &backend)
-                .with_context(|| format!("cannot listen as a Sentinel on {address}"))?;
-            tracing::info!(address, "ready for Sentinel clients");
-        }
+        listen_as_sentinel(&mut listener, &options, host, &shared, &backend).await?;
         shared.set_memory(crate::directory::open::memory_bytes(&options));
         let node_links = listener.node_links().clone();
         tasks::spawn_on(&threads.clients()[0], node_links.clone().accept(from_proxies));
@@ -248,38 +195,9 @@ impl Server {
         if let Some(proxy) = &proxy {
             shared.proxy.get_or_init(|| proxy.counters());
         }
-        let page_url = http::page_url(options.node(), options.config.tls.clients);
-        let reports = links.reports.clone();
-        let reporter = Arc::new(Reporter::new(
-            backend.clone(),
-            shared.clone(),
-            peers.clone(),
-            reports,
-            page_url,
-        ));
-        tasks::spawn(reporter.clone().answer_requests());
-        if let Some(http) = &loaded.http {
-            http.attach(reporter);
-        }
-        tasks::spawn(health_log::open_ports(shared.clone()));
-        let (ticked, counted, own_node) = (backend.clone(), shared.clone(), links.handle.clone());
-        tasks::spawn(ticker::run(shared.clone(), move || {
-            master_events.poll();
-            if let Some(status) = own_node.status() {
-                counted.pubsub.tick(&status, counted.clock.now_us());
-                report_key_use(&own_node, &status, &peers);
-            }
-            ticked.backup_source().into_iter().for_each(Source::close_idle_files);
-        }));
-        let (supervision, address) = (Supervision::of(&backend), options.node().client.clone());
-        tasks::spawn(async move {
-            supervision.replayed().await;
-            tracing::info!(address, "ready for clients");
-        });
-        tasks::spawn(health_log::disagreements(backend.clone()));
-        tasks::spawn(health_log::trouble(backend.clone()));
-        diagnosis::time_threads(&threads, &shared);
-        tasks::spawn(diagnosis::run(backend.clone(), shared.clone()));
+        start_reports(&options, loaded.http.as_ref(), &links, &backend);
+        start_ticker(&links, &backend, master_events);
+        watch_health(&options, &threads, &shared, &backend);
 
         let (_http, _threads, _lock) = (loaded.http, threads, loaded.lock);
         Ok(Server {
@@ -398,6 +316,131 @@ fn report_key_use(node: &Handle, status: &Status, peers: &Arc<PeerOutbox>) {
     {
         peers.send(master, &report);
     }
+}
+
+/// Returns the settings that this node shows to the others, which compare them with their own.
+fn own_profile(options: &ServerOptions) -> Arc<Profile> {
+    let mut profile = profile_of(&options.config);
+    profile.sentinel.clone_from(&options.node().sentinel);
+    Arc::new(profile)
+}
+
+/// Lets blocked clients and subscribers see the entries that the node applies.
+fn attach_to_log(options: &ServerOptions, shared: &Arc<Shared>, node: &Handle) {
+    if !options.membership.own().is_witness() {
+        super::events::attach_blocked_clients(shared, node);
+        let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
+        super::events::attach_broker(shared, node, options.membership.own_id(), times);
+    }
+}
+
+/// Applies Redis' directives, opens its ports if `sockets` is empty, and starts to write its dumps. Returns the
+/// file that `CONFIG REWRITE` changes.
+fn start_as_redis(
+    redis: RedisMode,
+    sockets: &mut Vec<Socket>,
+    node: &Handle,
+    shared: &Arc<Shared>,
+    backend: &Arc<NodeBackend>,
+) -> anyhow::Result<Option<RedisConf>> {
+    for (name, value) in redis.directives {
+        shared.parameters.set_directive(name, value);
+    }
+    if sockets.is_empty() {
+        *sockets = redis.ports.open()?;
+    }
+    let dumps = Dumps::new(redis.files, node.clone());
+    dump_writer::start(dumps, redis.prefers_valkey, shared.clone(), backend.clone())?;
+    Ok(redis.config_file)
+}
+
+/// Answers the other nodes' and the HTTP port's questions about this node.
+fn start_reports(
+    options: &ServerOptions,
+    http: Option<&HttpServer>,
+    links: &PeerLinks,
+    backend: &Arc<NodeBackend>,
+) {
+    let page_url = http::page_url(options.node(), options.config.tls.clients);
+    let reports = links.reports.clone();
+    let reporter = Arc::new(Reporter::new(
+        backend.clone(),
+        links.shared.clone(),
+        links.peers.clone(),
+        reports,
+        page_url,
+    ));
+    tasks::spawn(reporter.clone().answer_requests());
+    if let Some(http) = http {
+        http.attach(reporter);
+    }
+}
+
+fn start_ticker(links: &PeerLinks, backend: &Arc<NodeBackend>, master_events: Arc<MasterEvents>) {
+    let peers = links.peers.clone();
+    let (ticked, counted, own_node) = (backend.clone(), links.shared.clone(), links.handle.clone());
+    tasks::spawn(ticker::run(links.shared.clone(), move || {
+        master_events.poll();
+        if let Some(status) = own_node.status() {
+            counted.pubsub.tick(&status, counted.clock.now_us());
+            report_key_use(&own_node, &status, &peers);
+        }
+        ticked.backup_source().into_iter().for_each(Source::close_idle_files);
+    }));
+}
+
+/// Starts the tasks that log the node's readiness and its troubles.
+fn watch_health(
+    options: &ServerOptions,
+    threads: &Arc<IoThreads>,
+    shared: &Arc<Shared>,
+    backend: &Arc<NodeBackend>,
+) {
+    tasks::spawn(health_log::open_ports(shared.clone()));
+    let (supervision, address) = (Supervision::of(backend), options.node().client.clone());
+    tasks::spawn(async move {
+        supervision.replayed().await;
+        tracing::info!(address, "ready for clients");
+    });
+    tasks::spawn(health_log::disagreements(backend.clone()));
+    tasks::spawn(health_log::trouble(backend.clone()));
+    diagnosis::time_threads(threads, shared);
+    tasks::spawn(diagnosis::run(backend.clone(), shared.clone()));
+}
+
+fn accept(
+    sockets: Vec<Socket>,
+    options: &ServerOptions,
+    config_file: Option<RedisConf>,
+    host: &Host,
+    threads: &Arc<IoThreads>,
+    shared: &Arc<Shared>,
+    backend: &Arc<NodeBackend>,
+) -> anyhow::Result<ClientListener> {
+    shared.description.get_or_init(|| description::at_start(options, &sockets));
+    match options.membership.own().is_witness() {
+        true => accept_as_witness(sockets, host, threads, shared, backend),
+        false => {
+            accept_clients(sockets, &options.config, config_file, host, threads, shared, backend)
+        }
+    }
+}
+
+/// Opens the Sentinel port, if the node has one.
+async fn listen_as_sentinel(
+    listener: &mut ClientListener,
+    options: &ServerOptions,
+    host: &Host,
+    shared: &Arc<Shared>,
+    backend: &Arc<NodeBackend>,
+) -> anyhow::Result<()> {
+    if let Some(address) = &options.node().sentinel {
+        let socket = addresses::listen_for_clients(address, host.limits.clients_max).await?;
+        accept_as_sentinel(listener, socket, options, shared, backend)
+            .with_context(|| format!("cannot listen as a Sentinel on {address}"))?;
+        tracing::info!(address, "ready for Sentinel clients");
+    }
+    Ok(())
 }
 
 fn accept_as_witness(
