@@ -66,14 +66,12 @@
 //! `docs/internals/architecture.md` describes them.
 
 mod exports;
-#[doc(hidden)]
-mod forwarding;
 
+#[doc(hidden)]
+#[allow(deprecated, reason = "only its users are to be warned")]
+pub use exports::deprecated::head;
 pub use exports::replication::*;
 pub use exports::service::*;
 pub use exports::state::*;
 pub use exports::subcommands::*;
 pub use exports::tools::*;
-#[doc(hidden)]
-#[allow(deprecated, reason = "only its users are to be warned")]
-pub use forwarding::head;

@@ -20,9 +20,9 @@ pub mod config {
     pub use arakoon_replication::frozen::{ClusterConfig, Config, ConfigFile, Settings};
 
     #[doc(hidden)]
-    pub use crate::exports::frozen::config::joined_config;
+    pub use crate::exports::deprecated::config::*;
     #[doc(hidden)]
-    pub use crate::forwarding::config::*;
+    pub use crate::exports::frozen::config::joined_config;
     #[doc(hidden)]
     pub mod secrets {
         pub use arakoon_replication::config::secrets::{decode, from_file, from_variable};
@@ -118,14 +118,14 @@ pub mod node {
     pub use arakoon_replication::node::{EarlyStop, Ended};
 
     #[doc(hidden)]
-    pub use crate::forwarding::node::*;
+    pub use crate::exports::deprecated::node::*;
     #[doc(hidden)]
     pub mod apply {
         pub use arakoon_replication::node::apply::{
             AppliedCounts, Applier, ClusterListener, UsersNeeded,
         };
 
-        pub use crate::forwarding::node::apply::*;
+        pub use crate::exports::deprecated::node::apply::*;
     }
     #[doc(hidden)]
     pub mod backup {
@@ -133,7 +133,7 @@ pub mod node {
             BackupReport, Confirmations, NO_SNAPSHOT, Request, Source, SourceStatus,
         };
 
-        pub use crate::forwarding::node::backup::*;
+        pub use crate::exports::deprecated::node::backup::*;
         pub mod protocol {
             pub use arakoon_replication::node::backup::protocol::{
                 CHUNK_BYTES, CLOCK_TOLERANCE_MS, DISPUTED, NO_SNAPSHOT, Offer, Request,
@@ -165,7 +165,7 @@ pub mod node {
             Applied, ApplyJob, HandOverRequest, ReadPurpose, SnapshotJob,
         };
 
-        pub use crate::forwarding::node::environment::*;
+        pub use crate::exports::deprecated::node::environment::*;
     }
     #[doc(hidden)]
     pub mod members_row {
@@ -184,7 +184,7 @@ pub mod node {
             Ended, Fatal, MembersListener, Node, PeerOutbox, SyncListener,
         };
 
-        pub use crate::forwarding::node::runtime::*;
+        pub use crate::exports::deprecated::node::runtime::*;
     }
     #[doc(hidden)]
     pub mod snapshot {
@@ -236,7 +236,7 @@ pub mod peers {
         Standing, decode,
     };
 
-    pub use crate::forwarding::peers::*;
+    pub use crate::exports::deprecated::peers::*;
 }
 
 #[doc(hidden)]
@@ -335,5 +335,5 @@ pub mod transaction_log {
         SegmentPreparer, TornTail, TransactionLog,
     };
 
-    pub use crate::forwarding::transaction_log::*;
+    pub use crate::exports::deprecated::transaction_log::*;
 }

@@ -6,7 +6,7 @@ pub mod proxy {
         ClientSideTls, Dialed, Dialing, Listener, MEMORY_DEFAULT, Options, OwnNode, Proxy,
     };
 
-    pub use crate::forwarding::proxy::*;
+    pub use crate::exports::deprecated::proxy::*;
     pub mod control {
         pub use arakoon_service::proxy::control::{
             Answer, Control, Details, ORIGIN_TEXT_BYTES_MAX, Origin, RELEASED,
@@ -43,14 +43,14 @@ pub mod server {
     };
 
     #[doc(hidden)]
-    pub use crate::forwarding::server::*;
+    pub use crate::exports::deprecated::server::*;
     #[doc(hidden)]
     pub mod backend {
         pub use arakoon_service::server::backend::{
             Backend, ClientSubmission, NodeSettings, Synced,
         };
 
-        pub use crate::forwarding::server::backend::*;
+        pub use crate::exports::deprecated::server::backend::*;
         pub mod handover {
             pub use arakoon_service::server::backend::handover::{
                 FailoverRefused, FailoverRequest, Target,
@@ -107,7 +107,7 @@ pub mod server {
     #[doc(hidden)]
     pub mod discovery {
 
-        pub use crate::forwarding::server::discovery::*;
+        pub use crate::exports::deprecated::server::discovery::*;
         pub mod cluster {
             pub use arakoon_service::server::discovery::cluster::SLOTS;
         }
@@ -200,7 +200,7 @@ pub mod server {
         pub use arakoon_service::server::startup::{Host, LoadOutcome, LoadedNode, Server};
 
         #[doc(hidden)]
-        pub use crate::forwarding::server::startup::*;
+        pub use crate::exports::deprecated::server::startup::*;
         #[doc(hidden)]
         pub mod addresses {
             pub use arakoon_service::server::startup::addresses::{listen, listen_for_clients};

@@ -6,7 +6,7 @@ pub mod command {
 
     pub use crate::exports::frozen::apply::apply_batch;
 
-    pub use crate::forwarding::command::*;
+    pub use crate::exports::deprecated::command::*;
     pub mod acl {
         pub use arakoon_state::command::acl::{
             Budget, DEFAULT_USER, Denial, DenialReason, FileError, Metered, PasswordHash,
@@ -45,10 +45,10 @@ pub mod command {
             PendingCount, Progress, RecordedItem, Replies, Retry, reset_users, trace_batch,
         };
 
+        pub use crate::exports::deprecated::command::apply::*;
         pub use crate::exports::frozen::apply::{
             apply_batch, apply_batch_as, apply_batch_observed,
         };
-        pub use crate::forwarding::command::apply::*;
     }
     pub mod arakoon {
         pub mod assertions {
@@ -95,8 +95,8 @@ pub mod command {
             encode_transaction, encode_user, range_of_argument, seal, seal_in_us, set_following,
         };
 
+        pub use crate::exports::deprecated::command::batch::*;
         pub use crate::exports::frozen::batch::{Batch, Item, Items};
-        pub use crate::forwarding::command::batch::*;
     }
     pub mod batch_keys {
         pub use crate::exports::frozen::batch::first_keys;
@@ -106,7 +106,7 @@ pub mod command {
             all_absent, check_elements, collection, elements, rank_of, ranks, source_view,
         };
 
-        pub use crate::forwarding::command::collection::*;
+        pub use crate::exports::deprecated::command::collection::*;
         pub mod excluded {
             pub use arakoon_state::command::collection::excluded::Excluded;
         }
@@ -119,7 +119,7 @@ pub mod command {
         pub mod random {
             pub use arakoon_state::command::collection::random::Sample;
 
-            pub use crate::forwarding::command::collection::random::*;
+            pub use crate::exports::deprecated::command::collection::random::*;
         }
         pub mod scan {
             pub use arakoon_state::command::collection::scan::page;
@@ -128,7 +128,7 @@ pub mod command {
     pub mod connection {
         pub use arakoon_state::command::connection::{Connection, Export, Server};
 
-        pub use crate::forwarding::command::connection::*;
+        pub use crate::exports::deprecated::command::connection::*;
     }
     pub mod context {
         pub use arakoon_state::command::context::{Context, ReadContext, WriteContext};
@@ -154,7 +154,7 @@ pub mod command {
     }
     pub mod generic {
 
-        pub use crate::forwarding::command::generic::*;
+        pub use crate::exports::deprecated::command::generic::*;
         pub mod dump {
             pub use arakoon_state::command::generic::dump::COMMANDS;
         }
@@ -195,7 +195,7 @@ pub mod command {
     }
     pub mod hash {
 
-        pub use crate::forwarding::command::hash::*;
+        pub use crate::exports::deprecated::command::hash::*;
         pub mod expiry {
             pub use arakoon_state::command::hash::expiry::COMMANDS;
         }
@@ -238,7 +238,7 @@ pub mod command {
     }
     pub mod list {
 
-        pub use crate::forwarding::command::list::*;
+        pub use crate::exports::deprecated::command::list::*;
         pub mod elements {
             pub use arakoon_state::command::list::elements::COMMANDS;
         }
@@ -259,7 +259,7 @@ pub mod command {
             Apply, Check, DryRun, Failure, Outcome, Read, help_reply, settle, validate,
         };
 
-        pub use crate::forwarding::command::outcome::*;
+        pub use crate::exports::deprecated::command::outcome::*;
     }
     pub mod parse {
         pub use arakoon_state::command::parse::{
@@ -270,7 +270,7 @@ pub mod command {
             parse_db_below, shown, unknown_subcommand, wrong_arity,
         };
 
-        pub use crate::forwarding::command::parse::*;
+        pub use crate::exports::deprecated::command::parse::*;
     }
     pub mod reply_builder {
         pub use arakoon_state::command::reply_builder::ReplyBuilder;
@@ -293,7 +293,7 @@ pub mod command {
                 Answers, Offer, Question, RECEIVERS, appear_in, of_count,
             };
 
-            pub use crate::forwarding::command::scripting::questions::*;
+            pub use crate::exports::deprecated::command::scripting::questions::*;
         }
         pub mod state {
             pub use arakoon_state::command::scripting::state::ScriptState;
@@ -341,7 +341,7 @@ pub mod command {
     }
     pub mod set {
 
-        pub use crate::forwarding::command::set::*;
+        pub use crate::exports::deprecated::command::set::*;
         pub mod algebra {
             pub use arakoon_state::command::set::algebra::COMMANDS;
         }
@@ -376,14 +376,14 @@ pub mod command {
             ReachOf, SelectVariant, Sharing, Spec, Tip, Values, Waits, WaitsOf,
         };
 
-        pub use crate::forwarding::command::spec::*;
+        pub use crate::exports::deprecated::command::spec::*;
         pub mod access {
             pub use arakoon_state::command::spec::access::{
                 ADD, CHANGE, DROP, EDIT, INSERT, INSPECT, OVERWRITE, READ, REMOVE, SHARD_CHANNEL,
                 TAKE, UPDATE,
             };
 
-            pub use crate::forwarding::command::spec::access::*;
+            pub use crate::exports::deprecated::command::spec::access::*;
         }
     }
     pub mod stored_reply {
@@ -392,7 +392,7 @@ pub mod command {
     pub mod stream {
         pub use arakoon_state::command::stream::id_of_content;
 
-        pub use crate::forwarding::command::stream::*;
+        pub use crate::exports::deprecated::command::stream::*;
         pub mod claims {
             pub use arakoon_state::command::stream::claims::COMMANDS;
         }
@@ -422,7 +422,7 @@ pub mod command {
     }
     pub mod string {
 
-        pub use crate::forwarding::command::string::*;
+        pub use crate::exports::deprecated::command::string::*;
         pub mod bitfield {
             pub use arakoon_state::command::string::bitfield::COMMANDS;
         }
@@ -460,7 +460,7 @@ pub mod command {
             index_count, index_of, index_of_call,
         };
 
-        pub use crate::forwarding::command::table::*;
+        pub use crate::exports::deprecated::command::table::*;
     }
     pub mod users {
         pub use arakoon_state::command::users::{
@@ -500,7 +500,7 @@ pub mod keyspace {
         read_users, sample_keys, score_of, script_count, verify,
     };
 
-    pub use crate::forwarding::keyspace::*;
+    pub use crate::exports::deprecated::keyspace::*;
     pub mod tree {
         pub use arakoon_state::keyspace::tree::{
             Action, Allocation, Builder, Cache, CachedNodes, Content, Data, Element, Found, Id,
@@ -509,7 +509,7 @@ pub mod keyspace {
             read_node, string_at, sum_of_elements,
         };
 
-        pub use crate::forwarding::keyspace::tree::*;
+        pub use crate::exports::deprecated::keyspace::tree::*;
     }
 }
 
@@ -576,7 +576,7 @@ pub mod search {
     pub mod scoring {
         pub use arakoon_state::search::scoring::{Formula, Scorer};
 
-        pub use crate::forwarding::search::scoring::*;
+        pub use crate::exports::deprecated::search::scoring::*;
     }
     pub mod top {
         pub use arakoon_state::search::top::Top;
@@ -598,7 +598,7 @@ pub mod store {
         engine_panic_is_caught, record_engine_thread_panic,
     };
 
-    pub use crate::forwarding::store::*;
+    pub use crate::exports::deprecated::store::*;
     pub mod rows {
         pub use arakoon_state::store::rows::{RowList, Rows, RowsMut, StoreError};
     }

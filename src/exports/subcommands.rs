@@ -12,7 +12,7 @@ pub mod cli {
     /// Arguments of `arakoon serve`.
     pub type ServeArgs = arakoon_subcommands::cli::ServeArgs<crate::config::EngineKind>;
 
-    pub use crate::forwarding::cli::*;
+    pub use crate::exports::deprecated::cli::*;
 }
 
 #[doc(hidden)]

@@ -3,7 +3,7 @@
 #[doc(hidden)]
 pub mod admin {
 
-    pub use crate::forwarding::admin::*;
+    pub use crate::exports::deprecated::admin::*;
     pub mod certificates {
         pub use crate::exports::frozen::tools::{
             create_first_certificates, ensure_certificates, issue_selected,
@@ -52,7 +52,7 @@ pub mod admin {
     pub mod recover {
         pub use arakoon_tools::admin::recover::{Request, run};
 
-        pub use crate::forwarding::admin::recover::*;
+        pub use crate::exports::deprecated::admin::recover::*;
     }
     pub mod rejoin {
         pub use crate::exports::frozen::tools::prepare_rejoin as prepare;
@@ -90,7 +90,7 @@ pub mod backup {
             Destination, Restored, begin, finish, reached, write,
         };
 
-        pub use crate::forwarding::backup::restore::*;
+        pub use crate::exports::deprecated::backup::restore::*;
     }
     pub mod restore_keys {
         pub use arakoon_tools::backup::restore_keys::{

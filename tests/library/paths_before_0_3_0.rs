@@ -1,4 +1,4 @@
-//! The paths of the three oldest releases that `src/forwarding.rs` forwards. Never remove a path.
+//! The paths of the three oldest releases that `src/exports/deprecated.rs` forwards. Never remove a path.
 
 #[rustfmt::skip]
 const _: () = {

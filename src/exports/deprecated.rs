@@ -32,26 +32,26 @@ pub(crate) mod backup {
 }
 
 pub(crate) mod cli {
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod backup {
         pub use crate::backup::BackupState;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod bench {
         pub use crate::bench::{Outcome, Workload as BenchArgs, run};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod client {
         pub use crate::client::{
             Client, ClientError, ClientOptions as ClientArgs, Connector, Master, Password, Report,
             ServerUrl, has_code, mask_credentials,
         };
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod dev {
         pub use crate::dev::run;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod import {
         pub use crate::import::{Existing, Options as ImportArgs, Sender};
 
@@ -59,20 +59,20 @@ pub(crate) mod cli {
             pub use crate::import::queue::Queue;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod info {
         pub use crate::client::Report;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod progress {
         pub use crate::terminal::progress::{Progress, Unit, print_line};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod serve {
         pub use crate::directory::data_directory::lock;
         pub use crate::directory::{ClusterIdentity as Belonging, ServerOptions as ServeOptions};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod status {
         pub use crate::client::query::{config_members, fetch_all as ask_all};
     }
@@ -111,22 +111,22 @@ pub(crate) mod command {
             pub lookups: (u64, u64),
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod assertions {
         pub use crate::command::arakoon::assertions::COMMANDS;
     }
     pub(crate) mod batch {
         pub use crate::command::batch::encode_snapshot as encode_head;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod bitfield {
         pub use crate::command::string::bitfield::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod bits {
         pub use crate::command::string::bits::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod charge {
         pub use crate::command::limits::ENTRY_STEPS_MAX;
         pub use crate::command::size_estimate::{
@@ -138,7 +138,7 @@ pub(crate) mod command {
     pub(crate) mod collection {
         pub use crate::command::collection::popping::check_timeout;
 
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod pages {
             pub use crate::command::collection::scan::page;
         }
@@ -146,83 +146,83 @@ pub(crate) mod command {
             pub use crate::command::collection::random::Sample as Wanted;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod compare {
         pub use crate::command::string::compare::COMMANDS;
     }
     pub(crate) mod connection {
         pub use crate::command::session::connection::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod counters {
         pub use crate::command::string::counters::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod discovery {
         pub use crate::command::session::discovery::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod dump {
         pub use crate::command::generic::dump::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod expiry {
         pub use crate::command::generic::expiry::COMMANDS;
     }
     pub(crate) mod generic {
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod moving {
             pub use crate::command::generic::rename_copy::COMMANDS;
         }
     }
     pub(crate) mod hash {
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod combined {
             pub use crate::command::hash::get_set_ex::COMMANDS;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod keys {
         pub use crate::command::generic::keys::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod lcs {
         pub use crate::command::string::lcs::COMMANDS;
     }
     pub(crate) mod list {
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod ends {
             pub use crate::command::list::push_pop::COMMANDS;
         }
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod moving {
             pub use crate::command::list::multi_key::COMMANDS;
         }
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod places {
             pub use crate::command::list::elements::COMMANDS;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod long_double {
         pub use crate::command::string::long_double::LongDouble;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod moving {
         pub use crate::command::generic::rename_copy::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod multiple {
         pub use crate::command::string::mset::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod object {
         pub use crate::command::generic::object::{COMMANDS, encoding};
     }
     pub(crate) mod outcome {
         pub use crate::command::outcome::DryRun as Idle;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod page {
         pub use crate::command::describe::markdown::page;
     }
@@ -231,11 +231,11 @@ pub(crate) mod command {
             TimeFormat as TimeForm, clamped_offset_range as clamped_places, offset_range as places,
         };
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod ranges {
         pub use crate::command::arakoon::ranges::COMMANDS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod scan {
         pub use crate::command::generic::scan::COMMANDS;
     }
@@ -254,7 +254,7 @@ pub(crate) mod command {
             }
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod server {
         pub use crate::command::connection::Server;
         pub use crate::command::session::server::COMMANDS;
@@ -270,18 +270,18 @@ pub(crate) mod command {
         }
     }
     pub(crate) mod stream {
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod deleting {
             pub use crate::command::stream::deletion::COMMANDS;
         }
     }
     pub(crate) mod string {
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod multiple {
             pub use crate::command::string::mset::COMMANDS;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod strings {
         pub use crate::command::string::values::COMMANDS;
     }
@@ -302,7 +302,7 @@ pub(crate) mod config {
     };
 }
 
-#[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+#[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
 pub mod head {
     pub use crate::snapshot::{
         ROW_BYTES_MAX, ReadAt, SnapshotBallot as HeadBallot, SnapshotError as HeadError,
@@ -336,7 +336,7 @@ pub(crate) mod node {
         write_timeout_us as answer_within_us,
     };
 
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod applier {
         pub use crate::node::apply::{AppliedCounts, ClusterListener as ClusterKnown};
         pub use crate::node::members_row::{forget_members, members};
@@ -351,7 +351,7 @@ pub(crate) mod node {
             Replayed, Step, Until, format_time,
         };
 
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod restore {
             #[allow(deprecated, reason = "only its users are to be warned")]
             pub use crate::backup::restore::first_index;
@@ -365,21 +365,21 @@ pub(crate) mod node {
             Submission, SubmissionReplies as Answers,
         };
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod heads {
         pub use crate::node::snapshot::{
             SnapshotDirectory as HeadDirectory, SnapshotFileError as HeadFileError,
             SnapshotInfo as HeadInfo,
         };
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod recovery {
         pub use crate::node::startup::{NodeSettings, OpenedNode, StartError, open};
     }
     pub(crate) mod runtime {
         pub use crate::node::NodeDependencies as Surroundings;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod standstill {
         pub use crate::node::clock::PauseDetector as Standstill;
     }
@@ -431,94 +431,94 @@ pub(crate) mod server {
         pub use crate::server::ClientSubmission as Submission;
         pub use crate::status::{NodeInfo, NodeRole, PeerInfo};
 
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod node {
             pub use crate::server::node_backend::{NodeBackend, NodeServices};
         }
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod outcomes {
             pub use crate::server::node_backend::outcomes::Outcomes;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod blocked {
         pub use crate::server::blocking::queues::{Blocked, Found, Propose, Respond};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod cluster {
         pub use crate::server::discovery::cluster::SLOTS;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod counters {
         pub use crate::server::statistics::counters::{CommandCount, Counters};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod cursors {
         pub use crate::server::clients::cursors::Cursors;
     }
     pub(crate) mod discovery {
-        #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+        #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
         pub mod masters {
             pub use crate::server::discovery::last_master::LastMaster as Masters;
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod handover {
         pub use crate::server::{
             FailoverRefused as HandOverRefused, FailoverRequest as HandOver, Target,
         };
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod histogram {
         pub use crate::node::timings::histogram::Histogram;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod info {
         pub use crate::status::hello::{REDIS_VERSION, host_and_port};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod io_threads {
         pub use crate::server::threads::io_threads::{IoThreads, default_count};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod latency {
         pub use crate::server::statistics::latency::LatencyMonitor;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod listener {
         pub use crate::server::connection::listener::ClientListener;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod masters {
         pub use crate::server::discovery::last_master::LastMaster as Masters;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod messages {
         pub mod publishing {
             pub use crate::server::pubsub::broker::{Broker as Publishing, SendFrame};
         }
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod node {
         pub use crate::server::node_backend::NodeBackend;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod outcomes {
         pub use crate::server::node_backend::outcomes::Outcomes;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod refusal {
         pub use crate::server::ClientRefusal as Refusal;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod sentinel {
         pub use crate::server::discovery::sentinel::names;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod session_handler {
         pub use crate::server::session::handler::{SessionHandler, Ticket};
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod slowlog {
         pub use crate::server::statistics::slowlog::Slowlog;
     }
@@ -561,7 +561,7 @@ pub(crate) mod server {
     pub mod status {
         pub use crate::status::*;
     }
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod topology {
         pub use crate::server::discovery::topology::{
             Member, Topology, node_id, replication_id, shard_id,
@@ -576,7 +576,7 @@ pub(crate) mod store {
         record_engine_thread_panic as distrust_engines_of_this_thread,
     };
 
-    #[deprecated(since = "0.6.0", note = "src/forwarding.rs has the current paths")]
+    #[deprecated(since = "0.6.0", note = "src/exports/deprecated.rs has the current paths")]
     pub mod keyspace {
         pub use crate::keyspace::{
             BOUND_BYTES_MAX, DATABASES_MIN as DATABASES, Database, HEADER_BYTES, Header, KeyRange,
