@@ -9,13 +9,15 @@ const LINES_MAX: usize = 900;
 
 /// The folders below `src` that are crates of several modules. `paxos` and `planted` are crates too, and each
 /// counts as one module.
-const INNER_CRATES: [&str; 5] = ["state", "replication", "service", "tools", "subcommands"];
+const INNER_CRATES: [&str; 6] =
+    ["storage", "state", "replication", "service", "tools", "subcommands"];
 
 /// The crates of the workspace that each crate may depend on, besides `resp`.
-const CRATE_DEPENDENCIES: [(&str, &[&str]); 7] = [
+const CRATE_DEPENDENCIES: [(&str, &[&str]); 8] = [
     ("planted", &[]),
     ("paxos", &["planted"]),
-    ("state", &["planted"]),
+    ("storage", &["planted"]),
+    ("state", &["planted", "storage"]),
     ("replication", &["paxos", "state"]),
     ("service", &["state", "replication"]),
     ("tools", &["state", "replication"]),
@@ -410,9 +412,7 @@ fn violations(module: &str, text: &str) -> Vec<String> {
                 violations.push(format!("{module} imports {}", first_word(&path)));
             }
         }
-    } else if !["", "lib", "main", "exports", "frozen", "forwarding", "planted", "paxos"]
-        .contains(&module)
-    {
+    } else if !["", "lib", "main", "exports", "frozen", "planted", "paxos"].contains(&module) {
         violations.push(format!("{module} is not in IMPORTS"));
     }
     // Tests are built with every feature, so `tests/library` would miss a path that users lack.
@@ -425,7 +425,7 @@ fn violations(module: &str, text: &str) -> Vec<String> {
             && !it[1].starts_with("pub fn plant(")
     };
     let is_glob = |line: &&str| line.starts_with("pub use arakoon_") && line.contains('*');
-    if ["lib", "exports", "forwarding"].contains(&module) && lines.iter().any(is_glob) {
+    if ["lib", "exports"].contains(&module) && lines.iter().any(is_glob) {
         violations.push("exports items without naming them".into());
     }
     if module != "planted" && lines.windows(2).any(hides_export) {

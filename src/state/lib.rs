@@ -2,9 +2,9 @@
 //! other nodes or of connections. The crate `arakoon` exports these modules as its own.
 
 pub use arakoon_planted as planted;
+pub use arakoon_storage::{disk, store};
 
 pub mod command;
-pub mod disk;
 pub mod export;
 #[doc(hidden)]
 pub mod frozen;
@@ -13,4 +13,3 @@ pub mod keyspace;
 pub mod lua;
 pub mod rdb;
 pub mod search;
-pub mod store;

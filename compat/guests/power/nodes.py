@@ -14,7 +14,7 @@ HOST_ADDRESS, GUEST_ADDRESS = "10.0.2.2", "10.0.2.15"
 # Only n1 loses power. The host takes over its address while no guest runs.
 NODES = {"n1": (GUEST_ADDRESS, 4001), "n2": (HOST_ADDRESS, 4002), "n3": (HOST_ADDRESS, 4003)}
 # The store reports its flushes and merges only in the log.
-LOG_FILTER = "info,sled=warn,arakoon_state::store=debug"
+LOG_FILTER = "info,sled=warn,arakoon_storage::store=debug"
 # How long each step may take, also in a guest on a busy host.
 STEP_SECONDS_MAX = 300
 

@@ -6,10 +6,12 @@
 use tracing::level_filters::LevelFilter;
 
 /// The crates whose modules a filter may name as `arakoon::MODULE`.
-const CRATES: [&str; 5] = ["state", "replication", "service", "tools", "subcommands"];
+const CRATES: [&str; 6] = ["storage", "state", "replication", "service", "tools", "subcommands"];
 
-/// The targets of 0.4.0 that have moved to another crate. A directive for the old crate covers them too.
-const MOVED: [(&str, &str); 6] = [
+/// The targets of earlier releases that have moved to another crate. A directive for the old crate covers them too.
+const MOVED: [(&str, &str); 8] = [
+    ("arakoon_state::disk", "arakoon_storage::disk"),
+    ("arakoon_state::store", "arakoon_storage::store"),
     ("arakoon_replication::paxos", "arakoon_paxos"),
     ("arakoon_subcommands::admin", "arakoon_tools::admin"),
     ("arakoon_tools::config", "arakoon_replication::config"),
@@ -89,6 +91,24 @@ mod tests {
             ]
         });
         Vec::from_iter(passes.iter().filter(|it| it.1).map(|it| it.0)).join(" ")
+    }
+
+    #[test]
+    fn filters_for_the_crate_of_the_keys_still_select_the_store() {
+        for (filter, expected) in [
+            ("arakoon_state=info", true),
+            ("arakoon_state::store=info", true),
+            ("arakoon::store=info", true),
+            ("arakoon_state::keyspace=info", false),
+        ] {
+            let parsed = EnvFilter::try_new(expand(filter)).expect("the filter is valid");
+            let subscriber = tracing_subscriber::fmt().with_env_filter(parsed).finish();
+            let passes = tracing::subscriber::with_default(
+                subscriber,
+                || tracing::enabled!(target: "arakoon_storage::store::flush", Level::INFO),
+            );
+            assert_eq!(passes, expected, "{filter}");
+        }
     }
 
     #[test]

@@ -148,9 +148,11 @@ fn broken(pinned: &str, current: &[String]) -> Vec<String> {
 
 #[test]
 fn the_released_constants_keep_their_values() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/state");
     let mut sources = Sources::new();
-    collect(&root, &root, &mut sources);
+    for folder in ["src/state", "src/storage"] {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+        collect(&root, &root, &mut sources);
+    }
     let broken = broken(include_str!("../../fixtures/entries/constants.txt"), &pins_of(&sources));
     assert!(
         broken.is_empty(),

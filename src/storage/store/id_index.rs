@@ -62,7 +62,7 @@ fn split(id: &[u8; 16]) -> (u16, u16) {
 
 /// The pages of the keyspace's list of deleted keys, by the hashes in them.
 #[derive(Default)]
-pub(crate) struct PageIndex {
+pub struct PageIndex {
     /// The number of the latest page with each hash.
     pub pages: foldhash::HashMap<u64, u64>,
     /// The first page that has yet to be added.
@@ -79,7 +79,8 @@ pub struct IdIndex {
     /// The next bucket to drop its expired ids.
     sweep_at: u16,
     /// Another index that is valid for as long as the store keeps its rows.
-    pub(crate) deleted_names: PageIndex,
+    #[doc(hidden)]
+    pub deleted_names: PageIndex,
 }
 
 impl IdIndex {
@@ -130,7 +131,7 @@ impl IdIndex {
     }
 
     /// Returns the number of ids that the index has memory for.
-    #[cfg(test)]
+    #[doc(hidden)]
     pub fn capacity(&self) -> usize {
         self.buckets.values().map(|bucket| bucket.rows.capacity()).sum()
     }

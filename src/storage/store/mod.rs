@@ -69,7 +69,7 @@ pub use engine::choice::EngineChoice;
 pub use engine::choice::holds_sled_rows;
 pub use engine::guard::engine_panic_is_caught;
 pub use engine::memory::MemoryEngine;
-pub(crate) use engine::runs::{HasRuns, Runs};
+pub use engine::runs::{HasRuns, Runs};
 pub use engine::table::OPEN_FILES_MAX;
 pub use engine::{Engine, EngineRows, Ingest};
 pub use engine_reads::DiskWaits;

@@ -10,6 +10,7 @@ use crate::store::rows::StoreError;
 
 /// The runs, or a released type that wraps them.
 pub trait HasRuns: Send + Sync {
+    /// Returns the runs that hold the rows.
     fn runs(&self) -> &Runs;
 }
 
