@@ -310,7 +310,9 @@ impl SpaceAccount {
         let had_room = latest.space == DiskSpace::Enough && latest.account.free_bytes > 0;
         let (end, log_bytes_max) = latest.stall_ends.unwrap_or((now + STALL_MAX, u64::MAX));
         let log_bytes_max = log_bytes_max.min(account.log_bytes + account.reserve_bytes / 8);
-        let stalls = space == DiskSpace::NearlyFull
+        // Even an exhausted disk has its reserve if a snapshot holds it, which ends or is cancelled soon.
+        let stalls = space.is_short()
+            && !account.lacks_segment
             && had_room
             && account.has_reserve()
             && now < end
@@ -390,6 +392,21 @@ mod tests {
             }
             let later = Account { log_bytes: log_mib * MIB, ..account(800, 500) };
             assert_eq!(space.update(later, now + waited), Some(NearlyFull));
+        }
+    }
+
+    #[test]
+    fn a_snapshot_that_takes_the_last_space_only_stalls_writes() {
+        let last = Account { writing_bytes: Some(790 * MIB), ..account(800, 5) };
+        for (last, expected) in [
+            (last, None),
+            (Account { lacks_segment: true, ..last }, Some(Exhausted)),
+            (Account { writing_bytes: Some(MIB), ..last }, Some(Exhausted)),
+        ] {
+            let (space, now) = (SpaceAccount::default(), Instant::now());
+            assert_eq!(space.update(account(800, 900), now), None);
+            assert_eq!(space.update(last, now), expected);
+            assert_eq!(space.stalls_writes(), expected.is_none());
         }
     }
 

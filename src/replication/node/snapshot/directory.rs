@@ -330,11 +330,13 @@ impl SnapshotDirectory {
         if written.is_ok() {
             self.note_saved(frozen.changes);
         }
+        // The account of disk space would take a partial file that outlasts `writing` for lost space.
+        let removed = match written.as_ref().is_err_and(SnapshotFileError::is_full_disk) {
+            true => self.remove_if_there(&self.directory.join(WRITING)),
+            false => Ok(()),
+        };
         self.writing.store(false, Ordering::Relaxed);
-        if written.as_ref().is_err_and(SnapshotFileError::is_full_disk) {
-            self.remove_if_there(&self.directory.join(WRITING))?;
-        }
-        written
+        removed.and(written)
     }
 
     fn try_write(

@@ -1,8 +1,8 @@
 //! Tests of snapshot files on a simulated disk that loses unsynced data.
 
-use std::io::IoSliceMut;
+use std::io::{self, IoSliceMut};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use rustix::io::{Errno, ReadWriteFlags, preadv2};
@@ -10,7 +10,7 @@ use rustix::io::{Errno, ReadWriteFlags, preadv2};
 use super::directory::{FrozenState, SnapshotDirectory};
 use super::error::SnapshotFileError;
 use super::serve::DamagedSnapshot;
-use crate::disk::{Disk as _, Open, RealDisk, SimulatedDisk, without_caching};
+use crate::disk::{Disk, DiskFile, Open, RealDisk, SimulatedDisk, without_caching};
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::paxos::{Ballot, Incarnation, Index, NodeId, Position};
 use crate::store::{RowsMut, Store, StoreLocation};
@@ -100,6 +100,49 @@ fn a_failed_write_is_reported_until_a_write_succeeds() {
     assert!(snapshots.last_failed());
     snapshots.write(&FrozenState { changes: 7, ..frozen() }, |_| Ok(())).unwrap();
     assert!(!snapshots.last_failed() && snapshots.saved_changes() == 7);
+}
+
+/// Checks that the snapshots count as being written whenever a file is removed.
+struct RemovalCheck(SimulatedDisk, OnceLock<SnapshotDirectory>);
+
+impl Disk for RemovalCheck {
+    fn open(&self, path: &Path, how: Open) -> io::Result<Arc<dyn DiskFile>> {
+        self.0.open(path, how)
+    }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        self.0.rename(from, to)
+    }
+
+    fn remove(&self, path: &Path) -> io::Result<()> {
+        assert!(self.1.get().is_none_or(SnapshotDirectory::is_writing), "{path:?}");
+        self.0.remove(path)
+    }
+
+    fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
+        self.0.list(directory)
+    }
+
+    fn create_directory(&self, directory: &Path) -> io::Result<()> {
+        self.0.create_directory(directory)
+    }
+
+    fn sync_directory(&self, directory: &Path) -> io::Result<()> {
+        self.0.sync_directory(directory)
+    }
+
+    fn bytes_free(&self, directory: &Path) -> io::Result<u64> {
+        self.0.bytes_free(directory)
+    }
+}
+
+#[test]
+fn a_cancelled_snapshot_counts_as_being_written_until_its_space_is_free() {
+    let disk = Arc::new(RemovalCheck(SimulatedDisk::new(1), OnceLock::new()));
+    let snapshots = SnapshotDirectory::open(disk.clone(), Path::new(DIRECTORY), "demo").unwrap();
+    let snapshots = disk.1.get_or_init(|| snapshots);
+    assert!(snapshots.write(&frozen(), |_| Err(SnapshotFileError::DiskFull)).is_err());
+    assert!(!snapshots.is_writing() && disk.list(Path::new(DIRECTORY)).unwrap().is_empty());
 }
 
 #[test]
