@@ -188,7 +188,7 @@ impl Backup {
     }
 
     /// Returns the newest chain that covers `until`, and where its replay stops.
-    fn locate(&self, until: Option<Until>) -> Result<(&Chain, Until), BackupError> {
+    pub(super) fn locate(&self, until: Option<Until>) -> Result<(&Chain, Until), BackupError> {
         if until.is_none() {
             self.check_end()?;
         }

@@ -12,6 +12,7 @@
 mod covering;
 mod definitions;
 mod selection;
+mod space;
 mod staging;
 mod transaction;
 pub mod undo;
@@ -27,6 +28,7 @@ use resp::Reply;
 pub use self::covering::Undo;
 use self::selection::Unmatched;
 pub use self::selection::{Pattern, Selection};
+use self::space::Purpose;
 use self::staging::Overwrites;
 use super::{Backup, BackupState, Moment, Replay};
 use crate::client::{Master, has_code};
@@ -153,6 +155,7 @@ impl KeyRestore {
         options: Options,
     ) -> anyhow::Result<KeyRestore> {
         let scratch = Scratch::create_in(spool_dir)?;
+        space::announce(backup, replay.until, Purpose::Copy, spool_dir)?;
         let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
         Ok(KeyRestore { state, options, _scratch: scratch })
     }

@@ -180,6 +180,40 @@ fn the_command_that_history_prints_restores_exactly_the_deleted_keys() {
 }
 
 #[test]
+fn the_scratch_space_is_stated_before_the_work() {
+    let stated_mib = |text: &str| -> f64 {
+        let (before, rest) = text.split_once("needs about ").expect(text);
+        assert!(!before.contains("change"), "the keys are listed first: {text}");
+        let (figure, _) = rest.split_once(" MiB of scratch space in spool, which has").expect(text);
+        figure.parse().expect("a number")
+    };
+    let cluster = Cluster::single_node();
+    std::fs::create_dir(cluster.file().with_file_name("spool")).expect("create the directory");
+    let state = |selection: &str| {
+        arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+        let line = format!("{RESTORE_KEYS} {selection} --spool-dir spool --dry-run");
+        let outcome = arakoon(&cluster, &line);
+        assert!(outcome.succeeded, "{}", outcome.text);
+        stated_mib(&outcome.text)
+    };
+
+    // These 24 MiB are in no log entry, and take almost no space in the compressed snapshot.
+    for key in 0..6 {
+        run(&cluster, &format!("SETRANGE zeros{key} {} x", 4 << 20));
+    }
+    run(&cluster, "SET small old; SAVE; DEL small");
+    let undo = format!("--undo {} --by-command del", last_index(&cluster));
+    let first = state(&undo);
+    assert!((24.0..72.0).contains(&first), "{first} MiB");
+
+    // An undo also applies the log after the mistake.
+    fill(&cluster, LARGE, |number, it| format!("SET later{number} {it}"));
+    let second = state(&undo);
+    assert!(second > first + 2.0, "{first} and {second} MiB");
+    assert!(state("--match zeros0") > first + 2.0);
+}
+
+#[test]
 fn only_the_announced_keys_are_written_and_none_that_was_created_meanwhile() {
     let cluster = Cluster::single_node();
     fill(&cluster, LARGE / 4, |_, it| format!("RPUSH large {it}"));

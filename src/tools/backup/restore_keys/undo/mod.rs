@@ -46,6 +46,7 @@ pub use self::remainder::Remainder;
 use self::tracer::Tracer;
 pub use self::writes::{IndexRange, Writes};
 use super::definitions::{self, Names};
+use super::space::{self, Purpose};
 use super::{Options, Selection, staging};
 use crate::backup::manifest::Chain;
 use crate::backup::{Backup, BackupError, BackupState, Replay, Until};
@@ -186,6 +187,7 @@ impl WriteUndo {
             (Some(Until::Index(Index(span.first - 1))), replay.memory_bytes / 3);
         backup.prepare_replay(until)?;
         let scratch = Scratch::create_in(spool_dir)?;
+        space::announce(backup, until, Purpose::Undo, spool_dir)?;
         let replay = Replay { until, memory_bytes: replay.memory_bytes - ledger_bytes, ..replay };
         let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
         let ledger = Ledger::create(&scratch.join("ledger"), ledger_bytes)?;
