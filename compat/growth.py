@@ -42,7 +42,7 @@ class Site:
         self.machine = self.first.machine
         allow_ssh(self.desk, [manager.machine for manager in self.managers])
         self.init, self.install = (
-            from_manual("members.md", words).replace("10.0.0", subnet) for words in ["init --from", "install --stop"]
+            from_manual("grow.md", words).replace("10.0.0", subnet) for words in ["init --from", "install --stop"]
         )
         for machine in [self.desk, self.machine]:
             machine.write("/run/password.txt", "secret\n", "600")
@@ -117,7 +117,7 @@ def from_redis(site: Site) -> None:
     expect("old password" in at(desk, site.install.splitlines()[1]), "the old password is not reported")
     # Later bundles leave the former single node like the others, with its proxy at the old addresses.
     proxy_arguments = machine.shell("grep ^ARAKOON_PROXY_ARGS /etc/default/arakoon")
-    at(desk, f"echo changed >password.txt; arakoon init --bundles; {from_manual('members.md', 'for bundle')}")
+    at(desk, f"echo changed >password.txt; arakoon init --bundles; {from_manual('install.md', 'for bundle')}")
     expect(
         proxy_arguments in machine.shell("! grep rejoin /etc/default/arakoon && cat /etc/default/arakoon"), "no proxy"
     )
@@ -185,7 +185,7 @@ def from_hardened_redis(site: Site) -> None:
     replies(site.desk, f"{cli} -h {machine.address} get greeting", "hello")
     replies(machine, f"{cli} -s /run/arakoon-proxy/redis.sock get greeting", "hello")
     expect("WRONGPASS" in machine.shell("redis-cli auth default secret"), "the user default is enabled")
-    at(site.desk, f"arakoon init --bundles --user admin; {from_manual('members.md', 'for bundle')}")
+    at(site.desk, f"arakoon init --bundles --user admin; {from_manual('install.md', 'for bundle')}")
     machine.shell("! grep -rx secret /etc/arakoon")
     site.fail_over(f"{cli} -p 6380 --tls --cacert /etc/redis/tls/ca.crt")
 

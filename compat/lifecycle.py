@@ -64,6 +64,11 @@ class Site:
         """Runs a block of the manual, in which 10.0.0.K and nK stand for the Kth of `hosts` and its node."""
         return self.run(self.adapt(from_manual(page, words), hosts, **edits))
 
+    def follow_and_update(self, page: str, words: str) -> None:
+        """Runs a block after which the manual says to update the machines."""
+        self.follow(page, words)
+        self.follow("install.md", "for bundle")
+
     def adapt(self, script: str, hosts: list[str] | None = None, **edits: str) -> str:
         chosen = dict(enumerate(hosts or list(self.nodes), start=1))
         script = re.sub(r"\bn(\d)\b", lambda found: self.nodes[chosen[int(found[1])]], script)
@@ -118,7 +123,7 @@ class Site:
         self.run("arakoon init --bundles")
         joined = [host for host in self.nodes if "--join" in self.arguments(host)]
         starts = {host: len(manager.starts) + (host in joined) for host, manager in self.managers.items()}
-        self.follow("members.md", "for bundle")
+        self.follow("install.md", "for bundle")
         expect(starts == {host: len(it.starts) for host, it in self.managers.items()}, "an update restarts a service")
         config = self.run("cat cluster.toml")
         for host in [*self.nodes, BACKUP]:
@@ -295,7 +300,10 @@ def rebuild(site: Site) -> None:
 
 def change_password(site: Site) -> None:
     """Changes it as the manual says, and then without telling the backup."""
-    site.follow("security.md", "NEW_PASSWORD", NEW_PASSWORD=f"changed-{site.writes}")
+    # The last block needs a variable of the first.
+    blocks = [("security.md", "NEW_PASSWORD"), ("install.md", "for bundle"), ("security.md", "<$REDISCLI_AUTH")]
+    script = "".join(from_manual(page, words) for page, words in blocks)
+    site.run(site.adapt(script, NEW_PASSWORD=f"changed-{site.writes}"))
     expect(site.call(f"config set requirepass sudden-{site.writes}") == "OK", "the password has not changed")
     expect("Put the present password" in site.run("! arakoon init --bundles"), "an old password is not explained")
     site.run(f"echo sudden-{site.writes} >password.txt")
@@ -315,7 +323,7 @@ def renew(site: Site) -> None:
     site.update()
     host, before = site.shuffled()[0], presented()
     site.run(f"cp bundles/{host} old-bundle")
-    site.follow("certificates.md", "--bundles --renew")
+    site.follow_and_update("certificates.md", "--bundles --renew")
     expect(not before & presented(), "a node keeps its certificate")
     refuses(site.desk, site.managers[host], "<old-bundle", "from a newer bundle")
 
@@ -335,8 +343,8 @@ def lose_directory(site: Site) -> None:
 
 
 def restore(site: Site) -> None:
-    site.follow("backup.md", "arakoon restore --from /var/lib", site.shuffled())
-    site.follow("backup.md", "until arakoon status")
+    site.follow("restore.md", "arakoon restore --from /var/lib", site.shuffled())
+    site.follow_and_update("restore.md", "until arakoon status")
 
 
 def restore_with_witness(site: Site) -> None:
@@ -351,8 +359,8 @@ def restore_with_witness(site: Site) -> None:
     refuses(site.desk, site.managers[witness], f"--offline --empty-node <bundles/{witness}", "still runs")
     archive.machine.shell(f"mount --bind {backup} {backup}")
     edits = {'"\nssh': f' {witness}"\nssh'}
-    site.follow("backup.md", "arakoon restore --from /var/lib", hosts, **edits)
-    site.follow("backup.md", "until arakoon status")
+    site.follow("restore.md", "arakoon restore --from /var/lib", hosts, **edits)
+    site.follow_and_update("restore.md", "until arakoon status")
     site.managers[witness].machine.shell(f"test -d /var/lib/arakoon/{name}/old-1/log")
     archive.machine.shell(f"arakoon backup --verify {backup}/old-1; umount --lazy {backup}")
     # The service still has the directory through the former mount.
@@ -376,11 +384,11 @@ def recover(site: Site) -> None:
     expect("--offline" in site.run(f"! arakoon init --bundles --from {BACKUP}:4000"), "no way without a cluster")
     # The backup would fail once it meets the new cluster, and the stand-in takes that for a failed stop.
     site.managers[BACKUP].execute("stop", "arakoon-backup")
-    site.follow("diagnose.md", "--offline --add", hosts)
+    site.follow("recover.md", "--offline --add", hosts)
     for host in hosts[:2]:
         del site.nodes[host]
     site.note_new_nodes(*hosts[3:])
-    site.follow("backup.md", "until arakoon status")
+    site.follow_and_update("restore.md", "until arakoon status")
 
 
 def upgrade(site: Site) -> None:

@@ -1,4 +1,4 @@
-"""Writes the tables of compat/results.md, and the snippets of docs/reference/direct-connections.md."""
+"""Writes the tables of compat/results.md, and the snippets of compat/settings.md."""
 
 import re
 import textwrap
@@ -6,7 +6,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 PAGE = HERE / "results.md"
-SETTINGS_PAGE = HERE.parent / "docs" / "reference" / "direct-connections.md"
+SETTINGS_PAGE = HERE / "settings.md"
 LANGUAGES = {".py": "python", ".mjs": "js", ".rs": "rust", ".go": "go", ".java": "java", ".cfg": "haproxy", ".php": "php"}
 COLUMNS = ["basics", "8 MiB value", "pipeline", "MULTI and WATCH", "expiry", "scan", "subscription"]
 

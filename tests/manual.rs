@@ -1,5 +1,5 @@
-//! Checks the links of all Markdown files, the references to the manual in other files, and that the
-//! pages which releases name still exist.
+//! Checks the links of all Markdown files, the references to the manual in other files, that the pages
+//! which releases name still exist, and the guide's order and length.
 //!
 //! The pages use only inline links and `#` headings, so a few lines are enough to read them.
 
@@ -7,28 +7,44 @@ use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
 
 const INDEX: &str = "docs/README.md";
+/// The site's table of contents. Its part "Guide" defines the guide.
+const SUMMARY: &str = "docs/SUMMARY.md";
+/// What a newcomer can read in an evening. Words are counted as by `wc -w`, with code and tables.
+const GUIDE_WORDS_MAX: usize = 15_000;
 /// The pages that released messages, config files, units, alert rules and charts name. A heading
 /// follows if the reader is sent there for one subject. Installed copies keep pointing to these.
 const RELEASED_PAGES: &[&str] = &[
     "deploy/chart/README.md",
     "develop/search.md#what-is-missing",
+    "internals/testing.md#packages-and-containers",
+    "operate/backup.md#after-a-flush",
     "operate/backup.md#archive-continuously",
+    "operate/backup.md#choose-the-moment",
+    "operate/backup.md#undo-writes",
+    "operate/certificates.md#if-the-directory-is-lost",
+    "operate/certificates.md#renew-the-certificates",
     "operate/certificates.md#replace-the-authorities",
     "operate/containers.md",
+    "operate/diagnose.md#recover-from-a-lost-majority",
     "operate/import.md#search-indexes",
     "operate/install.md",
     "operate/lock-out.md",
     "operate/members.md#add-a-member",
     "operate/monitoring.md#alerts-and-dashboard",
     "operate/proxy.md",
+    "operate/recover.md",
+    "operate/restore.md#choose-the-moment",
+    "operate/security.md#change-a-password",
     "operate/security.md#secure-a-running-cluster",
     "operate/zones.md#when-a-zone-is-lost",
     "reference/configuration.md#auth",
+    "reference/limits.md",
+    "reference/package.md#without-the-package",
     "reference/tools.md#arakoon-history",
+    "replace-redis.md",
 ];
 /// The pages that the README of a released chart links to, and that only lead to their successors.
-const MOVED_PAGES: &[&str] =
-    &["operate/recover.md", "operate/restore-keys.md", "operate/restore.md#choose-the-moment"];
+const MOVED_PAGES: &[&str] = &["operate/restore-keys.md"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).canonicalize().expect("the project exists")
@@ -140,14 +156,43 @@ fn all_links_and_anchors_exist() {
 }
 
 #[test]
-fn the_index_links_to_every_page() {
-    let index = root().join(INDEX);
-    let page = read(&index);
-    let listed: BTreeSet<_> =
-        links(&page).iter().chain(MOVED_PAGES).flat_map(|link| follow(&index, link)).collect();
-    let mut missing = files_below(&root().join("docs"));
-    missing.retain(|file| is_page(file) && *file != index && !listed.contains(file));
-    assert!(missing.is_empty(), "{INDEX} lacks a link to {missing:#?}");
+fn the_index_and_the_table_of_contents_link_to_every_page() {
+    let lists = [INDEX, SUMMARY].map(|it| root().join(it));
+    for list in &lists {
+        let page = read(list);
+        let listed: BTreeSet<_> =
+            links(&page).iter().chain(MOVED_PAGES).flat_map(|link| follow(list, link)).collect();
+        let mut missing = files_below(&root().join("docs"));
+        missing.retain(|file| is_page(file) && !lists.contains(file) && !listed.contains(file));
+        assert!(missing.is_empty(), "{} lacks a link to {missing:#?}", list.display());
+    }
+}
+
+/// Returns the guide's chapters in their order.
+fn guide() -> Vec<PathBuf> {
+    let summary = root().join(SUMMARY);
+    let page = read(&summary);
+    let part = page.split("\n# ").find(|part| part.starts_with("Guide\n")).expect("the guide");
+    let chapters: Vec<_> = links(part).iter().flat_map(|link| follow(&summary, link)).collect();
+    assert!(chapters.len() > 10, "only {chapters:?} were found");
+    chapters
+}
+
+#[test]
+fn the_guide_stays_within_its_words() {
+    let words: usize = guide().iter().map(|it| read(it).split_whitespace().count()).sum();
+    println!("The guide has {words} words.");
+    assert!(words <= GUIDE_WORDS_MAX, "{words} words; move special cases to the reference");
+}
+
+#[test]
+fn each_chapter_of_the_guide_ends_with_a_link_to_the_next() {
+    for pair in guide().windows(2) {
+        let page = read(&pair[0]);
+        let last_line = page.lines().next_back().unwrap_or_default();
+        let target = links(last_line).first().and_then(|link| follow(&pair[0], link).ok());
+        assert_eq!(target.as_ref(), Some(&pair[1]), "the last line of {}", pair[0].display());
+    }
 }
 
 #[test]

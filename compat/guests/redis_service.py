@@ -61,8 +61,8 @@ def test(scratch: Path, files: Path) -> None:
         check(first, 3, "that node after a kill")
         desk.write("/root/password.txt", "secret")
         # The tunnel would keep the shell's connection open.
-        init = from_manual("members.md", "init --from").replace("sleep 600", "sleep 600 &>/dev/null")
-        for script in [init, from_manual("members.md", "install --stop")]:
+        init = from_manual("grow.md", "init --from").replace("sleep 600", "sleep 600 &>/dev/null")
+        for script in [init, from_manual("grow.md", "install --stop")]:
             desk.sh(script.replace("10.0.0.10", desk.address))
         check(first, 4, "three nodes")
         first.reboot()

@@ -1,4 +1,4 @@
-"""A plain client behind HAProxy, with the configuration of docs/reference/direct-connections.md and this cluster's addresses."""
+"""A plain client behind HAProxy, with the configuration of compat/settings.md and this cluster's addresses."""
 
 import os
 import re

@@ -11,7 +11,7 @@ use crate::growth::{Limits, Series};
 use crate::writers::Writers;
 
 const MIB: f64 = (1 << 20) as f64;
-/// The highest limit of the engine's cache, from `docs/operate/sizing.md`.
+/// The highest limit of the engine's cache, from `docs/reference/resources.md`.
 const ENGINE_CACHE_MIB_MAX: f64 = 512.0;
 /// How often the progress is printed.
 const PROGRESS_EVERY: Duration = Duration::from_secs(30);

@@ -18,14 +18,10 @@ fn a_busy_server_moves_in_through_a_failover_and_moves_back() {
     let source = Redis::start("");
     fill(&source, keys);
     let writer = Writer::start(&source, keys);
-    let mut steps = PAGE
-        .lines()
-        .filter_map(|line| line.trim().strip_prefix("arakoon "))
-        .filter(|line| line.contains(".example:"));
+    let mut steps = PAGE.lines().filter_map(|line| line.trim().strip_prefix("arakoon "));
     let mut next_step = |cluster: &Cluster| {
         let line = steps.next().expect("the page has a further command");
-        let line = line.replace("redis.example:6379", &source.address());
-        Importer::run_line(cluster, &line.replace("node1.example:4000", cluster.address(0)))
+        Importer::run_line(cluster, &line.replace("redis.example:6379", &source.address()))
     };
     next_step(&cluster).succeeds_with(&["0 would not fit", "Nothing was written"]);
     assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(0));

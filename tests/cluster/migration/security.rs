@@ -5,7 +5,7 @@ use test_support::{Access, Cluster};
 
 use super::{Importer, Redis, ask};
 
-const PAGE: &str = include_str!("../../../docs/operate/import.md");
+const PAGE: &str = include_str!("../../../docs/reference/import-rules.md");
 
 #[test]
 fn the_source_gets_only_its_own_password() {

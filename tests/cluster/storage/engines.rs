@@ -13,7 +13,7 @@ fn configure_sled_rows(cluster: &Cluster) {
         .expect("write the config");
 }
 
-/// Follows "Change the engine" in docs/operate/sizing.md.
+/// Follows "Change the engine" in docs/reference/resources.md.
 #[test]
 fn the_engine_is_changed_one_node_at_a_time_while_clients_write() {
     let dir = TempDir::new().expect("create a directory");

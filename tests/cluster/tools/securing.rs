@@ -1,4 +1,4 @@
-//! Follows the procedure "Secure a running cluster" of docs/operate/security.md, step by step, under load.
+//! Follows the procedure "Secure a running cluster" of docs/reference/access-control.md, under load.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Follows the page on backup and restore: archives a cluster under faults, and undoes a FLUSHALL.
+//! Follows the pages on backup and restore: archives a cluster under faults, and undoes a FLUSHALL.
 
 use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -11,14 +11,19 @@ use test_support::{Client, Cluster, env_number, eventually};
 
 use super::{Follower, arakoon, ask, last_index, lose_all};
 
-const PAGE: &str = include_str!("../../../../docs/operate/backup.md");
+const PAGES: [&str; 3] = [
+    include_str!("../../../../docs/operate/backup.md"),
+    include_str!("../../../../docs/reference/backup-rules.md"),
+    include_str!("../../../../docs/reference/package.md"),
+];
 /// The time in the page's example.
 const EXAMPLE_TIME: &str = "2031-05-17T14:02Z";
 const LIBRARY: &str = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)";
 
-/// Returns the arguments of a command that the page shows.
+/// Returns the arguments of a command that a page shows. `backup` also stands for the service's directory.
 pub fn documented(arguments: &str) -> &str {
-    assert!(PAGE.contains(&format!("    arakoon {arguments}\n")), "the page lacks: {arguments}");
+    let text = PAGES.concat().replace("/var/lib/arakoon-backup", "backup");
+    assert!(text.contains(&format!("    arakoon {arguments}\n")), "the pages lack: {arguments}");
     arguments
 }
 
