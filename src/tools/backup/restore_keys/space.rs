@@ -7,8 +7,8 @@ use crate::backup::snapshot_file::OpenSnapshot;
 use crate::backup::{Backup, BackupError, Until};
 use crate::terminal::progress::{Unit, print_line};
 
-/// What an empty store takes, mostly for its journal.
-const EMPTY_STORE_BYTES: u64 = 16 << 20;
+/// Covers the files that a store has whatever its data.
+const MARGIN_BYTES: u64 = 16 << 20;
 
 /// What is done with the unpacked backup.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -49,9 +49,10 @@ fn estimate(backup: &Backup, until: Option<Until>, purpose: Purpose) -> Result<u
     let log_bytes = (chain.segments.iter())
         .filter(|segment| segment.last_index > snapshot.index && segment.first_index <= last_index)
         .fold(0_u64, |sum, segment| sum.saturating_add(segment.bytes));
-    // Half as much again allows for the tables' indexes, and for a merge beside its inputs.
-    let data_bytes = row_bytes.saturating_add(log_bytes);
-    Ok(data_bytes.saturating_add(data_bytes / 2).saturating_add(EMPTY_STORE_BYTES))
+    // The tables have indexes, and a merge writes beside its inputs. A short key's row is also larger
+    // than its command in the log.
+    let parts = [row_bytes, row_bytes / 2, log_bytes, log_bytes, MARGIN_BYTES];
+    Ok(parts.into_iter().fold(0, u64::saturating_add))
 }
 
 fn describe(needed_bytes: u64, free_bytes: Option<u64>, purpose: Purpose, dir: &Path) -> String {

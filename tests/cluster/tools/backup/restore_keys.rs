@@ -192,25 +192,27 @@ fn the_scratch_space_is_stated_before_the_work() {
     let state = |selection: &str| {
         arakoon(&cluster, BACK_UP).succeeds_with(&[]);
         let line = format!("{RESTORE_KEYS} {selection} --spool-dir spool --dry-run");
-        let outcome = arakoon(&cluster, &line);
+        // One file takes both outputs, so it shows their order.
+        let outcome = finish(Follower::start(&cluster, &line));
         assert!(outcome.succeeded, "{}", outcome.text);
         stated_mib(&outcome.text)
     };
 
     // These 24 MiB are in no log entry, and take almost no space in the compressed snapshot.
     for key in 0..6 {
-        run(&cluster, &format!("SETRANGE zeros{key} {} x", 4 << 20));
+        let script = "redis.call('SET',KEYS[1],string.rep('x',4*2^20))";
+        run(&cluster, &format!("EVAL {script} 1 large{key}"));
     }
     run(&cluster, "SET small old; SAVE; DEL small");
     let undo = format!("--undo {} --by-command del", last_index(&cluster));
     let first = state(&undo);
-    assert!((24.0..72.0).contains(&first), "{first} MiB");
+    assert!((40.0..72.0).contains(&first), "{first} MiB");
 
     // An undo also applies the log after the mistake.
     fill(&cluster, LARGE, |number, it| format!("SET later{number} {it}"));
     let second = state(&undo);
     assert!(second > first + 2.0, "{first} and {second} MiB");
-    assert!(state("--match zeros0") > first + 2.0);
+    assert!(state("--match later1") > first + 2.0);
 }
 
 #[test]
