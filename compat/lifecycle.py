@@ -384,10 +384,54 @@ def recover(site: Site) -> None:
     expect("--offline" in site.run(f"! arakoon init --bundles --from {BACKUP}:4000"), "no way without a cluster")
     # The backup would fail once it meets the new cluster, and the stand-in takes that for a failed stop.
     site.managers[BACKUP].execute("stop", "arakoon-backup")
+    site.managers[hosts[2]].execute("stop", "arakoon")
+    trial = site.adapt(from_manual("recover.md", "--node n3\n"), hosts)
+    output = at(site.managers[hosts[2]].machine, f"! {trial}")
+    expect("committed up to index" in output, f"the survivor's index is not shown: {output}")
     site.follow("recover.md", "--offline --add", hosts)
     for host in hosts[:2]:
         del site.nodes[host]
     site.note_new_nodes(*hosts[3:])
+    site.follow_and_update("restore.md", "until arakoon status")
+
+
+def undo(site: Site) -> None:
+    """Deletes a key by mistake, and undoes that on the backup's machine."""
+    key, archive = f"mistake{site.writes}", site.managers[BACKUP].machine
+    site.call(f"set {key} kept")
+    site.call(f"del {key}")
+    setting = from_manual("backup.md", "export ARAKOON_CONFIG")
+    history = f"{setting}{from_manual('backup.md', 'arakoon history').strip()} --key {key}"
+    printed = r"^    (arakoon restore-keys .*)"
+    eventually("the backup has the write", lambda: re.search(printed, at(archive, history), re.MULTILINE), 1)
+    output = at(archive, f"{setting}{re.findall(printed, at(archive, history), re.MULTILINE)[0]} --yes")
+    expect("scratch space" in output and site.call(f"get {key}") == "kept", f"the undo has failed: {output}")
+
+
+def reset_passwords(site: Site) -> None:
+    """Locks all users out, and takes the steps of lock-out.md."""
+    site.update()
+    site.call("acl setuser default off")
+    for host in site.nodes:
+        site.managers[host].execute("stop", "arakoon")
+    site.managers[BACKUP].execute("stop", "arakoon-backup")
+    site.run(f"echo reset-{site.writes} >password.txt; arakoon init --bundles --offline")
+    site.run(from_manual("install.md", "for bundle").replace("install", "install --offline"))
+
+    def recover_on(host: str, options: str) -> str:
+        command = f"arakoon recover --config /etc/arakoon/cluster.toml --node {site.nodes[host]}"
+        return at(site.managers[host].machine, f"{command} {options}")
+
+    def rank(host: str) -> list[int]:
+        line = re.findall(rf"^{site.nodes[host]}: rank (.*)", recover_on(host, "|| true"), re.MULTILINE)[0]
+        return [int(number) for number in re.findall(r"\d+", line)]
+
+    *others, best = sorted(site.nodes, key=rank)
+    recover_on(best, f"--reset-users --yes --without {','.join(site.nodes[host] for host in others)}")
+    for host in others:
+        site.run(f"ssh root@{host} arakoon install --offline --empty-node <bundles/{host}")
+    for host in site.nodes:
+        site.managers[host].execute("start", "arakoon")
     site.follow_and_update("restore.md", "until arakoon status")
 
 
@@ -434,9 +478,10 @@ def leave_release(site: Site) -> None:
 SHORT_TASKS = [restore, join_by_hand, replace, cut_link]
 MEMBER_TASKS = [add_and_remove, add_learner, replace_witness, restore_with_witness, rebuild, recover, reboot]
 ALL_TASKS = [*SHORT_TASKS, *MEMBER_TASKS, renew, upgrade, edit_settings, change_password, lose_directory]
-ALL_TASKS += [change_engine, change_address]
+ALL_TASKS += [change_engine, change_address, undo, reset_passwords]
 # These stop the cluster or the proxy, or end the writer's login.
 DISRUPTIVE_TASKS = [restore, restore_with_witness, recover, reboot, change_password, lose_directory, change_address]
+DISRUPTIVE_TASKS += [reset_passwords]
 
 
 @contextlib.contextmanager
