@@ -31,7 +31,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use self::ledger::Ledger;
-pub use self::stream_budget::{Reservation, StreamBudget};
+pub use self::stream_budget::{Advance, Reservation, StreamBudget};
 
 /// While memory is short, a connection reads and encodes about this much at a time.
 pub const PIECE_BYTES: usize = 16 << 10;

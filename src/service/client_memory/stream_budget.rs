@@ -4,7 +4,8 @@
 //!
 //! A large window is reserved before it is granted. The smallest one is not, so that idle clients cost
 //! nothing. The bytes that streams really hold are therefore counted too, and once those fill the budget,
-//! the connections are restricted (`proxy/multiplex/window.rs`).
+//! the connections are restricted (`proxy/multiplex/window.rs`). A restriction does not stop the bytes that a
+//! socket already holds, so a proxy also bounds its own uploads with [`Advance`]s.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -12,6 +13,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// A reservation grows to at most this part of what the others have left, so that many reservations get some.
 const RESERVATION_DIVISOR: usize = 8;
+/// The most [`Advance`]s of a proxy. Each lets it send up to 16 KiB for which the node may have no memory.
+const ADVANCES_MAX: usize = 32;
 
 /// The memory that all reservations of a process share.
 #[derive(Debug)]
@@ -20,7 +23,12 @@ pub struct StreamBudget {
     reserved_bytes: AtomicUsize,
     /// The size of the buffers with unread bytes, whether or not a reservation covers them.
     held_bytes: AtomicUsize,
+    advances: AtomicUsize,
 }
+
+/// The right of a proxy's stream to use the last part of its credit. Dropping it gives it to another stream.
+#[derive(Debug)]
+pub struct Advance(Arc<StreamBudget>);
 
 /// A part of a [`StreamBudget`]. Dropping it frees that part.
 #[derive(Debug)]
@@ -34,8 +42,9 @@ pub struct Reservation {
 impl StreamBudget {
     /// Creates a budget of this size.
     pub fn new(limit_bytes: usize) -> Arc<StreamBudget> {
-        let (reserved_bytes, held_bytes) = Default::default();
-        Arc::new(StreamBudget { limit_bytes: limit_bytes.into(), reserved_bytes, held_bytes })
+        let (reserved_bytes, held_bytes, advances) = Default::default();
+        let limit_bytes = limit_bytes.into();
+        Arc::new(StreamBudget { limit_bytes, reserved_bytes, held_bytes, advances })
     }
 
     pub(super) fn set_limit(&self, bytes: usize) {
@@ -67,9 +76,17 @@ impl Reservation {
         self.bytes
     }
 
-    /// Returns whether half of the budget is reserved. The other half is only for bytes that are waiting.
-    pub fn is_scarce(&self) -> bool {
-        self.stream_budget.reserved_bytes() >= self.stream_budget.limit_bytes.load(Relaxed) / 2
+    /// Returns whether so many quarters of the budget are reserved.
+    pub fn is_scarce(&self, quarters: usize) -> bool {
+        let limit_bytes = self.stream_budget.limit_bytes.load(Relaxed);
+        self.stream_budget.reserved_bytes() >= limit_bytes / 4 * quarters
+    }
+
+    /// Takes an advance from the same budget, if one is left.
+    pub fn advance(&self) -> Option<Advance> {
+        let take = |count| (count < ADVANCES_MAX).then_some(count + 1);
+        let taken = self.stream_budget.advances.fetch_update(Relaxed, Relaxed, take);
+        taken.ok().map(|_| Advance(self.stream_budget.clone()))
     }
 
     /// Records the size of the owner's buffer with unread bytes.
@@ -82,7 +99,7 @@ impl Reservation {
 
     /// Shrinks to `wanted_bytes`, or grows towards that size. Returns the new size.
     pub fn resize(&mut self, wanted_bytes: usize) -> usize {
-        let (StreamBudget { limit_bytes, reserved_bytes, held_bytes }, before) =
+        let (StreamBudget { limit_bytes, reserved_bytes, held_bytes, .. }, before) =
             (&*self.stream_budget, self.bytes);
         if wanted_bytes != before {
             let _ = reserved_bytes.fetch_update(Relaxed, Relaxed, |reserved| {
@@ -101,5 +118,11 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         self.resize(0);
         self.set_held_bytes(0);
+    }
+}
+
+impl Drop for Advance {
+    fn drop(&mut self) {
+        self.0.advances.fetch_sub(1, Relaxed);
     }
 }

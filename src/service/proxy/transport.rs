@@ -24,6 +24,14 @@ impl Transport {
         matches!(self, Transport::Own(stream) if stream.is_tls())
     }
 
+    /// Returns `false` if a read is known to find no bytes.
+    pub fn may_have_input(&self) -> bool {
+        match self {
+            Transport::Own(_) => true,
+            Transport::Shared(stream) => stream.has_unread(),
+        }
+    }
+
     /// Waits until the other side has closed its sending side, without consuming input. Cancel safe.
     pub async fn closed(&self) {
         match self {

@@ -143,7 +143,9 @@ fn stalled_clients_hold_up_no_other_and_stay_within_the_memory() {
 
 #[test]
 fn uploads_that_wait_for_the_nodes_memory_stay_within_its_limit_and_all_finish() {
-    let cluster = Cluster::single_node();
+    let mut cluster = Cluster::stopped(1, "lease = '10s'");
+    cluster.start_all();
+    cluster.wait_until_healthy();
     let (proxy, value) = (start(&cluster, &[]), "x".repeat(100 << 10));
     let mut admin = connect(cluster.address(0));
     assert_eq!(ask(&mut admin, "CONFIG SET maxmemory-clients 4mb"), "+OK");
@@ -158,25 +160,31 @@ fn uploads_that_wait_for_the_nodes_memory_stay_within_its_limit_and_all_finish()
     clients.iter_mut().for_each(|client| assert_eq!(ask(client, "PING"), "+PONG"));
     assert_eq!(info("client_memory_used"), 0);
     let mut other = connect(&proxy.address);
-    // The first writes keep their memory, so the others wait for it.
-    assert_eq!(ask(&mut admin, "CLIENT PAUSE 600000 WRITE"), "+OK");
-    // The proxy finds all uploads at once.
-    let signal = |signal| kill_process(Pid::from_child(&proxy.process), signal).expect("a signal");
-    signal(Signal::STOP);
-    for client in &mut clients {
-        client.send(&["SET", "k", &value]).expect("send");
+    // First the proxy finds all uploads at once. Then the node does, on connections that are already open.
+    let node = Pid::from_raw(cluster.pid(0) as i32).expect("a process id");
+    for stopped in [Pid::from_child(&proxy.process), node] {
+        // The first writes keep their memory, so the others wait for it.
+        assert_eq!(ask(&mut admin, "CLIENT PAUSE 600000 WRITE"), "+OK");
+        let signal = |signal| kill_process(stopped, signal).expect("a signal");
+        signal(Signal::STOP);
+        for client in &mut clients {
+            client.send(&["SET", "k", &value]).expect("send");
+        }
+        std::thread::sleep(std::time::Duration::from_millis(300));
+        signal(Signal::CONT);
+        eventually("the uploads wait", || (info("client_memory_waits") >= 350).then_some(()));
+        let used_bytes = info("client_memory_used");
+        assert!((2 << 20..4 << 20).contains(&used_bytes), "{used_bytes}");
+        assert_eq!(
+            other.call(&["ECHO", &value[..10_000]]).expect("a reply"),
+            Reply::bulk("x".repeat(10_000))
+        );
+        assert_eq!(ask(&mut admin, "CLIENT UNPAUSE"), "+OK");
+        clients
+            .iter_mut()
+            .for_each(|client| assert_eq!(client.receive().expect("a reply"), Reply::OK));
+        eventually("the memory is free", || (info("client_memory_used") == 0).then_some(()));
     }
-    signal(Signal::CONT);
-    eventually("the uploads wait", || (info("client_memory_waits") >= 350).then_some(()));
-    let used_bytes = info("client_memory_used");
-    assert!((2 << 20..4 << 20).contains(&used_bytes), "{used_bytes}");
-    assert_eq!(
-        other.call(&["ECHO", &value[..10_000]]).expect("a reply"),
-        Reply::bulk("x".repeat(10_000))
-    );
-    assert_eq!(ask(&mut admin, "CLIENT UNPAUSE"), "+OK");
-    clients.iter_mut().for_each(|client| assert_eq!(client.receive().expect("a reply"), Reply::OK));
-    eventually("the memory is free", || (info("client_memory_used") == 0).then_some(()));
 }
 
 #[test]

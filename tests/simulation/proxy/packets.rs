@@ -355,6 +355,106 @@ fn a_burst_of_large_uploads_brings_only_what_their_readers_take_without_a_reserv
 }
 
 #[test]
+fn a_proxy_sends_few_uploads_beyond_their_first_piece_before_the_node_has_taken_them() {
+    let (budget, upload) = (StreamBudget::new(0), vec![0; 30_000]);
+    let (mut pair, mut context) = (Pair::new(&budget), Context::from_waker(Waker::noop()));
+    pair.proxy = pair.proxy.with_key(1);
+    // The socket takes each upload at once, so there is no crowd, and no sender learns of a restriction.
+    let (mut on_the_way, mut packets, mut senders) = (Vec::new(), Vec::new(), Vec::new());
+    for _ in 0..500 {
+        let (mut stream, mut rest) = (pair.proxy.open(false), &upload[..]);
+        for _ in 0..4 {
+            if let Poll::Ready(count) = Pin::new(&mut stream).poll_write(&mut context, rest) {
+                rest = &rest[count.expect("the stream is open")..];
+            }
+            pair.proxy.take_output(&mut packets, Waker::noop());
+            on_the_way.extend_from_slice(&packets);
+        }
+        senders.push(stream);
+    }
+    let (mut input, mut buffer) = (&on_the_way[..], [0; 32 << 10]);
+    while let Some(stream) = pair.node.receive(&mut input).expect("the packets are valid") {
+        pair.accepted.push(stream);
+    }
+    assert!((1..=512 << 10).contains(&budget.held_bytes()), "{}", budget.held_bytes());
+    for stream in &mut pair.accepted {
+        let mut into = ReadBuf::new(&mut buffer);
+        while Pin::new(&mut *stream).poll_read(&mut context, &mut into).is_ready() {}
+    }
+    pair.exchange();
+    // The next upload needs no further round trip.
+    let (mut stream, mut rest) = (pair.proxy.open(false), &upload[..]);
+    for _ in 0..4 {
+        if let Poll::Ready(count) = Pin::new(&mut stream).poll_write(&mut context, rest) {
+            rest = &rest[count.expect("the stream is open")..];
+        }
+        pair.proxy.take_output(&mut packets, Waker::noop());
+    }
+    assert_eq!(rest.len(), 0);
+}
+
+#[test]
+fn a_move_that_passes_the_first_piece_of_an_upload_brings_no_second() {
+    let (budget, large) = (StreamBudget::new(0), vec![0; 1 << 20]);
+    let [mut common, mut separate] = [1, 2].map(|key| {
+        let pair = Pair::new(&budget);
+        Pair { proxy: pair.proxy.with_key(key), ..pair }
+    });
+    let (mut context, mut buffer) = (Context::from_waker(Waker::noop()), [0; 16 << 10]);
+    let mut reads = |stream: &mut Substream| {
+        let mut context = Context::from_waker(Waker::noop());
+        Pin::new(stream).poll_read(&mut context, &mut ReadBuf::new(&mut buffer)).is_ready()
+    };
+    let mut writes = |it: &mut Substream| Pin::new(it).poll_write(&mut context, &large).is_ready();
+    let mut stream = common.proxy.open(false);
+    common.exchange();
+    assert!(writes(&mut stream));
+    stream.move_to(&separate.proxy);
+    separate.exchange();
+    common.node.hand_over(0, separate.accepted.remove(0));
+    assert!(!reads(&mut common.accepted[0]));
+    separate.exchange();
+    assert!(!writes(&mut stream));
+    common.exchange();
+    assert!(reads(&mut common.accepted[0]) && !reads(&mut common.accepted[0]));
+    separate.exchange();
+    assert!(writes(&mut stream));
+}
+
+#[test]
+fn streams_with_one_large_write_leave_large_windows_to_those_with_many() {
+    let (budget, large) = (StreamBudget::new(32 << 20), vec![0; 300_000]);
+    let (mut pair, mut context) = (Pair::new(&budget), Context::from_waker(Waker::noop()));
+    let mut senders = Vec::from_iter((0..100).map(|_| pair.upload(&large, large.len()).0));
+    assert!(budget.reserved_bytes() < 12 << 20, "{}", budget.reserved_bytes());
+    let (mut stream, mut buffer) = (senders.pop().expect("there are senders"), large.clone());
+    // Returns how many bytes of one more write the node gets before it gives new credit.
+    let mut upload = || {
+        let (mut rest, mut first_bytes) = (&large[..], None);
+        while !rest.is_empty() {
+            for _ in 0..100 {
+                if !rest.is_empty()
+                    && let Poll::Ready(count) = Pin::new(&mut stream).poll_write(&mut context, rest)
+                {
+                    rest = &rest[count.expect("the stream is open")..];
+                }
+                pair.exchange();
+            }
+            first_bytes.get_or_insert(large.len() - rest.len());
+            let mut reader = Pin::new(pair.accepted.last_mut().expect("the node has the stream"));
+            while reader.as_mut().poll_read(&mut context, &mut ReadBuf::new(&mut buffer)).is_ready()
+            {
+            }
+        }
+        let replier = pair.accepted.last_mut().expect("the node has the stream");
+        assert!(Pin::new(replier).poll_write(&mut context, b"+OK").is_ready());
+        first_bytes
+    };
+    upload();
+    assert_eq!(upload(), Some(large.len()));
+}
+
+#[test]
 fn a_demanded_reply_needs_one_grant_without_any_reservation() {
     let (mut pair, mut context) =
         (Pair::new(&StreamBudget::new(0)), Context::from_waker(Waker::noop()));

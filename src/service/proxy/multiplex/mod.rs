@@ -40,8 +40,8 @@ pub use crate::client_memory::StreamBudget;
 use crate::planted::{Bug, plants};
 
 const CLOSED: &str = "the connection was closed";
-/// The shortest time between two confirmations of a proxy's bytes.
-const CONFIRM_INTERVAL: Duration = Duration::from_millis(250);
+/// A node confirms a proxy's bytes if it has sent nothing else for so long after their arrival.
+const CONFIRM_AFTER: Duration = Duration::from_millis(250);
 
 /// An end of a shared connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,8 @@ struct State {
     end: Option<String>,
     /// When the socket last delivered a byte. It is `None` without a socket.
     heard_at: Option<Instant>,
-    confirmed_at: Option<Instant>,
+    /// When the first byte arrived after which this side has sent nothing.
+    unconfirmed_since: Option<Instant>,
 }
 
 impl Multiplexer {
@@ -89,7 +90,7 @@ impl Multiplexer {
             decoder: Decoder::default(),
             end: None,
             heard_at: None,
-            confirmed_at: None,
+            unconfirmed_since: None,
         })))
     }
 
@@ -113,11 +114,11 @@ impl Multiplexer {
     /// Records that the socket has delivered bytes. A node confirms that now and then, because a ping may be
     /// behind a long upload.
     fn note_input(&self, now: Instant) {
-        let State { side, key, output, heard_at, confirmed_at, .. } = &mut *self.0.lock();
+        let State { side, key, output, heard_at, unconfirmed_since, .. } = &mut *self.0.lock();
         *heard_at = Some(now);
-        let is_due = confirmed_at.is_none_or(|at| now - at >= CONFIRM_INTERVAL);
+        let is_due = now - *unconfirmed_since.get_or_insert(now) >= CONFIRM_AFTER;
         if *side == Side::Node && key.is_some() && is_due {
-            *confirmed_at = Some(now);
+            *unconfirmed_since = None;
             output.push(Header::new(Kind::Pong, 0), &[]);
         }
     }
@@ -142,8 +143,10 @@ impl Multiplexer {
     /// Moves the stream with this number to `successor`. Closes that if the stream has ended.
     pub fn hand_over(&self, number: u64, successor: Substream) {
         // A move must not give a second piece to an upload that waits for memory.
-        if self.0.lock().streams.get(&number).is_some_and(|entry| entry.is_exhausted()) {
-            successor.forfeit();
+        let state = |entry: &mut Box<Entry>| (entry.is_exhausted(), entry.advance.take());
+        let before = self.0.lock().streams.get_mut(&number).map(state);
+        if let Some((true, advance)) = before {
+            successor.forfeit(advance);
         }
         let successor = Arc::new(successor);
         let State { streams, output, .. } = &mut *self.0.lock();
@@ -170,7 +173,7 @@ impl Multiplexer {
     /// Replaces bytes that have been sent with the next ones. `owner` is woken when there may be more, and
     /// should let the streams run before it calls again.
     pub fn take_output(&self, sent: &mut Vec<u8>, owner: &Waker) {
-        let State { output, streams, stream_budget, .. } = &mut *self.0.lock();
+        let State { output, streams, stream_budget, unconfirmed_since, .. } = &mut *self.0.lock();
         output.set_restricts(stream_budget.is_exceeded());
         remember(&mut output.owner, owner);
         output.take(sent, |number| {
@@ -179,6 +182,7 @@ impl Multiplexer {
                 wake(&mut entry.writer);
             }
         });
+        unconfirmed_since.take_if(|_| !sent.is_empty());
     }
 
     /// Ends the connection and all streams.

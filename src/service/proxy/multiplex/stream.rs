@@ -20,6 +20,7 @@ use super::output::Output;
 use super::packet::{Header, Kind, Name};
 use super::window::{WINDOW_BYTES_MIN, WITHHELD_BYTES, Window};
 use super::{CLOSED, Multiplexer, Side, State, remember, wake};
+use crate::client_memory::Advance;
 use crate::planted::{Bug, plants};
 
 /// A stream that has so many bytes ready at once, in either direction, is heavy.
@@ -43,6 +44,8 @@ pub(super) struct Entry {
     pub window: Window,
     /// How many more bytes this side may send.
     credit: usize,
+    /// A proxy holds it from the use of the withheld credit until the node has renewed that.
+    pub advance: Option<Advance>,
     pub turn: Turn,
     /// Whether the latest write has left bytes behind.
     has_begun_write: bool,
@@ -57,6 +60,8 @@ pub(super) struct Entry {
     pub successor: Option<Arc<Substream>>,
     /// Whether the other side's further bytes go to the successor.
     has_moved: bool,
+    /// Whether this is a successor whose sender has used its first piece on the predecessor.
+    is_forfeited: bool,
     pub reader: Option<Waker>,
     pub writer: Option<Waker>,
 }
@@ -85,6 +90,7 @@ impl Entry {
         Entry {
             window,
             credit: WINDOW_BYTES_MIN,
+            advance: None,
             turn: Turn::None,
             has_begun_write: false,
             has_sent_close: false,
@@ -95,6 +101,7 @@ impl Entry {
             awaits_move: false,
             successor: None,
             has_moved: false,
+            is_forfeited: false,
             reader: None,
             writer: None,
         }
@@ -105,6 +112,7 @@ impl Entry {
             Kind::Close => self.close(),
             Kind::Stay => self.stay(),
             Kind::Forfeit => {
+                self.is_forfeited = true;
                 self.window.take_back(WINDOW_BYTES_MIN - WITHHELD_BYTES);
                 wake(&mut self.reader);
             }
@@ -121,6 +129,9 @@ impl Entry {
             self.is_heavy |= header.length as usize >= HEAVY_BYTES || header.waiting > 0;
         }
         self.credit = self.credit.saturating_add(header.credit as usize);
+        if header.credit > 0 && self.credit >= WITHHELD_BYTES {
+            self.advance = None;
+        }
         if header.credit > 0 && self.turn != Turn::Awaited {
             wake(&mut self.writer);
         }
@@ -169,11 +180,16 @@ impl Entry {
         let is_large = bytes >= SLOW_BYTES && (output.is_slow || bytes > self.credit);
         let waits = self.mobility == Mobility::Undecided && self.has_received && is_large;
         self.is_heavy |= waits || bytes >= HEAVY_BYTES;
+        let needs_advance = bytes <= self.credit && bytes + WITHHELD_BYTES > self.credit;
+        if side == Side::Proxy && needs_advance && self.advance.is_none() {
+            self.advance = self.window.reservation.advance();
+        }
         // A restriction comes too late for a burst, above all on hundreds of separate connections.
-        let is_crowded = match self.mobility {
-            Mobility::Undecided => output.has_crowd(),
-            Mobility::Settled => output.is_shared,
-            Mobility::Fixed => false,
+        let is_crowded = match (self.mobility, side) {
+            (Mobility::Fixed, _) => false,
+            (_, Side::Proxy) => self.advance.is_none(),
+            (Mobility::Undecided, Side::Node) => output.has_crowd(),
+            (Mobility::Settled, Side::Node) => output.is_shared,
         };
         match output.is_restricted || is_crowded || bytes > self.credit {
             _ if plants(Bug::StreamCreditIgnored) => usize::MAX,
@@ -205,6 +221,18 @@ impl Substream {
         self.with(|entry, _, _| entry.successor.clone())
     }
 
+    pub(in crate::proxy) fn multiplexer(&self) -> &Multiplexer {
+        &self.multiplexer
+    }
+
+    /// Returns whether a read would find bytes.
+    pub(in crate::proxy) fn has_unread(&self) -> bool {
+        let (is_empty, successor) = self.with(|entry, _, _| {
+            (entry.window.is_empty(), entry.successor.clone().filter(|_| entry.has_moved))
+        });
+        !is_empty || successor.is_some_and(|it| it.has_unread())
+    }
+
     /// Returns whether the proxy has asked the node to serve other streams first.
     pub(crate) fn is_deferred(&self) -> bool {
         self.opening.kind == Kind::OpenDeferred
@@ -225,9 +253,10 @@ impl Substream {
         self.with(|entry, _, _| entry.has_received.then_some(entry.is_heavy))
     }
 
-    /// Gives up the first piece of a new successor's credit.
-    pub(super) fn forfeit(&self) {
+    /// Gives up the first piece of a new successor's credit. Its renewal ends the predecessor's `advance`.
+    pub(super) fn forfeit(&self, advance: Option<Advance>) {
         self.with(|entry, output, _| {
+            entry.advance = advance;
             entry.credit = entry.credit.saturating_sub(WINDOW_BYTES_MIN - WITHHELD_BYTES);
             output.push(Header::new(Kind::Forfeit, self.number), &[]);
         });
@@ -286,7 +315,10 @@ impl Substream {
         self.with(|entry, output, cause| match (entry.window.is_empty(), entry.is_closed) {
             (true, true) => Poll::Ready(Err(reset(cause))),
             (true, false) if entry.grants() => {
-                self.grant(entry.window.grant_before_sleep(room_bytes), output);
+                // The reader's room is for the piece that is still on its way to the predecessor.
+                if !entry.is_forfeited {
+                    self.grant(entry.window.grant_before_sleep(room_bytes), output);
+                }
                 sleep(&mut entry.reader, context)
             }
             _ => Poll::Pending,

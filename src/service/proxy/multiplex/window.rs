@@ -6,7 +6,8 @@
 //!
 //! Thousands of free windows could exceed any budget. So a sender uses the last [`WITHHELD_BYTES`] of its
 //! credit only to send a write whole (`stream`), and never while the receiver *restricts* the connection because
-//! unread bytes fill its budget. The rest is one piece, which an idle reader takes without waiting for memory.
+//! unread bytes fill its budget. A proxy lets only a few streams do so at once, because a restriction comes too
+//! late for a burst. The rest is one piece, which an idle reader takes without waiting for memory.
 //! The receiver renews that piece only as far as the reader asks for bytes, so an upload that waits for memory
 //! stays with its sender.
 //!
@@ -45,11 +46,13 @@ pub struct Window {
     waiting: usize,
     /// The size that holds the largest write of the sender twice.
     pub preferred_bytes: usize,
+    /// Whether the sender has had several large writes.
+    is_repeated: bool,
     /// How many more bytes the reader has the memory for.
     demand: usize,
     /// How many bytes the reader takes as soon as it runs. They belong to its uncounted buffers.
     awaited: usize,
-    reservation: Reservation,
+    pub reservation: Reservation,
 }
 
 impl Window {
@@ -60,6 +63,7 @@ impl Window {
             credit,
             waiting: 0,
             preferred_bytes,
+            is_repeated: false,
             demand: 0,
             awaited: PIECE_BYTES,
             reservation,
@@ -71,8 +75,10 @@ impl Window {
         if header.length as usize > self.credit {
             return Err(violation("more bytes than a stream had credit for"));
         }
+        let follows_large_write = self.waiting == 0 && self.preferred_bytes > WINDOW_BYTES_MIN;
         self.waiting =
             (header.length.saturating_add(header.waiting) as usize).min(WINDOW_BYTES_MAX);
+        self.is_repeated |= follows_large_write && 2 * self.waiting > WINDOW_BYTES_MIN;
         self.preferred_bytes = (2 * self.waiting).clamp(self.preferred_bytes, WINDOW_BYTES_MAX);
         Ok(())
     }
@@ -173,7 +179,10 @@ impl Window {
 
     /// Adjusts the reservation, and returns the size of a window that has `free_bytes` besides.
     fn resize(&mut self, free_bytes: usize) -> usize {
-        let is_large = self.preferred_bytes > WINDOW_BYTES_MIN && !self.reservation.is_scarce();
+        // Credit cannot be taken back, so streams with a single large write must leave some to the others.
+        let quarters_max = if self.is_repeated { 2 } else { 1 };
+        let is_large =
+            self.preferred_bytes > WINDOW_BYTES_MIN && !self.reservation.is_scarce(quarters_max);
         let wanted = (self.unread.len() + self.waiting).clamp(
             if is_large { self.preferred_bytes } else { WINDOW_BYTES_MIN },
             WINDOW_BYTES_MAX,

@@ -389,7 +389,8 @@ impl<H: ConnectionHandler> Connection<H> {
     async fn decode_pipeline(&mut self) -> Result<(), End> {
         let Connection { stream, state } = self;
         state.input.decode();
-        while state.input.expects_more_requests() {
+        // A read that finds nothing gives a stream credit, which would outlast this turn's reservation.
+        while state.input.expects_more_requests() && stream.may_have_input() {
             let read = poll_fn(|context| {
                 Poll::Ready(state.poll_read_ahead(stream, Urgency::Optional, context))
             });
