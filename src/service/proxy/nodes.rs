@@ -70,6 +70,13 @@ pub struct Opened {
     pub placement: Placement,
 }
 
+impl Opened {
+    fn own(stream: AnyStream, controlled: Option<u64>) -> Opened {
+        let placement = Placement::Settled { _seat: None };
+        Opened { stream: Transport::Own(stream), controlled, placement }
+    }
+}
+
 impl Nodes {
     pub fn new(
         options: &Options,
@@ -172,17 +179,18 @@ impl Nodes {
     /// Returns a pipe to the proxy's own node, or a socket to a master before release 0.9.0.
     async fn connect_own(&self, thread: usize) -> io::Result<Opened> {
         let target = self.router.lock().target().clone();
-        let opened = |stream, is_controlled: bool| Opened {
-            stream: Transport::Own(stream),
-            controlled: is_controlled.then_some(target.number),
-            placement: Placement::Settled { _seat: None },
-        };
-        if let Some(stream) = self.spares[thread].take(target.number) {
-            return Ok(opened(stream, true));
+        match self.spares[thread].take(target.number) {
+            Some(stream) => Ok(Opened::own(stream, Some(target.number))),
+            None => self.connect_new(thread).await,
         }
+    }
+
+    /// Returns a new connection to the latest master, for one client alone.
+    pub async fn connect_new(&self, thread: usize) -> io::Result<Opened> {
+        let target = self.router.lock().target().clone();
         let (link, is_controlled) =
             timeout(self.connect_timeout, self.dial_master(&target, thread)).await??;
-        Ok(opened(link.stream, is_controlled))
+        Ok(Opened::own(link.stream, is_controlled.then_some(target.number)))
     }
 
     /// Returns a link to `target`, and whether that node understands [`super::control::Control`].

@@ -80,6 +80,26 @@ fn the_queued_write_of_a_client_that_has_gone_does_not_follow_its_retry() {
 }
 
 #[test]
+fn an_abandoned_round_is_closed_without_waiting_for_its_silent_connection() {
+    let (_cluster, network) = Network::with_node("lease = '10s'");
+    let proxy = network.start_proxy(&["--timeout", "1m"]);
+    let [mut leaver, mut other] = [(); 2].map(|()| connect(&proxy.address));
+    let flow = network.flow(&field(&mut leaver, "via"));
+    move_away(&mut other);
+    flow.is_silent.store(true, Relaxed);
+    leaver.send(&["SET", "key", "older"]).expect("send");
+    sleep(Duration::from_millis(600));
+    drop(leaver);
+    // Nothing shows that the proxy has seen the close.
+    sleep(Duration::from_millis(300));
+    assert_eq!(ask(&mut other, "SET key newer"), "+OK");
+    assert!(!flow.is_closed_by_proxy.load(Relaxed), "the write has waited for two leases");
+    flow.is_silent.store(false, Relaxed);
+    sleep(Duration::from_millis(300));
+    assert_eq!(ask(&mut other, "GET key"), "\"newer\"");
+}
+
+#[test]
 fn a_silent_connection_is_replaced_and_the_proxy_is_not_ready_meanwhile() {
     let (_cluster, network) = Network::with_node("lease = '2s'");
     let http = format!("127.0.0.1:{}", free_ports(1));
