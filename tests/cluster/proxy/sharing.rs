@@ -9,6 +9,7 @@ use rustix::net::{AddressFamily, SocketType};
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{Client, Cluster, Proxy, eventually, peak_memory_mib, program, text};
 
+use super::bystanders::move_away;
 use super::clients::{field, node_with_users};
 use super::subscribers::{next_message, released_with_proxy, start_proxy};
 use super::{ask, connect};
@@ -112,6 +113,23 @@ fn maxclients_counts_each_client_and_not_the_connection() {
     eventually("the third is refused", || ask(&mut third, "PING").find("max number of clients"));
     drop(second);
     eventually("it takes the free place", || is_served(&mut third).then_some(()));
+}
+
+#[test]
+fn the_separate_connections_of_clients_that_have_left_make_room_for_new_clients() {
+    let cluster = Cluster::single_node();
+    let (proxy, mut admin) = (start(&cluster, &[]), connect(cluster.address(0)));
+    let mut heavy = [(); 10].map(|()| connect(&proxy.address));
+    heavy.iter_mut().for_each(|it| assert_eq!(ask(it, "CLIENT SETNAME heavy"), "+OK"));
+    heavy.iter_mut().for_each(move_away);
+    // The administrator and the probes take a place each.
+    assert_eq!(ask(&mut admin, "CONFIG SET maxclients 12"), "+OK");
+    drop(heavy);
+    eventually("the clients have left", || {
+        (!ask(&mut admin, "CLIENT LIST").contains("name=heavy")).then_some(())
+    });
+    let mut direct = [(); 8].map(|()| connect(cluster.address(0)));
+    direct.iter_mut().for_each(|it| assert_eq!(ask(it, "PING"), "+PONG"));
 }
 
 #[test]

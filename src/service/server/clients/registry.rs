@@ -1,6 +1,6 @@
 //! The open client connections, and the signals with which other threads wake or close them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
@@ -356,6 +356,8 @@ pub struct ClientRegistry {
     clients: Mutex<BTreeMap<u64, Arc<Client>>>,
     /// It is locked after `clients`.
     aliases: Mutex<Aliases>,
+    /// The ids from [`ClientRegistry::register_spare`]. It is locked after `clients`.
+    spares: Mutex<BTreeSet<u64>>,
     next_id: AtomicU64,
     removed: Notify,
     announced_bytes: Arc<AnnouncedBytes>,
@@ -374,6 +376,7 @@ impl ClientRegistry {
             losses: Tally::default(),
             clients: Mutex::default(),
             aliases: Mutex::default(),
+            spares: Mutex::default(),
             next_id: AtomicU64::new(1),
             removed: Notify::new(),
             announced_bytes: Arc::default(),
@@ -442,6 +445,16 @@ impl ClientRegistry {
         self.add(clients_max, address, None)
     }
 
+    /// Adds a proxy's connection whose last client has left. It is told to finish once a new client needs its place.
+    pub(in crate::server) fn register_spare(
+        self: &Arc<Self>,
+        address: SocketAddr,
+    ) -> Option<Registration> {
+        let registration = self.add(usize::MAX, address, None)?;
+        self.spares.lock().insert(registration.client.id);
+        Some(registration)
+    }
+
     /// Adds one of the clients that share the connection from `address`.
     /// `via` is that address as text.
     pub(in crate::server) fn register_stream(
@@ -460,6 +473,11 @@ impl ClientRegistry {
         via: Option<Arc<str>>,
     ) -> Option<Registration> {
         let mut clients = self.clients.lock();
+        while clients.len() >= clients_max
+            && let Some(id) = self.spares.lock().pop_first()
+        {
+            clients.remove(&id).inspect(|spare| spare.finish());
+        }
         if clients.len() >= clients_max {
             self.losses.add(REFUSED, || None);
             self.refused.fetch_add(1, Ordering::Relaxed);
@@ -594,6 +612,7 @@ impl Drop for Registration {
         self.count_unsent(0);
         self.client.memory.close();
         self.registry.clients.lock().remove(&self.client.id);
+        self.registry.spares.lock().remove(&self.client.id);
         self.registry.aliases.lock().give_back(self.client.address);
         self.registry.removed.notify_waiters();
     }

@@ -2,7 +2,8 @@
 //!
 //! Each stream is a client with its own registration, handler and limits. It inherits only what a new
 //! connection from the same proxy would have: the host, and the outcome of the TLS handshake. The
-//! connection itself counts towards the limit on clients only while it has no stream.
+//! connection itself counts towards the limit on clients only while it has no stream. Once its last stream has
+//! ended, it is closed if a new client needs that place.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -72,7 +73,7 @@ impl<H: ConnectionHandler> Port<H> {
                 Ok(Ok(())) if let Err(error) = carrier.run_until(false, accept).await => {
                     break error;
                 }
-                Ok(Ok(())) => place = registry.register_below(usize::MAX, address),
+                Ok(Ok(())) => place = registry.register_spare(address),
                 Ok(Err(error)) => break error,
                 Err(_) => return,
             }
@@ -95,7 +96,8 @@ impl<H: ConnectionHandler> Port<H> {
             movable.hand_over(name, stream, &source.via);
             return drop(place.take_if(|_| source.multiplexer.has_streams()));
         }
-        let clients_max = registry.clients_max().saturating_add(place.is_some().into());
+        let has_place = place.as_ref().is_some_and(|it| !it.client().must_finish());
+        let clients_max = registry.clients_max().saturating_add(has_place.into());
         let Some(registration) = registry.register_stream(clients_max, source.address, &source.via)
         else {
             return refuse(stream, TOO_MANY_CLIENTS);
