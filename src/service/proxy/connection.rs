@@ -288,8 +288,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             self.placement = Placement::Common;
             return false;
         };
-        let (awaits_reply, nodes) = (self.relay.awaits_reply(), &self.services.nodes);
-        self.placement.advance(context, stream, awaits_reply, nodes, self.thread)
+        let (is_busy, nodes) = (self.relay.is_busy(), &self.services.nodes);
+        self.placement.advance(context, stream, is_busy, nodes, self.thread)
     }
 
     fn start_closer(&mut self) {

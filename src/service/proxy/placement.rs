@@ -2,7 +2,7 @@
 //!
 //! The clients of one connection share its congestion window, and all wait for a lost packet. That costs
 //! little while they move few bytes and the master is near. So a client moves once it has many bytes at
-//! once, or as soon as it sends requests to a master that is far.
+//! once, or sends frequent requests to a master that is far. A rare request is not worth a connection.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -37,13 +37,13 @@ impl Placement {
         &mut self,
         context: &mut Context,
         stream: &Substream,
-        awaits_reply: bool,
+        is_busy: bool,
         nodes: &Arc<Nodes>,
         thread: usize,
     ) -> bool {
         if matches!(self, Placement::Common)
             && let Some(is_heavy) = stream.is_heavy()
-            && (is_heavy || awaits_reply && nodes.is_far())
+            && (is_heavy || is_busy && nodes.is_far())
         {
             *self = Placement::Moving(
                 Box::pin(nodes.take_seat(thread, is_heavy).opened()),

@@ -81,7 +81,11 @@ fn active_clients_do_not_share_a_connection_to_a_master_that_is_far() {
     clients.iter_mut().for_each(|client| assert_eq!(ask(client, "PING"), "+PONG"));
     network.delay_ms.store(5, Relaxed);
     eventually("each client has a congestion window of its own", || {
-        let connections = BTreeSet::from_iter(clients.iter_mut().map(|it| field(it, "via")));
+        let via = |client: &mut Client| {
+            assert_eq!(ask(client, "PING"), "+PONG");
+            field(client, "via")
+        };
+        let connections = BTreeSet::from_iter(clients.iter_mut().map(via));
         (connections.len() == clients.len()).then_some(())
     });
 }

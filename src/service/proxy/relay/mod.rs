@@ -65,6 +65,8 @@ const CROWDED_TIMEOUTS_MAX: u64 = 3;
 const LOGIN_TIMEOUT_US: u64 = 10_000_000;
 /// How much longer than the timeout a reply is awaited for a client that has closed its sending side.
 const HALF_CLOSED_US: u64 = 6_000_000;
+/// A client is busy if it sends a request within this time after its latest request or reply.
+const BUSY_PAUSE_US: u64 = 1_000_000;
 
 /// What all relays of a proxy share.
 pub struct Context {
@@ -270,6 +272,8 @@ pub struct Relay {
     input_ended_at_us: Option<u64>,
     /// When a request last arrived or was answered.
     active_at_us: u64,
+    /// How long the client had been idle before its latest request.
+    pause_us: u64,
     /// Since when there are requests, and none has been answered.
     unanswered_since_us: u64,
     /// Whether the client has stopped waiting, so that nothing more is sent for it.
@@ -330,6 +334,7 @@ impl Relay {
             logged_out_at_us: None,
             input_ended_at_us: None,
             active_at_us: 0,
+            pause_us: u64::MAX,
             unanswered_since_us: 0,
             has_gone: false,
             has_given_up: false,
@@ -447,6 +452,11 @@ impl Relay {
 
     pub(super) fn awaits_reply(&self) -> bool {
         !self.requests.is_exhausted()
+    }
+
+    /// Returns whether the client waits for a reply, and has not paused for long before that request.
+    pub(super) fn is_busy(&self) -> bool {
+        self.awaits_reply() && self.pause_us < BUSY_PAUSE_US
     }
 
     /// Takes the client's login if it is new.
@@ -570,6 +580,7 @@ impl Relay {
         }
         let count = self.requests.decode(is_logged_in != Some(false));
         if count > 0 {
+            self.pause_us = now_us.saturating_sub(self.active_at_us);
             self.active_at_us = now_us;
             self.context.counters.requests.add(count as u64);
             if route.master.is_none() && is_logged_in.is_none() {
