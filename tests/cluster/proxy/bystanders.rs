@@ -24,6 +24,19 @@ pub(super) fn move_away(client: &mut Client) {
     });
 }
 
+/// Returns a client from `open` that has moved while it wrote and read a large value at `key`.
+pub(super) fn moved_client(open: impl Fn() -> Client, key: &str) -> Client {
+    let value = String::from_iter((0..50_000).map(|it| it.to_string()));
+    // On a busy machine, a proxy can take its master for far. A client then begins on a separate connection.
+    eventually("a client moves", || {
+        let mut client = open();
+        let before = field(&mut client, "via");
+        assert_eq!(client.call(&["SET", key, &value]).expect("a reply"), Reply::OK);
+        assert!(client.call(&["GET", key]).expect("a reply") == Reply::bulk(value.clone()));
+        (field(&mut client, "via") != before).then_some(client)
+    })
+}
+
 #[test]
 fn a_heavy_client_moves_to_its_own_connection_and_keeps_its_session() {
     let cluster = Cluster::single_node();
@@ -71,6 +84,34 @@ fn a_broadcast_on_a_slow_network_does_not_hold_up_small_replies() {
     });
     waits.sort();
     assert!(waits[waits.len() / 2] < began.elapsed() / 40, "{waits:?} in {:?}", began.elapsed());
+}
+
+#[test]
+fn a_proxy_that_takes_no_replies_holds_up_no_direct_client() {
+    let (cluster, network) = Network::with_node("lease = '10s'");
+    let proxy = network.start_proxy(&["--timeout", "1m"]);
+    let (mut direct, page) = (connect(cluster.address(0)), "x".repeat(300_000));
+    assert_eq!(ask(&mut direct, "CONFIG SET maxmemory-clients 16mb"), "+OK");
+    assert_eq!(direct.call(&["SET", "page", &page]).expect("a reply"), Reply::OK);
+    // Their replies would take several times the limit.
+    let mut stalled = Vec::from_iter((0..100).map(|_| connect(&proxy.address)));
+    for client in &mut stalled {
+        assert_eq!(ask(client, "CLIENT SETNAME stalled"), "+OK");
+        let pipeline = format!("BLPOP go 0\r\n{}", "GET page\r\n".repeat(4));
+        client.send_bytes(pipeline.as_bytes()).expect("send");
+    }
+    eventually("they wait", || {
+        (ask(&mut direct, "CLIENT LIST").matches("cmd=blpop").count() == 100).then_some(())
+    });
+    network.is_cut.store(true, Relaxed);
+    assert_eq!(ask(&mut direct, &format!("RPUSH go{}", " 1".repeat(100))), ":100");
+    eventually("their replies wait for memory", || {
+        (!ask(&mut direct, "INFO").contains("client_memory_waits:0")).then_some(())
+    });
+    assert_eq!(ask(&mut direct, "INCR n; GET n"), ":1 \"1\"");
+    // The node has served the direct client without closing any other for it.
+    assert_eq!(ask(&mut direct, "CLIENT LIST").matches("name=stalled").count(), 100);
+    assert!(direct.call(&["GET", "page"]).expect("a reply") == Reply::bulk(page));
 }
 
 #[test]

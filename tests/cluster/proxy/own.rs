@@ -2,6 +2,7 @@
 
 use test_support::{Access, Client, Cluster, WAIT_TIMEOUT, eventually, free_ports};
 
+use super::bystanders::moved_client;
 use super::{ask, connect, own_address};
 
 /// Starts three nodes with proxies, whose advertised addresses lead nowhere. Returns the proxies' addresses.
@@ -71,6 +72,8 @@ fn a_certificate_has_the_same_rights_through_every_own_proxy_and_after_a_failove
         let mut clients: Vec<Client> = proxies.iter().map(open).collect();
         clients.iter_mut().for_each(check);
         clients.remove(master);
+        clients.push(moved_client(|| open(&proxies[(master + 1) % 3]), "app"));
+        clients.iter_mut().for_each(check);
         cluster.kill(master);
         clients.iter_mut().for_each(check);
         assert_eq!(ask(&mut clients[0], "RESET"), "+RESET");

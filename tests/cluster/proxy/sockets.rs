@@ -10,6 +10,7 @@ use test_support::{
     Client, Cluster, WAIT_TIMEOUT, eventually, peak_memory_mib, report_reduced, text,
 };
 
+use super::bystanders::moved_client;
 use super::{Proxy, ask, connect};
 use crate::tls::certificates::{Pair, VALID};
 
@@ -24,7 +25,7 @@ fn both_sides_use_tls_and_a_renewed_client_certificate_is_presented() {
         ["ca.crt", "own.crt", "own.key", "node-n1.crt", "node-n1.key"].map(file);
     let login = cluster.tls_access().with_login("default", "secret");
     let (ann_cert, ann_key) = (cluster.tls_file("user-ann.crt"), cluster.tls_file("user-ann.key"));
-    cluster.set_access(login.with_certificate(&ann_cert, &ann_key));
+    cluster.set_access(login.clone().with_certificate(&ann_cert, &ann_key));
     cluster.start_all();
     cluster.wait_until_healthy();
 
@@ -45,9 +46,12 @@ fn both_sides_use_tls_and_a_renewed_client_certificate_is_presented() {
         ask(&mut client, "GET n").starts_with("-NOAUTH").then_some(())
     });
     assert_eq!(ask(&mut client, "AUTH secret; INCR n"), "+OK :1");
+    let open = || Client::connect_with(&proxy.address, WAIT_TIMEOUT, &login).expect("connect");
+    let mut moved = moved_client(open, "large");
     cluster.kill(cluster.master());
     cluster.master();
     assert_eq!(ask(&mut client, "INCR n"), ":2");
+    assert_eq!(ask(&mut moved, "INCR n"), ":3");
 }
 
 #[test]
