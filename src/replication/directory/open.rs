@@ -26,7 +26,17 @@ use crate::transaction_log::{self, LogError, TransactionLog};
 
 /// Returns a new incarnation number: the time in milliseconds, followed by 20 random bits.
 pub fn new_incarnation() -> Incarnation {
-    Incarnation(clock::wall_ms() << 20 | fastrand::u64(..1 << 20))
+    incarnation_at(clock::wall_ms())
+}
+
+/// INFO shows an incarnation in hexadecimal, and monitoring tools must never take that text for a number.
+fn incarnation_at(now_ms: u64) -> Incarnation {
+    loop {
+        let incarnation = Incarnation(now_ms << 20 | fastrand::u64(..1 << 20));
+        if incarnation.to_string().parse::<f64>().is_err() {
+            return incarnation;
+        }
+    }
 }
 
 /// Returns when the log in the node's `directory` was created, in ms since the epoch.
@@ -246,5 +256,14 @@ pub fn new_cluster(options: &ServerOptions) -> NewCluster {
         incarnation: new_incarnation(),
         now_ms: clock::wall_ms(),
         log: transaction_log::Options::with_segment_bytes(plan.log_segment_bytes),
+    }
+}
+
+#[test]
+fn an_incarnation_never_looks_like_a_number() {
+    for now_ms in [0x200_0000_0000, 0x19e_1234_5678].repeat(100) {
+        let incarnation = incarnation_at(now_ms);
+        assert!(incarnation.to_string().parse::<f64>().is_err(), "{incarnation}");
+        assert_eq!(incarnation.0 >> 20, now_ms);
     }
 }

@@ -171,10 +171,29 @@ fn a_standalone_node_on_all_addresses_names_the_one_that_a_client_has_reached() 
         "SENTINEL GET-MASTER-ADDR-BY-NAME single",
         "SENTINEL MASTERS",
         "AK.MASTER",
+        "AK.MEMBER LIST",
         "CLIENT INFO",
         "INFO",
     ] {
         let reply = text::of(&client.call(&Vec::from_iter(line.split(' '))).expect("a reply"));
+        // This field says where the node listens, and no client connects to it.
+        let reply = reply.replace("\"client_listen\", \"0.0.0.0:", "");
         assert!(reply.contains("127.0.0.2") && !reply.contains("0.0.0.0"), "{line}: {reply}");
+    }
+}
+
+#[test]
+fn an_unknown_number_is_empty_only_in_the_request_of_the_tools() {
+    let mut cluster = Cluster::stopped(1, "");
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut client =
+        Client::connect(&format!("127.0.0.1:{}", cluster.port(0)), WAIT_TIMEOUT).expect("connect");
+    for (section, value) in [("all", "-1"), ("arakoon", "")] {
+        let Ok(Reply::Bulk(info)) = client.call(&["INFO", section]) else { panic!("no INFO") };
+        let info = String::from_utf8_lossy(&info);
+        for name in ["backup_stalled", "history_conflict"] {
+            assert!(info.contains(&format!("\n{name}:{value}\r\n")), "{name} in {info}");
+        }
     }
 }

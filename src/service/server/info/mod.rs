@@ -38,6 +38,8 @@ pub(in crate::server) struct Presentation {
     pub is_cluster_enabled: bool,
     /// The number of replicas that are missing from the node's description.
     pub hidden_replicas: usize,
+    /// Whether the client has asked for the section `arakoon` alone, as the tools of every release do.
+    pub is_tool: bool,
 }
 
 /// Statistics of the keyspace.
@@ -140,7 +142,8 @@ pub(in crate::server) fn text(
     databases: Option<&Databases>,
 ) -> String {
     let is_cluster_enabled = shared.parameters.cluster_enabled();
-    text_as(asked, node, shared, databases, Presentation { is_cluster_enabled, hidden_replicas: 0 })
+    let presentation = Presentation { is_cluster_enabled, hidden_replicas: 0, is_tool: false };
+    text_as(asked, node, shared, databases, presentation)
 }
 
 /// Works like [`text`], for a client that may be that of a proxy.
@@ -463,7 +466,11 @@ fn arakoon(facts: &Facts, add: Add) {
         user_warnings: *facts.shared.user_warnings.lock(),
         ..facts.node.clone()
     };
-    info_fields::encode(&node).iter().for_each(|(name, value)| add(name, value));
+    for (name, value) in &info_fields::encode(&node) {
+        // The tools of earlier releases take a `backup_stalled` of -1 for 0, which hides a stalled backup.
+        let is_unknown = value == "-1" && info_fields::OPTIONAL_NUMBERS.contains(&name.as_str());
+        add(name, &if is_unknown && facts.presentation.is_tool { "" } else { value });
+    }
     redundancy(facts, add);
     if let Some(description) = facts.shared.description.get().filter(|_| !node.is_witness) {
         let named = description.node.get("engine").map(|it| it.trim_matches('"'));

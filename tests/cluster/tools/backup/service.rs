@@ -93,7 +93,7 @@ fn a_backup_that_cannot_save_reports_its_host_and_the_cause_long_before_it_is_st
     let lacks_field = || cluster.report(0).filter(|it| !it.has("backups_failing"));
     let info = cluster.report(0).expect("a report");
     assert!(!info.has("backups_failing"));
-    assert_eq!(info.text("history_conflict"), "-1");
+    assert_eq!(info.text("history_conflict"), "");
     // No new manifest can be written while a directory has its name.
     let obstacle = cluster.file().with_file_name("backup/manifest.new");
     eventually("the name is free", || std::fs::create_dir(&obstacle).ok());

@@ -44,7 +44,8 @@ pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, 
     match &args[1..] {
         [word] if is(word, "HELP") => Ok(help_reply(HELP)),
         [word] if is(word, "LIST") => {
-            Ok(list(&cx.backend.info(), cx.backend.own_config(), cx.backend.engine_name()))
+            let node = cx.addressed(cx.backend.info());
+            Ok(list(&node, cx.backend.own_config(), cx.backend.engine_name()))
         }
         [word] if is(word, "DESCRIBE") => Ok(describe(cx)),
         _ if cx.shared.dumps.get().is_some() => Ok(Reply::error(

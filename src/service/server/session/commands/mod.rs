@@ -289,6 +289,7 @@ pub fn info(cx: Context, sections: &[Bytes]) -> Reply {
         } else {
             0
         },
+        is_tool: matches!(sections, [only] if is(only, "arakoon")),
     };
     let node = match cx.presented(node) {
         Ok(node) => node,
