@@ -3,12 +3,16 @@
 use super::*;
 
 impl Site {
-    /// Runs `serve` with these flags and variables, as the image does. The site is the volume.
-    fn run_image(&self, flags: &str, variables: &[(&str, &str)]) -> Running {
+    /// Returns `serve` with these flags and variables, as the image runs it. The site is the volume.
+    fn image_command(&self, flags: &str, variables: &[(&str, &str)]) -> Command {
         let mut command = isolated_command(program());
         command.args(format!("serve --port {} {flags}", self.port).split_whitespace());
         command.env("ARAKOON_IMAGE_DIR", self.path("single")).envs(variables.iter().copied());
-        self.await_line(self.spawn(&mut command), "ready for clients")
+        command
+    }
+
+    fn run_image(&self, flags: &str, variables: &[(&str, &str)]) -> Running {
+        self.await_line(self.spawn(&mut self.image_command(flags, variables)), "ready for clients")
     }
 }
 
@@ -56,5 +60,47 @@ fn only_the_image_takes_the_password_from_the_environment() {
         let _node = site.run_image(flags, &[variable]);
         site.expect("GET key", "-NOAUTH");
         site.expect(&format!("AUTH {password}; GET key"), "tea");
+    }
+}
+
+#[test]
+fn an_empty_variable_starts_only_an_existing_database_and_the_log_names_the_effect() {
+    let site = Site::new();
+    let (text, file) = ("ARAKOON_PASSWORD", "ARAKOON_PASSWORD_FILE");
+    for name in [text, file] {
+        assert!(!site.spawn(&mut site.image_command("", &[(name, "")])).succeeds());
+        assert!(site.read("output").contains(&format!("{name} is empty, so the new database")));
+    }
+    site.run_image("", &[]).stop();
+    for name in [text, file] {
+        let _node = site.run_image("", &[(name, "")]);
+        site.expect("SET key tea", "+OK");
+        let output = site.read("output");
+        assert!(output.contains(&format!("{name} is empty, so the node demands no")), "{output}");
+    }
+    site.write("secret", "second\n");
+    for (variables, password, is_warned) in [
+        ([(text, "first"), (file, "")], "first", false),
+        ([(text, ""), (file, "secret")], "second", false),
+        ([(text, ""), (file, "")], "second", true),
+    ] {
+        let node = site.run_image("", &variables);
+        site.expect("GET key", "-NOAUTH");
+        site.expect(&format!("AUTH {password}; GET key"), "tea");
+        assert_eq!(site.read("output").contains("stored with the data"), is_warned);
+        node.stop();
+    }
+}
+
+#[test]
+fn a_password_file_without_a_password_stops_the_start() {
+    let site = Site::new();
+    site.write("empty", "\n");
+    for (file, cause) in [("empty", "is empty; write the password"), ("missing", "cannot be read")]
+    {
+        let mut command = site.image_command("", &[("ARAKOON_PASSWORD_FILE", file)]);
+        assert!(!site.spawn(&mut command).succeeds());
+        let output = site.read("output");
+        assert!(output.contains("ARAKOON_PASSWORD_FILE") && output.contains(cause), "{output}");
     }
 }

@@ -111,13 +111,14 @@ pub(super) fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
     if args.join.is_some() || args.config.is_some() {
         return Ok(None);
     }
-    let given = image::with_password(args, args.client.options())?;
-    let password = given.password_option()?.map(|(it, _)| it.expose().to_vec());
-    if password.as_ref().is_some_and(Vec::is_empty) {
-        tracing::warn!("--pass has no effect, because the password is empty");
-        return Ok(None);
+    match args.client.options().password_option()? {
+        None => image::password(args),
+        Some((password, _)) if password.expose().is_empty() => {
+            tracing::warn!("--pass has no effect, because the password is empty");
+            image::password(args)
+        }
+        Some((password, _)) => Ok(Some(password.expose().to_vec())),
     }
-    Ok(password)
 }
 
 fn warn_of_redis_files(directory: &Path) {

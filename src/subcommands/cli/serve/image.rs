@@ -5,10 +5,11 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::ensure;
+use anyhow::{anyhow, bail, ensure};
 
 use crate::cli::{DIR_DEFAULT, ServeArgs};
-use crate::client::{ClientOptions, Password};
+use crate::config::{AuthConfig, PasswordSource};
+use crate::directory::users_marker::UsersMarker;
 
 /// The image sets this to the directory of its default command.
 const DIR_VARIABLE: &str = "ARAKOON_IMAGE_DIR";
@@ -56,17 +57,43 @@ pub fn warn(args: &ServeArgs) {
     }
 }
 
-/// Adds the password of the environment to `given`, unless an option names one.
-pub fn with_password(args: &ServeArgs, mut given: ClientOptions) -> anyhow::Result<ClientOptions> {
-    if image_dir(args).is_none() || given.password.is_some() || given.password_file.is_some() {
-        return Ok(given);
+/// Returns the password in the environment, if `args` run a standalone node in the image.
+pub fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
+    if image_dir(args).is_none() {
+        return Ok(None);
     }
-    let [text, file] = [PASSWORD_VARIABLE, PASSWORD_FILE_VARIABLE].map(std::env::var_os);
-    ensure!(
-        text.is_none() || file.is_none(),
-        "set only one of {PASSWORD_VARIABLE} and {PASSWORD_FILE_VARIABLE}"
-    );
-    given.password = text.map(|it| Password::new(it.as_encoded_bytes()));
-    given.password_file = file.map(PathBuf::from);
-    Ok(given)
+    let names = [PASSWORD_VARIABLE, PASSWORD_FILE_VARIABLE];
+    // Compose and its like set a variable to the empty text if they lack its value.
+    match names.map(|name| std::env::var_os(name).filter(|it| !it.is_empty())) {
+        [Some(_), Some(_)] => {
+            bail!("set only one of {PASSWORD_VARIABLE} and {PASSWORD_FILE_VARIABLE}")
+        }
+        [Some(text), None] => Ok(Some(text.into_encoded_bytes())),
+        [None, Some(file)] => {
+            let password = Some(PasswordSource::File(file.into()));
+            let read = AuthConfig { password, users_file: None }.read_password().map_err(|why| {
+                let why = why.replacen("password_file", "the file", 1);
+                anyhow!("{PASSWORD_FILE_VARIABLE} gives no password: {why}")
+            });
+            Ok(read?.map(|secret| secret.expose().into()))
+        }
+        [None, None] => {
+            for name in names.iter().filter(|name| std::env::var_os(name).is_some()) {
+                // Earlier images ignored the variables, so only an existing database starts with them.
+                ensure!(
+                    has_node(&directory(args)),
+                    "{name} is empty, so the new database would demand no password; give the variable a \
+                     value, or remove it to run without a password"
+                );
+                let effect = match UsersMarker::read(&directory(args))?.at_start {
+                    Some(_) => "only the users that are stored with the data decide who can log in",
+                    None => "the node demands no password, and every client can use the data",
+                };
+                tracing::warn!(
+                    "{name} is empty, so {effect}; give the variable a value, or remove it"
+                );
+            }
+            Ok(None)
+        }
+    }
 }
