@@ -7,6 +7,7 @@ mod histories;
 mod image;
 mod loading;
 mod logins;
+mod owners;
 mod page;
 mod restores;
 mod restrictions;

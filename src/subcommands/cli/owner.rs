@@ -12,6 +12,9 @@ use anyhow::Context;
 use rustix::process::{Gid, Uid, geteuid, getgid, getuid};
 use rustix::thread::{capabilities, set_capabilities, set_thread_res_gid, set_thread_res_uid};
 
+/// The lowest id that `useradd` gives to a person.
+const FIRST_PERSON: u32 = 1000;
+
 /// If root runs this process, makes the owner of `directory` own the files of this thread and of later ones.
 pub fn keep(directory: &Path) -> anyhow::Result<()> {
     if !getuid().is_root() || !geteuid().is_root() {
@@ -41,12 +44,21 @@ fn lock_of(directory: &Path) -> Option<Metadata> {
     directory.join("lock").symlink_metadata().ok().filter(Metadata::is_file)
 }
 
-/// Returns `directory`, or else the one in which it will be created. A home directory does not count, because
-/// its owner is no service, and must not get root's data.
+/// Returns `directory`, or else the one in which it will be created. That one counts only if it belongs to a
+/// service, because no person must get root's data.
 fn nearest(directory: &Path) -> Option<Metadata> {
     let path = std::path::absolute(directory).ok()?;
     let existing = path.ancestors().find(|it| it.exists())?;
-    existing.metadata().ok().filter(|_| existing == path || !existing.starts_with("/home"))
+    let users = || std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    existing.metadata().ok().filter(|it| existing == path || is_service(&users(), it.uid()))
+}
+
+/// Returns whether `users`, the text of /etc/passwd, has `user` as a system account or one that cannot log in.
+fn is_service(users: &str, user: u32) -> bool {
+    let own = users.lines().find(|line| line.split(':').nth(2) == Some(&user.to_string()));
+    own.is_some_and(|line| {
+        user < FIRST_PERSON || line.ends_with("/nologin") || line.ends_with("/false")
+    })
 }
 
 fn act_as(user: Uid, group: Gid) -> rustix::io::Result<()> {
@@ -75,4 +87,14 @@ fn a_link_in_place_of_the_lock_does_not_choose_the_owner() {
     assert!(lock_of(directory.path()).is_none());
     std::fs::rename(&other, &lock).expect("renames");
     assert!(lock_of(directory.path()).is_some());
+}
+
+#[test]
+fn only_a_system_account_or_one_without_a_shell_is_a_service() {
+    let users = "arakoon:x:10001:1000::/var/lib/arakoon:/usr/sbin/nologin\nkv:x:999:999::/:/bin/sh\n\
+                 person:x:1000:104::/srv/person:/bin/bash\n";
+    assert_eq!(
+        [10001, 999, 1000, 5000].map(|it| is_service(users, it)),
+        [true, true, false, false]
+    );
 }

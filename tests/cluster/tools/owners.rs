@@ -1,13 +1,16 @@
 //! What root writes into the directory of a service belongs to the service's user.
 
-use std::os::unix::fs::chown;
+use std::os::unix::fs::{MetadataExt, chown};
 use std::process::Command;
 
 use test_support::{Cluster, report_skipped, run};
 
 use super::arakoon;
 
-const SERVICE: u32 = 4321;
+/// The user `nobody`, which cannot log in.
+const SERVICE: u32 = 65534;
+/// A user that is not known to be a service.
+const OTHER: u32 = 4321;
 
 #[test]
 fn root_keeps_the_owner_of_a_node_and_of_a_backup() {
@@ -35,4 +38,10 @@ fn root_keeps_the_owner_of_a_node_and_of_a_backup() {
     assert_owned("recover");
     arakoon(&cluster, "restore --from backup --dir backup/new/node").succeeds_with(&["1 key"]);
     assert_owned("restore");
+
+    let other = cluster.file().with_file_name("other");
+    std::fs::create_dir(&other).expect("create the directory");
+    chown(&other, Some(OTHER), Some(OTHER)).expect("give it away");
+    arakoon(&cluster, "restore --from backup --dir other/trial").succeeds_with(&["1 key"]);
+    assert_eq!(other.join("trial/log").metadata().expect("the log exists").uid(), 0);
 }
