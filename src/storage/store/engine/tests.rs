@@ -96,13 +96,24 @@ fn compare_long_rows(open: Open) {
 
 #[test]
 fn rows_with_runs_of_the_highest_byte_are_read_backwards() {
+    // The last prefix has more runs than are listed as traps.
+    for prefix in [&b""[..], b"a\xff\xff\xff\xff", &b"a\xff\xff\xff\xff".repeat(5)] {
+        compare_rows_with_runs(prefix);
+    }
+}
+
+fn compare_rows_with_runs(prefix: &[u8]) {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("engine");
     let (mut engine, memory) = (open_rows(&path), MemoryEngine::new());
     let mut random = fastrand::Rng::with_seed(1);
     // The groups differ in size, so that sled's leaves also begin exactly where a group does.
     let group = |first: u8| {
-        (0..40 + first).map(move |last| [first, 255, 255, 255, 255, 255, 255, last].to_vec().into())
+        let run = vec![255; 4 + usize::from(first)];
+        let rests = (0..40 + first).map(move |last| [&run[..], &[last]].concat());
+        // Every third group also has a row that is the trap of the one before it.
+        let rests = rests.chain(first.is_multiple_of(3).then(Vec::new));
+        rests.map(move |rest| [prefix, &[first], &rest].concat().into())
     };
     let all: Vec<Bytes> = (0..30).flat_map(group).collect();
     for kept_share in [1.0, 0.5, 0.02, 0.0] {
@@ -113,7 +124,10 @@ fn rows_with_runs_of_the_highest_byte_are_read_backwards() {
         engine.close().expect("closes");
         engine = open_rows(&path);
         for step in 0..50 {
-            let mut bound = || &all[random.usize(..all.len())][..random.usize(..9)];
+            let mut bound = || {
+                let row = &all[random.usize(..all.len())];
+                &row[..row.len().min(prefix.len() + [0, 1, 1, 5, 99][random.usize(..5)])]
+            };
             let range = if step == 0 { (&b""[..], None) } else { (bound(), Some(bound())) };
             let (ours, theirs) =
                 (rows(&engine, range, true, 5000), rows(&memory, range, true, 5000));

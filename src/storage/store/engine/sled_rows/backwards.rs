@@ -1,8 +1,6 @@
 //! Reads the last rows of a span with forward reads alone.
 //!
-//! sled's `next_back` looks for the leaf below the bound `b` at `a` and four bytes 0xff. If several leaves begin
-//! with those bytes, it loops, and then panics. Negative numbers in rows have such bytes. Bisection is much
-//! slower, so only a database with such rows uses it.
+//! Bisection is about ten times slower than sled's `next_back`, so it serves only where [`super::traps`] cannot.
 
 use bytes::Bytes;
 
@@ -16,12 +14,7 @@ const ROWS_MIN: usize = 16;
 const PROBES_MAX: usize = 64;
 
 /// Some rows of a span in its order, and whether it may have more.
-type Found = Result<(Vec<Change>, bool), StoreError>;
-
-/// Returns whether a tree with this row can make `next_back` loop.
-pub fn misleads_sled(row: &[u8]) -> bool {
-    row.windows(5).any(|it| it[0] != 0xff && it[1..] == [0xff; 4])
-}
+pub type Found = Result<(Vec<Change>, bool), StoreError>;
 
 /// Returns about `rows_max` of the last rows of `span`, in descending order. `forward` reads ascending spans.
 pub fn read(span: &Span, rows_max: usize, forward: &dyn Fn(&Span, usize) -> Found) -> Found {

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::backwards;
+use super::traps::{self, Traps};
 use crate::disk::{Disk, RealDisk};
 use crate::store::change::Change;
 use crate::store::engine::guard;
@@ -32,8 +32,6 @@ const ROW_OVERHEAD_BYTES: u64 = 8;
 const READ_BYTES_MAX: usize = 1 << 20;
 /// The name of the digest's tree, and its key there.
 const DIGEST: &[u8] = b"digest";
-/// The key in that tree that records [`Database::misleads_sled`].
-const MISLEADS: &[u8] = b"misleads";
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(super) struct Totals {
@@ -59,8 +57,8 @@ pub(super) struct Database {
     file: File,
     /// It is `None` during a batch, and for ever after a failed one.
     totals: Mutex<Option<Totals>>,
-    /// Whether a row that [`backwards::misleads_sled`] was ever stored. The bounds of leaves outlast their rows.
-    misleads_sled: RwLock<bool>,
+    /// They are stored in the digest's tree.
+    traps: Traps,
 }
 
 fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
@@ -102,7 +100,7 @@ impl Database {
             trees,
             file,
             totals: None.into(),
-            misleads_sled: false.into(),
+            traps: Traps::none(),
         };
         *database.totals.lock() = Some(database.verify()?);
         Ok(database)
@@ -115,11 +113,11 @@ impl Database {
     fn verify(&self) -> Result<Totals, StoreError> {
         let ((rows, digest), mut totals) = (self.trees(), Totals::default());
         let stored = guarded(|| {
-            *self.misleads_sled.write() = digest.contains_key(MISLEADS)?;
+            self.traps.load(digest)?;
             for found in rows.iter() {
                 let (row, value) = found?;
                 totals.count(&row, &value, 1);
-                self.note_row(&row)?;
+                self.traps.note(&row, rows, digest)?;
             }
             digest.get(DIGEST)
         })?;
@@ -127,15 +125,6 @@ impl Database {
             true => Ok(totals),
             false => Err(StoreError::Damaged("sled's rows do not match their digest".into())),
         }
-    }
-
-    /// Must be called before `row` enters the tree. It waits for the reads that still rely on sled.
-    fn note_row(&self, row: &[u8]) -> sled::Result<()> {
-        if backwards::misleads_sled(row) && !*self.misleads_sled.read() {
-            *self.misleads_sled.write() = true;
-            self.trees().1.insert(MISLEADS, &[][..])?;
-        }
-        Ok(())
     }
 
     pub fn totals(&self) -> Result<Totals, StoreError> {
@@ -148,11 +137,11 @@ impl Database {
 
     /// Returns the first rows of a span that is not empty, and whether it may have more.
     pub fn read(&self, span: &Span, rows_max: usize) -> Result<(Vec<Change>, bool), StoreError> {
-        let misleads_sled = span.reverse.then(|| self.misleads_sled.read());
-        if misleads_sled.as_deref() == Some(&true) {
-            return backwards::read(span, rows_max, &|span, most| self.iterate(span, most));
+        if !span.reverse {
+            return self.iterate(span, rows_max);
         }
-        self.iterate(span, rows_max)
+        let highest = |span: &Span| guarded(|| traps::highest(&self.trees().1, span));
+        self.traps.read(span, rows_max, &|span, most| self.iterate(span, most), &highest)
     }
 
     fn iterate(&self, span: &Span, rows_max: usize) -> Result<(Vec<Change>, bool), StoreError> {
@@ -182,7 +171,9 @@ impl Database {
         let written = changes.into_iter().try_for_each(|(row, value)| {
             before(row)?;
             let old = guarded(|| match value {
-                Some(value) => self.note_row(row).and_then(|()| rows.insert(row, &value[..])),
+                Some(value) => {
+                    self.traps.note(row, rows, digest).and_then(|()| rows.insert(row, &value[..]))
+                }
                 None => rows.remove(row),
             })?;
             old.iter().for_each(|old| totals.count(row, old, -1));

@@ -6,6 +6,7 @@
 
 mod backwards;
 mod database;
+mod traps;
 mod view;
 
 use std::path::{Path, PathBuf};
