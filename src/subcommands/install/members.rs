@@ -7,6 +7,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 
 use super::files::Files;
 use super::services::{CONFIG_DIR, NODE_UNIT};
+use super::waiting::{COPY, LOAD, Obstacle, Waiting};
 use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, LOGIN_CERT, LOGIN_KEY};
 use crate::admin::init::update::awaits_bootstrap;
 use crate::admin::init::without_options;
@@ -16,8 +17,8 @@ use crate::admin::members::listing::{self, Listed};
 use crate::client::{ClientError, ClientOptions, Cluster, Master, Origin, Report, query};
 use crate::config::NodeConfig;
 use crate::directory::ClusterIdentity;
-use crate::status::{MemberInfo, NodeInfo};
-use crate::terminal::progress::print_line;
+use crate::status::{MemberInfo, NodeInfo, SnapshotTransfer};
+use crate::terminal::progress::{Unit, print_line};
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -26,7 +27,6 @@ const PATIENCE: Duration = Duration::from_secs(90);
 const ELECTION_TIME: Duration = Duration::from_secs(15);
 /// A node that applies the log this long after the master can take over.
 const LAG_MAX: Duration = Duration::from_secs(1);
-const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 /// The remedy for a bundle that no longer fits its cluster.
 pub const WRITE_AGAIN: &str =
@@ -122,23 +122,35 @@ impl Members {
 
     /// Returns what keeps the node at `address` from taking over, as far as it says. The master cannot tell,
     /// because a node stores entries and votes long before it has applied them.
-    fn obstacle(&self, address: &str, goal: &mut Goal) -> Option<String> {
-        let status = match self.report_of(address) {
-            Ok(report) if !report.status.loading => report.status,
-            Ok(_) | Err(ClientError::Loading(_)) => return Some("it loads its data".into()),
-            // Behind NAT, a machine may not reach its own address.
-            Err(_) => return None,
-        };
+    fn obstacle(&self, address: &str, goal: &mut Goal) -> Option<Obstacle> {
+        let report = self.report_of(address);
+        if let Some(loading) = loading("it", &report) {
+            return Some(loading);
+        }
+        // Behind NAT, a machine may not reach its own address.
+        let status = report.ok()?.status;
         if status.is_witness || status.is_master() {
             return None;
         }
+        if let Some(SnapshotTransfer { received_bytes, total_bytes }) = status.catch_up {
+            let [done, all] = [received_bytes, total_bytes].map(|it| Unit::Bytes.amount(it));
+            let cause = format!("it has copied {done} of {all}");
+            // The total is 0 until it is known.
+            return Some(Obstacle { stage: COPY, left: u64::MAX - received_bytes, cause });
+        }
         // For a moment after a restart, the master still describes the previous process.
         let Some(master) = &status.master_address else {
-            return Some("it follows no master yet".into());
+            let cause = status.health.trouble.unwrap_or("it follows no master yet".into());
+            return Some(Obstacle { stage: "master", left: 0, cause });
         };
-        let left =
-            goal.left(status.applied_index, || Some(self.status_of(master)?.chosen_index))?;
-        Some(format!("it has {left} log entries to apply"))
+        let chosen = self.status_of(master).map(|it| it.chosen_index);
+        let left = goal.left(status.applied_index, || chosen)?;
+        let left = chosen.map_or(left, |it| it.saturating_sub(status.applied_index));
+        Some(Obstacle {
+            stage: "apply",
+            left,
+            cause: format!("it has {left} log entries to apply"),
+        })
     }
 
     /// Runs `requests` against the master. The advice in an error is for other subcommands, and is dropped.
@@ -189,23 +201,35 @@ impl Members {
         })
     }
 
-    /// Waits for a master. The time in which a node loads its data does not count.
+    /// Waits for a master, and longer while a node loads its data.
     pub fn await_master(&self) -> anyhow::Result<()> {
-        let mut began = Instant::now();
+        let (mut began, mut waiting) = (Instant::now(), Waiting::new("a master"));
         loop {
-            match self.survey() {
+            let trouble = match self.survey() {
                 Found::Nodes(node) if node.master_address.is_some() => {
                     return self.with_master(listing::fetch_from_master).map(drop);
                 }
+                Found::Nodes(node) => node.health.trouble.unwrap_or("none is elected yet".into()),
                 Found::OtherPassword => bail!(other_password()),
-                _ if self.reports().iter().any(|(_, it)| query::is_loading(it)) => {
-                    began = Instant::now()
-                }
-                _ => ensure!(
-                    began.elapsed() < PATIENCE,
-                    "the cluster has no master; check that all nodes run, and reach each other's peer ports"
-                ),
+                Found::Refusal(reason) => reason,
+                Found::Nothing => "no node answers".into(),
+            };
+            let loads =
+                self.reports().into_iter().filter_map(|(address, it)| loading(&address, &it));
+            let load = loads.reduce(|one, other| Obstacle {
+                left: one.left + other.left,
+                cause: format!("{}, and {}", one.cause, other.cause),
+                ..one
+            });
+            if load.is_some() {
+                began = Instant::now();
             }
+            ensure!(
+                began.elapsed() < PATIENCE,
+                "the cluster has no master: {trouble}. Check that all nodes run, and reach each other's peer ports"
+            );
+            let obstacle = load.unwrap_or(Obstacle { stage: "master", left: 0, cause: trouble });
+            waiting.note(&obstacle, Instant::now())?;
             std::thread::sleep(POLL_INTERVAL);
         }
     }
@@ -219,7 +243,6 @@ impl Members {
             print_line(&format!("A new cluster serves once all nodes run. The next is {address}."));
             return Ok(());
         }
-        print_line("Waiting for a master.");
         self.await_master()
     }
 
@@ -233,7 +256,7 @@ impl Members {
             if grows && listing::fetch(master)?.len() == 1 && master.first_status().list_epoch > 0 {
                 change(master, &request("UPDATE", node))?;
             }
-            let (mut heard_at, mut printed_at) = (Instant::now(), Instant::now());
+            let (mut heard_at, mut waiting) = (Instant::now(), Waiting::new(name));
             let mut goal = Goal::default();
             loop {
                 let members = listing::fetch_from_master(master)?;
@@ -251,15 +274,8 @@ impl Members {
                     "the master does not hear from {name}; check that the other nodes reach {peer}, and see \
                      `journalctl -u {NODE_UNIT}`"
                 );
-                if printed_at.elapsed() > PROGRESS_EVERY {
-                    let note = match obstacle {
-                        Some(obstacle) if has_role(member) => obstacle,
-                        _ if member.is_silent() => format!("the master must reach {peer}"),
-                        _ => member.note(&members),
-                    };
-                    print_line(&format!("Waiting for {name}, which is {}: {note}", member.state));
-                    printed_at = Instant::now();
-                }
+                let obstacle = obstacle.unwrap_or_else(|| among_members(member, &members));
+                waiting.note(&obstacle, Instant::now())?;
                 std::thread::sleep(POLL_INTERVAL);
             }
         })
@@ -280,6 +296,26 @@ impl Goal {
         }
         self.0?.0.checked_sub(applied).filter(|left| *left > 0)
     }
+}
+
+/// Describes the load of the node `subject`, if its `report` shows one.
+fn loading(subject: &str, report: &Result<Report, ClientError>) -> Option<Obstacle> {
+    let (stage, left, work) = match report.as_ref().ok().and_then(Report::replay_left) {
+        Some(left) => ("replay", left, format!("has {left} log entries to replay")),
+        None => (LOAD, 0, "loads its data".into()),
+    };
+    query::is_loading(report).then(|| Obstacle { stage, left, cause: format!("{subject} {work}") })
+}
+
+/// Returns why the master does not count `member` yet, or still counts the one that it replaces.
+fn among_members(member: &Listed, members: &[Listed]) -> Obstacle {
+    let leaving = members.iter().find(|it| it.state == "leaving").filter(|_| has_role(member));
+    let cause = match leaving {
+        Some(old) => format!("{} is leaving, and {}", old.name, old.note(members)),
+        None if member.is_silent() => format!("the master must reach {}", member.peer),
+        None => format!("it is {}; {}", member.state, member.note(members)),
+    };
+    Obstacle { stage: "role", left: member.lag.unwrap_or(0).unsigned_abs(), cause }
 }
 
 fn has_role(member: &Listed) -> bool {
@@ -332,4 +368,19 @@ fn a_node_has_caught_up_once_it_reaches_a_recent_index() {
     assert_eq!(goal.left(500, || Some(900)), Some(400));
     goal.0 = goal.0.map(|(index, at)| (index, at + 60 * LAG_MAX));
     assert_eq!(goal.left(900, || Some(950)), None);
+}
+
+#[test]
+fn a_wait_names_the_member_that_is_in_the_way() {
+    let member = |name: &str, state: &str| Listed {
+        name: name.into(),
+        role: "voter".into(),
+        state: state.into(),
+        ..Listed::default()
+    };
+    let silent = Listed { silent_ms: Some(5000), ..member("n2", "active") };
+    let members = [member("n4", "joining"), silent];
+    assert!(among_members(&members[0], &members).cause.ends_with("replace or remove n2"));
+    let members = [member("n4", "active"), member("n1", "leaving")];
+    assert!(among_members(&members[0], &members).cause.starts_with("n1 is leaving"));
 }

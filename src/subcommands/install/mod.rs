@@ -9,6 +9,7 @@ mod files;
 mod members;
 mod present;
 mod services;
+mod waiting;
 
 use std::net::TcpListener;
 use std::os::unix::fs::lchown;

@@ -4,10 +4,12 @@ use std::fs;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::mpsc::{self, RecvTimeoutError};
 
 use anyhow::{Context, ensure};
 
 use super::present::Present;
+use super::waiting::PROGRESS_EVERY;
 use crate::admin::init::bundle::{AUTHORITY, Bundle, CONFIG, PROXY_SOCKET};
 use crate::status::description::Ports;
 use crate::terminal::progress::print_line;
@@ -217,10 +219,29 @@ pub fn enable(services: &[Service], starts: bool) -> anyhow::Result<()> {
         systemctl(&["enable", unit])?;
         if starts && !is_active(unit) {
             print_line(&format!("Starting the service {unit}."));
-            systemctl(&["start", unit]).with_context(|| format!("see `journalctl -u {unit}`"))?;
+            start(unit).with_context(|| format!("see `journalctl -u {unit}`"))?;
         }
     }
     Ok(())
+}
+
+/// Starts `unit`, and shows its status line until it is ready.
+fn start(unit: &str) -> anyhow::Result<()> {
+    let (running, ended) = mpsc::channel::<()>();
+    std::thread::scope(|scope| {
+        scope.spawn(move || {
+            while ended.recv_timeout(PROGRESS_EVERY) == Err(RecvTimeoutError::Timeout) {
+                let show = ["show", "--value", "--property", "StatusText", unit];
+                let status = output(Command::new("systemctl").args(show)).unwrap_or_default();
+                if !status.trim().is_empty() {
+                    print_line(&format!("Waiting for the service {unit}: {}.", status.trim()));
+                }
+            }
+        });
+        let started = systemctl(&["start", unit]);
+        drop(running);
+        started
+    })
 }
 
 /// Opens the sandbox of the node's unit for its data directory.
