@@ -369,6 +369,27 @@ def restore_with_witness(site: Site) -> None:
     site.managers[witness].running["arakoon"].process.wait(STEP_SECONDS_MAX)
 
 
+def restore_with_mounts(site: Site) -> None:
+    """Restores while the first node has its store on a mount point, and the second its log too."""
+    hosts = site.shuffled()
+    paths = {host: f"/var/lib/arakoon/{site.nodes[host]}" for host in hosts[:2]}
+    mounts = [(hosts[0], "store"), (hosts[1], "store"), (hosts[1], "log")]
+    for host, name in mounts:
+        site.managers[host].execute("stop", "arakoon")
+        mount = "mv $name own; mkdir $name; mount -t tmpfs tmpfs $name; cp -aT own $name; mkdir -m 0 $name/lost+found"
+        site.managers[host].machine.shell(f"cd {paths[host]}; name={name}; rm -rf old-*; {mount}; rm -r own")
+        site.managers[host].execute("start", "arakoon")
+    site.check()
+    site.follow("restore.md", "arakoon restore --from /var/lib", hosts)
+    site.follow_and_update("restore.md", "until arakoon status")
+    site.check()
+    for host, name in mounts:
+        site.managers[host].execute("stop", "arakoon")
+        unmount = "rmdir $name/lost+found; cp -a $name own; umount --lazy $name; mv -T own $name"
+        site.managers[host].machine.shell(f"cd {paths[host]}; name={name}; ls old-1/$name | grep .; {unmount}")
+        site.managers[host].execute("start", "arakoon")
+
+
 def recover(site: Site) -> None:
     """Loses two machines for good. Only the survivor's log has to hold the last write."""
     hosts = site.shuffled()
@@ -478,10 +499,10 @@ def leave_release(site: Site) -> None:
 SHORT_TASKS = [restore, join_by_hand, replace, cut_link]
 MEMBER_TASKS = [add_and_remove, add_learner, replace_witness, restore_with_witness, rebuild, recover, reboot]
 ALL_TASKS = [*SHORT_TASKS, *MEMBER_TASKS, renew, upgrade, edit_settings, change_password, lose_directory]
-ALL_TASKS += [change_engine, change_address, undo, reset_passwords]
+ALL_TASKS += [change_engine, change_address, undo, reset_passwords, restore_with_mounts]
 # These stop the cluster or the proxy, or end the writer's login.
 DISRUPTIVE_TASKS = [restore, restore_with_witness, recover, reboot, change_password, lose_directory, change_address]
-DISRUPTIVE_TASKS += [reset_passwords]
+DISRUPTIVE_TASKS += [reset_passwords, restore_with_mounts]
 
 
 @contextlib.contextmanager

@@ -5,7 +5,9 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
-use rustix::fs::{Access, FlockOperation, access, flock};
+use rustix::fs::{
+    Access, AtFlags, CWD, FlockOperation, StatxAttributes, StatxFlags, access, flock, statx,
+};
 use rustix::io::Errno;
 use rustix::process::geteuid;
 
@@ -98,7 +100,8 @@ pub fn is_set_aside(name: &str) -> bool {
 }
 
 /// Durably moves the files of a node or a backup into a new subdirectory, and returns that if there were any. The
-/// directory itself stays, because it may be a mount point. A repeat completes an interrupted move.
+/// directory itself stays, because it may be a mount point. Its own folders on other mounts are emptied by a copy. A repeat
+/// completes an interrupted move.
 pub fn set_aside(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<PathBuf>> {
     let (_lock, unfinished) = (lock(directory)?, format!("{SET_ASIDE}moving"));
     let moving = directory.join(&unfinished);
@@ -107,14 +110,37 @@ pub fn set_aside(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<Pat
         let mut names = entries.collect::<Result<Vec<_>, _>>()?;
         let stays =
             |name: &str| ["lock", "lost+found", &unfinished].contains(&name) || is_set_aside(name);
-        names.retain(|name| !stays(&name.to_string_lossy()));
+        names.retain(|it| !stays(&it.to_string_lossy()) && !is_unused_mount(&directory.join(it)));
         if names.is_empty() && !moving.exists() {
             return Ok(None);
         }
         // The log goes first, so that a node which starts in between does not vote on a part of its data.
         names.sort_by_key(|name| name != "log");
+        let mounted = Vec::from_iter(names.iter().filter(|it| is_mount_point(&directory.join(it))));
+        let mut needed = 0;
+        for name in &mounted {
+            needed += size(&directory.join(name)).saturating_sub(size(&moving.join(name)));
+        }
+        if needed > 0 && needed > disk.bytes_free(directory)? {
+            return Err(std::io::Error::other(format!(
+                "a copy of {mounted:?} needs {needed} bytes there; free that space, or unmount those \
+                 folders, whose volumes then keep the data"
+            )));
+        }
         disk.create_directory(&moving)?;
-        names.iter().try_for_each(|name| disk.rename(&directory.join(name), &moving.join(name)))?;
+        for name in &names {
+            let path = directory.join(name);
+            match mounted.contains(&name) {
+                true => gather(disk, &path, &path.join(&unfinished))?,
+                false => disk.rename(&path, &moving.join(name))?,
+            }
+        }
+        for name in mounted {
+            let gathered = directory.join(name).join(&unfinished);
+            copy(disk, &gathered, &moving.join(name))?;
+            fs::remove_dir_all(gathered)?;
+            disk.sync_directory(&directory.join(name))?;
+        }
         disk.sync_directory(&moving)?;
         let mut paths = (1..u32::MAX).map(|number| directory.join(format!("{SET_ASIDE}{number}")));
         let kept = paths.find(|path| !path.exists()).ok_or(std::io::ErrorKind::AlreadyExists)?;
@@ -122,6 +148,59 @@ pub fn set_aside(disk: &dyn Disk, directory: &Path) -> anyhow::Result<Option<Pat
         disk.sync_directory(directory).map(|()| Some(kept))
     };
     run().with_context(|| format!("cannot move the files of {} aside", directory.display()))
+}
+
+fn is_mount_point(path: &Path) -> bool {
+    let found = statx(CWD, path, AtFlags::SYMLINK_NOFOLLOW, StatxFlags::empty());
+    let device = |path: &Path| path.symlink_metadata().map(|it| it.dev()).ok();
+    // Kernels before 5.8 lack the attribute.
+    found.is_ok_and(|it| it.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+        || (path.is_dir() && !path.is_symlink() && device(path) != device(&path.join("..")))
+}
+
+/// Returns whether `path` is a mount point without data of the node. It is empty, or the operator's own.
+pub fn is_unused_mount(path: &Path) -> bool {
+    let is_empty = |it: fs::ReadDir| it.flatten().all(|entry| entry.file_name() == "lost+found");
+    let is_own = path.file_name().is_some_and(|name| is_used(&name.to_string_lossy()));
+    is_mount_point(path) && (!is_own || fs::read_dir(path).is_ok_and(is_empty))
+}
+
+/// Returns the bytes in the files below `path`.
+fn size(path: &Path) -> u64 {
+    match path.symlink_metadata() {
+        Ok(it) if it.is_dir() => {
+            fs::read_dir(path).into_iter().flatten().flatten().map(|it| size(&it.path())).sum()
+        }
+        found => found.map_or(0, |it| it.len()),
+    }
+}
+
+/// Durably moves the entries of `directory` into its subdirectory `target`. Unlike a copy, that takes no time.
+fn gather(disk: &dyn Disk, directory: &Path, target: &Path) -> std::io::Result<()> {
+    disk.create_directory(target)?;
+    for entry in fs::read_dir(directory)?.collect::<Result<Vec<_>, _>>()? {
+        if entry.path() != target && entry.file_name() != "lost+found" {
+            disk.rename(&entry.path(), &target.join(entry.file_name()))?;
+        }
+    }
+    disk.sync_directory(target).and_then(|()| disk.sync_directory(directory))
+}
+
+/// Durably copies the files below `from`, in place of those of an interrupted copy.
+fn copy(disk: &dyn Disk, from: &Path, to: &Path) -> std::io::Result<()> {
+    if from.is_symlink() {
+        let _ = fs::remove_file(to);
+        return std::os::unix::fs::symlink(fs::read_link(from)?, to);
+    }
+    if !from.is_dir() {
+        return fs::copy(from, to).and_then(|_| File::open(to)?.sync_all());
+    }
+    disk.create_directory(to)?;
+    for entry in fs::read_dir(from)? {
+        let name = entry?.file_name();
+        copy(disk, &from.join(&name), &to.join(&name))?;
+    }
+    disk.sync_directory(to)
 }
 
 /// Returns whether a node opens the entry `name` of its directory.

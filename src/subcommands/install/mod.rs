@@ -190,6 +190,7 @@ fn set_aside(dir: &Path, account: &Account) -> anyhow::Result<()> {
     if !dir.exists() {
         return Ok(());
     }
+    print_line(&format!("Emptying {}.", dir.display()));
     if let Some(kept) = data_directory::set_aside(&RealDisk, dir)? {
         print_line(&format!("The previous data is kept in {}.", kept.display()));
     }

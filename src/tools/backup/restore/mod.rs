@@ -6,7 +6,7 @@ mod node;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 
 pub use self::node::{Destination, begin, finish, reached, write};
 use super::{BackupState, Location, Moment, PrivateKeys, Replay, Until};
@@ -107,6 +107,15 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
     for entry in std::fs::read_dir(directory).with_context(context)? {
         let name = entry.with_context(context)?.file_name();
         let text = name.to_string_lossy();
+        if data_directory::is_unused_mount(&directory.join(&name)) {
+            ensure!(
+                TEMPORARY.iter().chain(&WRITTEN).all(|own| *own != text),
+                "{} is a mount point, but a restore writes to one file system; restore into another node, or \
+                 unmount it first. Nothing was changed",
+                directory.join(&name).display()
+            );
+            continue;
+        }
         // A file that is replaced atomically has a temporary name with a suffix.
         let mut own = TEMPORARY.iter().chain(&WRITTEN).chain(&[RESTORE_MARKER]);
         let is_left_over = was_interrupted && own.any(|own| text.split('.').next() == Some(own));
