@@ -76,6 +76,11 @@ def from_redis(site: Site) -> None:
     at(machine, from_manual("../replace-redis.md", "--now arakoon-redis"))
     at(desk, site.init)
     replies(machine, f"{REDIS_CLI} set after-init yes", "OK")
+    # The operator sets `memory` before the first installation. Other addresses need another `init --from`.
+    edit = "sed -i -E 's/^#?memory = .*/memory = \"2GiB\"/' cluster.toml; arakoon init --bundles"
+    expect("--stop UNIT" in at(desk, edit), "the bundles no longer grow the node")
+    output = at(desk, "sed -i.good s/:4000/:4001/ cluster.toml; ! arakoon init --bundles; mv cluster.toml{.good,}")
+    expect("repeat `arakoon init --from`" in output, f"other addresses are accepted: {output}")
 
     second, bundle = site.managers[1], f"<bundles/{machine.address}"
     refuses(desk, first, bundle, "still runs")
@@ -96,6 +101,8 @@ def from_redis(site: Site) -> None:
         starts = [" ".join(manager.starts) for manager in site.managers]
         wanted = ["redis-server arakoon-redis arakoon arakoon-proxy", "arakoon", "arakoon", "arakoon-backup"]
         expect(starts == wanted, f"the machines have started {starts}")
+    memory = "arakoon status --json --config cluster.toml | grep -c 'memory_limit_bytes.: *2147483648'"
+    replies(desk, memory, "3")
     expect(first.enabled == {"arakoon", "arakoon-proxy"}, f"a reboot would start {first.enabled}")
     replies(machine, "redis-cli --user app --pass own get after-init", "yes")
     expect("NOAUTH" in machine.shell("redis-cli get greeting"), "the cluster is open")

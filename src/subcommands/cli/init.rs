@@ -220,8 +220,16 @@ fn update(args: &InitArgs) -> anyhow::Result<ExitCode> {
         "Next, install the bundles. A new machine needs the package first.\n\n".to_owned();
     let options = if *offline { " --offline" } else { "" };
     steps.extend(bundles.iter().map(|bundle| installation(bundle, &args.config, options)));
-    steps += "\nA machine that is already set up keeps its own settings, and takes the members, the password and\n\
-              the certificates from its bundle.\n";
+    steps += match bundles.iter().any(|bundle| bundle.single.is_some()) {
+        true => {
+            "\nKeep this order. UNIT is the service that runs the single node now. A machine that already has its\n\
+             bundle needs --replace instead.\n"
+        }
+        false => {
+            "\nA machine that is already set up keeps its own settings, and takes the members, the password and\n\
+             the certificates from its bundle.\n"
+        }
+    };
     report(&rows, &warnings, &steps)
 }
 
@@ -245,7 +253,8 @@ impl SingleArgs {
 /// Returns the line that installs `bundle`.
 fn installation(bundle: &Bundle, config: &Path, options: &str) -> String {
     let file = shell_word(&bundle.path(config).to_string_lossy());
-    format!("    ssh root@{} arakoon install{options} <{file}\n", bundle.host)
+    let stop = if bundle.predecessor().is_some() { " --stop UNIT" } else { "" };
+    format!("    ssh root@{} arakoon install{stop}{options} <{file}\n", bundle.host)
 }
 
 fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<Deployment> {
@@ -299,8 +308,7 @@ fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) 
     let mut text =
         "Next, install the package on each machine, and run these in this order:\n\n".to_owned();
     for bundle in bundles {
-        let stop = if bundle.predecessor().is_some() { " --stop UNIT" } else { "" };
-        text += &installation(bundle, &plan.config, stop);
+        text += &installation(bundle, &plan.config, "");
     }
     text += &format!("    arakoon status --config {}", word(&plan.config));
     if let (Some(user), Some(file)) = (&deployment.user, &plan.password_file) {
@@ -311,7 +319,7 @@ fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) 
         text += "UNIT is the service that runs the node now. Without one, stop the node, and leave out --stop.\n\
                  A proxy takes over the node's address, as a standalone Redis.\n";
     }
-    text + "Each bundle has its own copy of the config, so a later edit of that file does not reach it.\n\
+    text + "Each bundle has its own copy of the config, so run `arakoon init --bundles` after an edit of that file.\n\
             Keep this directory secret and off the nodes, and keep a copy of it: its keys sign the certificates,\n\
             and `arakoon init --bundles` writes the bundles of later machines from it.\n"
 }

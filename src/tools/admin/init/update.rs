@@ -77,6 +77,12 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
     let tables = ConfigText::new(&old_text, &old)?;
     let secrets = secrets(request, &old)?;
     let earlier = bundle::read_all(file);
+    let mut shipped = tables.clone();
+    shipped.replace("password_file", bundle::PASSWORD);
+    shipped.replace("users_file", bundle::USERS);
+    if awaits_growth(request, &old, &shipped.to_string(), &earlier)? {
+        return rewrite_for_growth(file, &old, &shipped.to_string(), secrets, earlier);
+    }
     let may_be_new = may_be_new(request, &old_text, &earlier);
     let mut master = match request.is_offline {
         true => None,
@@ -135,7 +141,10 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
         let names = Vec::from_iter(config.nodes.iter().map(|it| it.name.as_str())).join(", ");
         updated.add_row(file, "updated", &format!("the config of {names}"));
     }
-    updated.write_bundles(file, &earlier)?;
+    // `install` orders bundles by this time, so it must rise even if the clock goes back.
+    let after_earlier =
+        earlier.iter().filter_map(|it| it.updated_ms).max().unwrap_or(0).saturating_add(1);
+    updated.write_bundles(file, Some(wall_ms().max(after_earlier)))?;
     for old in former {
         let path = old.path(file);
         fs::remove_file(&path).with_context(|| format!("cannot remove {}", path.display()))?;
@@ -158,12 +167,8 @@ impl Updated {
         self.rows.push([&path.display().to_string(), state, purpose].map(String::from).into());
     }
 
-    /// Writes the bundles beside `config`, in place of the `earlier` ones.
-    fn write_bundles(&mut self, config: &Path, earlier: &[Bundle]) -> anyhow::Result<()> {
-        // `install` orders bundles by this time, so it must rise even if the clock goes back.
-        let after_earlier =
-            earlier.iter().filter_map(|it| it.updated_ms).max().unwrap_or(0).saturating_add(1);
-        let updated_ms = Some(wall_ms().max(after_earlier));
+    /// Writes the bundles beside `config`, in place of the earlier ones.
+    fn write_bundles(&mut self, config: &Path, updated_ms: Option<u64>) -> anyhow::Result<()> {
         for mut bundle in std::mem::take(&mut self.bundles) {
             bundle.updated_ms = updated_ms;
             write(&bundle.path(config), &serde_json::to_string_pretty(&bundle)?, 0o600)?;
@@ -192,17 +197,71 @@ fn may_be_new(request: &Request, text: &str, earlier: &[Bundle]) -> bool {
         && earlier.iter().any(is_edited)
 }
 
+/// Returns whether the `earlier` bundles grow a single node that has no further member yet, and lack the config `text`.
+/// Without an edit, the silence of the nodes more likely means that the grown cluster is down.
+fn awaits_growth(
+    request: &Request,
+    config: &Config,
+    text: &str,
+    earlier: &[Bundle],
+) -> anyhow::Result<bool> {
+    let Request { added, backup, proxies, renews, is_offline, server, .. } = request;
+    let asks_for_more = !added.is_empty() || backup.is_some() || !proxies.is_empty() || *renews;
+    let is_outdated = |it: &Bundle| {
+        it.single.is_some() && it.files.get(bundle::CONFIG).is_some_and(|old| old != text)
+    };
+    if asks_for_more || *is_offline || server.is_some() || !earlier.iter().any(is_outdated) {
+        return Ok(false);
+    }
+    Ok(reports_only(&cluster(request, config)?, config, |node| node.members.len() == 1))
+}
+
+/// Puts the edited config into the bundles of `init --from`, which alone describe the single node.
+fn rewrite_for_growth(
+    file: &Path,
+    config: &Config,
+    text: &str,
+    mut secrets: BTreeMap<String, String>,
+    mut bundles: Vec<Bundle>,
+) -> anyhow::Result<Updated> {
+    let position =
+        |it: &Bundle| config.nodes.iter().position(|node| it.node.as_ref() == Some(&node.name));
+    let servers = Vec::from_iter(config.nodes.iter().map(|node| node.advertised()));
+    ensure!(
+        bundles
+            .iter()
+            .all(|it| it.servers == servers && it.node.is_some() == position(it).is_some()),
+        "nothing was changed: the nodes have other names or addresses than in the bundles; repeat \
+         `arakoon init --from` in an empty directory"
+    );
+    bundles.sort_by_key(|it| position(it).unwrap_or(usize::MAX));
+    let mut updated = Updated { warnings: config.warnings(), ..Updated::default() };
+    updated.warnings.push(
+        "no further member answers, so the bundles still grow the single node. If it has grown before, find out why \
+         before you install them"
+            .into(),
+    );
+    // The bundles keep the login of `init --from`.
+    secrets.retain(|name, _| name == bundle::USERS);
+    for bundle in &mut bundles {
+        bundle.fill(config, text, &secrets)?;
+    }
+    updated.bundles = bundles;
+    updated.write_bundles(file, None)?;
+    Ok(updated)
+}
+
 /// Returns whether the node is empty, and waits for the other nodes of a new cluster.
 pub fn awaits_bootstrap(node: &NodeInfo) -> bool {
     node.state == Some(NodeState::Joining) && node.cluster_identity.is_none()
 }
 
-/// Returns whether each node is unreachable or awaits the bootstrap.
-fn is_unstarted(cluster: &Cluster, config: &Config) -> bool {
+/// Returns whether each node is unreachable or `is_early`.
+fn reports_only(cluster: &Cluster, config: &Config, is_early: fn(&NodeInfo) -> bool) -> bool {
     let members = query::config_members(config);
     query::fetch_all(&cluster.connector, &members, query::REPLY_TIMEOUT).iter().all(|reply| {
         match reply {
-            Ok(report) => awaits_bootstrap(&report.status),
+            Ok(report) => is_early(&report.status),
             Err(error) => matches!(error, ClientError::Unreachable(_)),
         }
     })
@@ -284,9 +343,8 @@ fn secrets(request: &Request, config: &Config) -> anyhow::Result<BTreeMap<String
     Ok(files)
 }
 
-/// Connects with the login that the bundles get, which proves that it works. Returns `None` for a cluster that
-/// `may_be_new` and shows no sign of having started.
-fn connect(request: &Request, config: &Config, may_be_new: bool) -> anyhow::Result<Option<Master>> {
+/// Returns the nodes, with the login that the bundles get.
+fn cluster(request: &Request, config: &Config) -> anyhow::Result<Cluster> {
     let (source, mut client) = (login_source(request, config), request.client.clone());
     if let Some(PasswordSource::File(path)) = source.password {
         client.password_file = Some(path);
@@ -298,8 +356,14 @@ fn connect(request: &Request, config: &Config, may_be_new: bool) -> anyhow::Resu
     let configured = || config.nodes.iter().map(|node| node.advertised()).collect();
     let servers: Vec<&str> = request.server.map_or_else(configured, |server| vec![server]);
     let cluster = Cluster::of_servers(&servers, &client, Origin::Option("--from"))?;
-    let cluster = Cluster { config: Some(config.clone()), ..cluster };
-    if may_be_new && is_unstarted(&cluster, config) {
+    Ok(Cluster { config: Some(config.clone()), ..cluster })
+}
+
+/// Connects, which proves that the login works. Returns `None` for a cluster that `may_be_new` and shows no sign of
+/// having started.
+fn connect(request: &Request, config: &Config, may_be_new: bool) -> anyhow::Result<Option<Master>> {
+    let cluster = cluster(request, config)?;
+    if may_be_new && reports_only(&cluster, config, awaits_bootstrap) {
         return Ok(None);
     }
     members::connect(&cluster, false).map(Some).map_err(|error| explain(&error))
