@@ -1,4 +1,4 @@
-"""Builds the disk of a Debian guest with systemd, Docker and containerd, and the base of its container images."""
+"""Builds Debian with systemd: a guest's disk with Docker and containerd, a container's files, and the images' base."""
 
 import hashlib
 import re
@@ -18,10 +18,11 @@ BOOTSTRAP = """
 mmdebstrap --quiet --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
     --dpkgopt='path-exclude=/usr/share/man/man*/*' --dpkgopt='path-exclude=/usr/share/doc/*/*.gz' \
 """
+PACKAGES = "systemd-sysv,systemd-container,dbus,iproute2,adduser,procps,curl,redis-tools,openssh-server"
 # The kernel is only unpacked, because its package would build a large initrd.
 SYSTEM = rf"""{BOOTSTRAP} --variant=apt \
-    --include=systemd-sysv,systemd-container,dbus,kmod,iproute2,adduser,procps,curl,redis-tools,busybox-static \
-    --include=openssh-server,docker.io,docker-cli,docker-compose,docker-buildx,containernetworking-plugins \
+    --include={PACKAGES},kmod,busybox-static \
+    --include=docker.io,docker-cli,docker-compose,docker-buildx,containernetworking-plugins \
     --chrooted-customize-hook='cd /opt &&
         apt-get -qq download $(apt-cache depends linux-image-cloud-amd64 | grep -o "linux-image-[0-9].*")' \
     trixie root "deb $MIRROR trixie main"
@@ -37,32 +38,8 @@ LAYER = rf"""{BOOTSTRAP} --variant=apt --include=passwd \
         echo "deb [trusted=yes] file:/srv ./" >../etc/apt/sources.list' \
     "$SUITE" layer.tar "deb $MIRROR $SUITE main"
 """
-DISK = rf"""
-cp -a "$SYSTEM/root" root
-mv root/boot/vmlinuz-* kernel
-mkdir -p start/{{bin,dev,new}} root{FILES} root{PRISTINE}
-cp root/usr/bin/busybox start/bin
-chroot root modprobe -S "$(ls root/usr/lib/modules)" -a --show-depends virtio_pci virtio_blk virtio_net ext4 bridge |
-    awk '/^insmod/ && !seen[$2]++ {{ print 100 + NR, $2 }}' |
-    while read -r order module; do xz -dcf "root$module" >"start/$order.ko"; done
-cat >start/init <<'END'
-#!/bin/busybox sh
-/bin/busybox --install -s /bin
-for module in /*.ko; do insmod $module; done
-mount -t devtmpfs dev /dev
-mount -t ext4 /dev/vda /new
-mount -t ext4 -r /dev/vdb /new{PRISTINE}
-mount -t ext4 -r /dev/vdc /new{FILES}
-chroot /new /usr/bin/ip -batch - <<LINKS
-link add lan address 02:00:00:00:00:02 up type bridge
-link set eth0 master lan up
-address add {ADDRESS}/16 dev lan
-LINKS
-exec switch_root /new /sbin/init
-END
-chmod +x start/init
-(cd start; find . | bin/busybox cpio -o -H newc >../initrd 2>/dev/null)
-
+SETUP = rf"""
+mkdir -p root{FILES} root{PRISTINE}
 cd root
 echo guest >etc/hostname
 echo '127.0.0.1 localhost guest' >etc/hosts
@@ -94,6 +71,37 @@ systemctl mask getty.target ldconfig.service modprobe@.service sys-kernel-{{conf
     systemd-{{logind,modules-load,sysusers,journal-catalog-update,firstboot}}.service dev-{{hugepages,mqueue}}.mount
 chroot . systemd-machine-id-setup 2>/dev/null
 cd ..
+"""
+TREE = rf"""{BOOTSTRAP} --variant=apt --include={PACKAGES} trixie root "deb $MIRROR trixie main"
+{SETUP}
+"""
+DISK = rf"""
+cp -a "$SYSTEM/root" root
+mv root/boot/vmlinuz-* kernel
+mkdir -p start/{{bin,dev,new}}
+cp root/usr/bin/busybox start/bin
+chroot root modprobe -S "$(ls root/usr/lib/modules)" -a --show-depends virtio_pci virtio_blk virtio_net ext4 bridge |
+    awk '/^insmod/ && !seen[$2]++ {{ print 100 + NR, $2 }}' |
+    while read -r order module; do xz -dcf "root$module" >"start/$order.ko"; done
+cat >start/init <<'END'
+#!/bin/busybox sh
+/bin/busybox --install -s /bin
+for module in /*.ko; do insmod $module; done
+mount -t devtmpfs dev /dev
+mount -t ext4 /dev/vda /new
+mount -t ext4 -r /dev/vdb /new{PRISTINE}
+mount -t ext4 -r /dev/vdc /new{FILES}
+chroot /new /usr/bin/ip -batch - <<LINKS
+link add lan address 02:00:00:00:00:02 up type bridge
+link set eth0 master lan up
+address add {ADDRESS}/16 dev lan
+LINKS
+exec switch_root /new /sbin/init
+END
+chmod +x start/init
+(cd start; find . | bin/busybox cpio -o -H newc >../initrd 2>/dev/null)
+
+{SETUP}
 mke2fs -q -t ext4 -E lazy_itable_init=0 -d root root.img 16G >/dev/null
 rm -r root start
 """
@@ -117,6 +125,11 @@ def built(name: str, script: str) -> Path:
 def disk() -> Path:
     """Returns a directory with `kernel`, `initrd` and `root.img`."""
     return built("debian-disk", f"SYSTEM=../{built('debian', SYSTEM).name}\n{DISK}")
+
+
+def tree() -> Path:
+    """Returns the root directory of a container."""
+    return built("debian-tree", TREE) / "root"
 
 
 def base_layer(image: str) -> Path:

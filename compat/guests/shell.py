@@ -84,6 +84,18 @@ class Shell:
 
 
 @contextlib.contextmanager
+def diagnosed(guest: Shell, console: Path, diagnosis: str) -> Iterator[None]:
+    """After a failure, prints the end of the console, and the output of the script `diagnosis`."""
+    try:
+        yield
+    except (Failure, OSError):
+        with contextlib.suppress(Failure, OSError):
+            print(console.read_text(errors="replace")[-2000:], flush=True)
+            print(guest.sh(f"set +e\n{diagnosis}\ntrue"), flush=True)
+        raise
+
+
+@contextlib.contextmanager
 def booted(network: Network, files: Path, diagnosis: str) -> Iterator[Shell]:
     """Runs a guest that has a copy of `files` at `debian.FILES`. After a failure, it runs the script `diagnosis`."""
     disk, files_disk, console = debian.disk(), network.scratch / "files.img", network.scratch / "console"
@@ -103,14 +115,10 @@ def booted(network: Network, files: Path, diagnosis: str) -> Iterator[Shell]:
     guest = Shell(debian.ADDRESS)
     with subprocess.Popen(command, stdin=subprocess.DEVNULL) as process:
         try:
-            wait_until("the guest has booted", lambda: process.poll() is not None or guest.sh("echo up"))
-            expect(process.poll() is None, "qemu has ended")
-            passed(f"booted Linux {guest.sh('uname -r')}")
-            yield guest
-        except (Failure, OSError):
-            with contextlib.suppress(Failure, OSError):
-                print(console.read_text(errors="replace")[-2000:], flush=True)
-                print(guest.sh(f"set +e\n{diagnosis}\ntrue"), flush=True)
-            raise
+            with diagnosed(guest, console, diagnosis):
+                wait_until("the guest has booted", lambda: process.poll() is not None or guest.sh("echo up"))
+                expect(process.poll() is None, "qemu has ended")
+                passed(f"booted Linux {guest.sh('uname -r')}")
+                yield guest
         finally:
             process.kill()

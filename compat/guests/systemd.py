@@ -38,15 +38,17 @@ WantedBy=multi-user.target
 DIAGNOSIS = "journalctl -n 30; for n in 1 2 3; do journalctl --root /srv/$n/root -u arakoon -n 20; done"
 
 
-def prepare(files: Path) -> None:
-    def package(tree: Path, variable: str, directory: str) -> None:
-        variables = {**os.environ, "ARAKOON_PROGRAM": os.environ[variable], "DPKG_DEB_COMPRESSOR_TYPE": "none"}
-        run(tree / "docs/deploy/debian/build-deb", files / directory, environment=variables)
+def package(tree: Path, variable: str, directory: Path) -> None:
+    """Builds the package of the sources in `tree`, with the program that an environment variable names."""
+    variables = {**os.environ, "ARAKOON_PROGRAM": os.environ[variable], "DPKG_DEB_COMPRESSOR_TYPE": "none"}
+    run(tree / "docs/deploy/debian/build-deb", directory, environment=variables)
 
-    package(PROJECT, "ARAKOON_PROGRAM", "target/debian")
+
+def prepare(files: Path) -> None:
+    package(PROJECT, "ARAKOON_PROGRAM", files / "target/debian")
     with tempfile.TemporaryDirectory() as tree:
         run("bash", "-o", "pipefail", "-c", 'git -C "$0" archive "$1" | tar -x -C "$2"', PROJECT, RELEASED_COMMIT, tree)
-        package(Path(tree), "ARAKOON_RELEASED", "released")
+        package(Path(tree), "ARAKOON_RELEASED", files / "released")
 
 
 def unit(machine: Shell, field: str, name: str = "arakoon") -> str:
