@@ -9,6 +9,7 @@ machines without an update, so later tasks meet outdated configs.
 """
 
 import contextlib
+import difflib
 import json
 import os
 import random
@@ -54,7 +55,7 @@ class Site:
         for words in ["<bundles/10.0.0.20", "<bundles/10.0.0.10"]:
             self.follow("install.md", words)
         self.run("cp -r bundles first-bundles")
-        # The hosts whose first bundle still has a member and trusted certificates.
+        # The hosts whose first bundle still has a member, trusted certificates and the present settings.
         self.first = set() if edits_config else set(self.nodes)
 
     def run(self, script: str) -> str:
@@ -127,7 +128,9 @@ class Site:
         expect(starts == {host: len(it.starts) for host, it in self.managers.items()}, "an update restarts a service")
         config = self.run("cat cluster.toml")
         for host in [*self.nodes, BACKUP]:
-            expect(self.managers[host].machine.shell("cat /etc/arakoon/cluster.toml") == config, f"{host} differs")
+            own = self.managers[host].machine.shell("cat /etc/arakoon/cluster.toml")
+            changes = difflib.unified_diff(config.splitlines(keepends=True), own.splitlines(keepends=True))
+            expect(own == config, f"{host} has another config:\n{''.join(changes)}")
         expect(
             {self.arguments(host) for host in self.nodes} == {"--config /etc/arakoon/cluster.toml"}, "other arguments"
         )
@@ -272,6 +275,8 @@ def change_engine(site: Site) -> None:
         site.run(f"ssh root@{host} arakoon install --replace <bundles/{host}")
     engines = {node["info"]["engine"] for node in site.status()["nodes"]}
     expect(engines == {engine}, f"the engines are {engines}")
+    # A machine would keep the engine of its first bundle.
+    site.first.clear()
 
 
 def change_address(site: Site) -> None:

@@ -33,7 +33,7 @@ exec sleep infinity
 """
 # Makes everything read-only except the directory $0, and runs the other arguments.
 READ_ONLY = """
-mount --bind "$0" "$0"
+mount --rbind "$0" "$0"
 for dir in / /etc /usr /var /run; do mount -o remount,bind,ro "$dir"; done
 cd "$0"
 exec "$@"

@@ -119,6 +119,7 @@ def test_priorities(desk: Shell) -> None:
 def test(scratch: Path, files: Path) -> None:
     with contained(Network(scratch), files, DIAGNOSIS) as desk:
         test_single_node(desk)
+        desk.sh("rm -r /var/lib/arakoon/single")
         start_machines(desk)
         for machine in [desk, *MACHINES.values()]:
             machine.sh(f"dpkg --install {FILES}/target/debian/*.deb")

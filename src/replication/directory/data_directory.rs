@@ -219,7 +219,7 @@ fn find_foreign(path: &Path, is_used: &dyn Fn(&str) -> bool) -> Option<(PathBuf,
     }
     let entries = metadata.is_dir().then(|| fs::read_dir(path))?.ok()?.flatten();
     let mut used = entries.filter(|entry| is_used(&entry.file_name().to_string_lossy()));
-    used.find_map(|entry| find_foreign(&entry.path(), &|_| true))
+    used.find_map(|entry| find_foreign(&entry.path(), &|name| name != "lost+found"))
 }
 
 /// Fails if another user has written files of the node, as root does with a restore or a recovery. The
