@@ -14,6 +14,11 @@ impl Wire {
         )
     }
 
+    /// Connects to an address, once that is open.
+    pub fn to(address: &str) -> Wire {
+        Wire(eventually("the port is open", || Client::connect(address, WAIT_TIMEOUT).ok()))
+    }
+
     /// Returns the client, with a new deadline.
     pub fn client(&mut self) -> &mut Client {
         self.0.set_timeout(WAIT_TIMEOUT);

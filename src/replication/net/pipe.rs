@@ -5,6 +5,7 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::os::fd::BorrowedFd;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -33,6 +34,16 @@ struct Direction {
     is_closed: bool,
     reader: Option<Waker>,
     writer: Option<Waker>,
+    socket_request: Option<SocketRequest>,
+}
+
+/// See [`Pipe::ask_for_socket`].
+struct SocketRequest(Box<dyn FnOnce(BorrowedFd) + Send>);
+
+impl std::fmt::Debug for SocketRequest {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SocketRequest")
+    }
 }
 
 impl Pipe {
@@ -50,6 +61,21 @@ impl Pipe {
     pub fn with_write_buffer(mut self, bytes: usize) -> Pipe {
         self.outgoing_bytes_max = bytes;
         self
+    }
+
+    /// Wakes the other end, so that it calls `take` with the socket whose bytes it relays.
+    #[doc(hidden)]
+    pub fn ask_for_socket(&self, take: impl FnOnce(BorrowedFd) + Send + 'static) {
+        let mut direction = self.outgoing.lock();
+        direction.socket_request = Some(SocketRequest(Box::new(take)));
+        direction.reader.take().into_iter().for_each(Waker::wake);
+    }
+
+    /// Answers [`Pipe::ask_for_socket`], if the other end has called that.
+    #[doc(hidden)]
+    pub fn show_socket(&self, socket: BorrowedFd) {
+        let request = self.incoming.lock().socket_request.take();
+        request.into_iter().for_each(|request| (request.0)(socket));
     }
 
     /// Waits until the other end has closed its sending side, without consuming input. Cancel safe.
@@ -76,7 +102,7 @@ impl AsyncRead for Pipe {
         context: &mut Context<'_>,
         into: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let Direction { bytes, taken, is_closed, reader, writer } = &mut *self.incoming.lock();
+        let Direction { bytes, taken, is_closed, reader, writer, .. } = &mut *self.incoming.lock();
         if bytes.is_empty() && !*is_closed {
             if !reader.as_ref().is_some_and(|known| known.will_wake(context.waker())) {
                 *reader = Some(context.waker().clone());

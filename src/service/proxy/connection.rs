@@ -135,7 +135,16 @@ pub async fn serve<S>(
         timer_us: None,
     };
     let mut timer = pin!(sleep(Duration::ZERO));
-    let is_orderly = poll_fn(|context| connection.poll(context, timer.as_mut())).await;
+    let is_orderly = poll_fn(|context| {
+        // The proxy's own node watches the sockets of blocked clients, so that a closed one takes no element.
+        if let Upstream::Open(socket, _) = &connection.node
+            && let Transport::Own(AnyStream::Memory(pipe)) = &socket.stream
+        {
+            pipe.show_socket(connection.client.stream.as_fd());
+        }
+        connection.poll(context, timer.as_mut())
+    })
+    .await;
     connection.relay.abandon_round();
     connection.start_closer();
     let Connection { client, node, placement, relay, registration, login, .. } = connection;

@@ -25,8 +25,18 @@ pub fn attach_blocked_clients(shared: &Arc<Shared>, node: &Handle) {
     let clock = node.clock();
     shared.blocked.set_clock(move || clock());
     let shared = Arc::downgrade(shared);
-    node.counts()
-        .list_blocked_with(move |arrivals, since| shared.upgrade()?.blocked.list(arrivals, since));
+    node.counts().list_blocked_with(move |arrivals, since| {
+        let shared = shared.upgrade()?;
+        note_closes(&shared, || shared.blocked.has_demand());
+        shared.blocked.list(arrivals, since)
+    });
+}
+
+/// Keeps the blocked clients that have closed their connections from taking elements, if there may be any.
+fn note_closes(shared: &Shared, may_have_elements: impl FnOnce() -> bool) {
+    if shared.blocked.count() > 0 && may_have_elements() {
+        shared.clients.registry().iter().for_each(|registry| registry.note_closes());
+    }
 }
 
 /// Passes an event of the node to the part of the server that handles it. The node must call this
@@ -36,7 +46,10 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
         NodeEvent::Synced => wake_on_relay(shared, Awaited::Synced),
         NodeEvent::SnapshotFinished => wake_on_relay(shared, Awaited::SnapshotFinished),
         NodeEvent::RangeDeletionEnded => shared.waiters.wake(Awaited::RangeDeletionEnded),
-        NodeEvent::ReadyKey(filled, callback) => shared.blocked.filled(&filled, callback),
+        NodeEvent::ReadyKey(filled, callback) => {
+            note_closes(shared, || !filled.is_empty());
+            shared.blocked.filled(&filled, callback);
+        }
         NodeEvent::Script(call) => {
             // Trace the commands that the script calls, for MONITOR. The trace is thread-local, and
             // this code runs on the thread that applies the script.

@@ -1,10 +1,11 @@
 //! How blocked clients interact with each other and with pipelines, and what happens when they
 //! disconnect.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use resp::Reply;
-use test_support::Cluster;
+use test_support::{Cluster, free_ports};
 
 use crate::wire::Wire;
 
@@ -177,4 +178,42 @@ fn a_waiter_that_disconnects_with_pending_requests_pops_nothing() {
     brief.send("BRPOP jobs 0");
     brief.client().socket().shutdown(std::net::Shutdown::Write).expect("the connection is open");
     assert_eq!(brief.reply(), popped("jobs", "job"));
+}
+
+#[test]
+fn a_waiter_that_closes_just_before_a_push_leaves_the_element() {
+    let (mut cluster, proxy) = (Cluster::stopped(1, ""), format!("127.0.0.1:{}", free_ports(1)));
+    cluster.set_node_settings(&format!("io_threads = 4\nproxy = '{proxy}'"));
+    cluster.start_all();
+    let mut wire = Wire::to_master(&cluster);
+    for address in [cluster.address(0), &proxy] {
+        let is_over = AtomicBool::new(false);
+        std::thread::scope(|scope| {
+            // New connections go to the three threads in turn, so each thread has a busy one.
+            for mut busy in [(); 3].map(|()| Wire::to(address)) {
+                let (is_over, pings) = (&is_over, vec!["PING"; 500].join("; "));
+                scope.spawn(move || {
+                    while !is_over.load(Ordering::SeqCst) {
+                        busy.ask(&pings);
+                    }
+                });
+            }
+            let trial = |number: usize| {
+                let mut waiter = Wire::to(address);
+                // A proxy shows a socket to its node just after the client's first wait has begun.
+                assert_eq!(waiter.ask("BLPOP empty 0.05"), Reply::NullArray);
+                waiter.send(&format!("BLPOP jobs:{number} 0"));
+                wire.await_info("blocked_clients", 1);
+                // A child that another test is starting may have a copy of the descriptor.
+                waiter.client().socket().shutdown(std::net::Shutdown::Both).expect("it is open");
+                wire.ask(&format!("RPUSH jobs:{number} job"));
+                wire.await_info("blocked_clients", 0);
+                wire.ask(&format!("DEL jobs:{number}")) == Reply::Integer(0)
+            };
+            let lost =
+                catch_unwind(AssertUnwindSafe(|| (0..20).map(trial).filter(|it| *it).count()));
+            is_over.store(true, Ordering::SeqCst);
+            assert_eq!(lost.expect("the trials end"), 0, "{address}");
+        });
+    }
 }

@@ -120,9 +120,11 @@ impl Waiter {
         }
     }
 
-    /// Returns whether its timeout or CLIENT UNBLOCK has ended its claim to new elements.
+    /// Returns whether its timeout, CLIENT UNBLOCK or a close has ended its claim to new elements. A client
+    /// that has closed only its sending side still gets the elements that it finds at once.
     fn is_over(&self) -> bool {
-        self.is_expired || self.unblocked.is_set()
+        let has_closed = || self.client.as_ref().is_some_and(|client| client.has_closed());
+        self.is_expired || self.unblocked.is_set() || self.found_nothing && has_closed()
     }
 
     /// Appends its command as the item at `position`.

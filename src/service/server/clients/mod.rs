@@ -6,6 +6,7 @@
 
 mod aliases;
 pub(super) mod announced;
+mod closes;
 pub mod cursors;
 pub(super) mod forwarded;
 mod late_clients;

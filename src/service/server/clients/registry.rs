@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::net::SocketAddr;
+use std::os::fd::BorrowedFd;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::task::{Poll, Waker};
@@ -15,6 +16,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::sync::Notify;
 
 use super::aliases::Aliases;
+use super::closes::Closes;
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
 use super::tally::{Event, Harm, Tally, UNANSWERED};
 use crate::client_memory::{Account, Budget, Limit, Signal};
@@ -61,7 +63,7 @@ pub struct Client {
     is_tls: OnceLock<bool>,
     /// The address that the client has connected to, if it has a TCP connection of its own.
     pub(in crate::server) reached: OnceLock<SocketAddr>,
-    /// Whether the client was seen to close its sending side during a long read.
+    /// Whether the client was seen to close its sending side, during a long read or by [`Closes`].
     has_closed: AtomicBool,
     is_from_node: AtomicBool,
     /// Whether the client has sent [`crate::status::hello::TOOL_GREETING`].
@@ -365,6 +367,7 @@ pub struct ClientRegistry {
     unsent_bytes: AtomicUsize,
     budget: Arc<Budget>,
     counts: Arc<Counts>,
+    closes: Closes,
 }
 
 impl ClientRegistry {
@@ -383,7 +386,13 @@ impl ClientRegistry {
             unsent_bytes: AtomicUsize::new(0),
             budget: Budget::new(Limit { bytes: 2 * UNSENT_BYTES_MAX, is_strict: false }),
             counts: Arc::default(),
+            closes: Closes::new(),
         }
+    }
+
+    /// Updates [`Client::has_closed`] for the clients of [`Registration::watch_close`].
+    pub(in crate::server) fn note_closes(&self) {
+        self.closes.take(|id| self.get(id).iter().for_each(|client| client.set_closed()));
     }
 
     pub(in crate::server) fn budget(&self) -> &Budget {
@@ -515,7 +524,12 @@ impl ClientRegistry {
             waiting: AtomicWaker::new(),
         });
         clients.insert(id, Arc::clone(&client));
-        Some(Registration { registry: Arc::clone(self), client, unsent_bytes: 0 })
+        Some(Registration {
+            registry: Arc::clone(self),
+            client,
+            unsent_bytes: 0,
+            is_watched: false,
+        })
     }
 
     /// Returns the limit on connections.
@@ -575,12 +589,23 @@ pub struct Registration {
     registry: Arc<ClientRegistry>,
     client: Arc<Client>,
     unsent_bytes: usize,
+    is_watched: bool,
 }
 
 impl Registration {
     /// Returns the registered connection.
     pub fn client(&self) -> &Arc<Client> {
         &self.client
+    }
+
+    /// Returns a function that takes the client's socket, and lets other threads see its close. Later calls
+    /// return `None`.
+    pub(in crate::server) fn watch_close(&mut self) -> Option<impl FnOnce(BorrowedFd) + use<>> {
+        if std::mem::replace(&mut self.is_watched, true) {
+            return None;
+        }
+        let (registry, id) = (self.registry.clone(), self.client.id);
+        Some(move |socket: BorrowedFd| registry.closes.watch(socket, id))
     }
 
     /// Returns the node-wide memory budget for preallocating input buffers. Such a buffer is

@@ -42,6 +42,7 @@ mod wrong_protocol;
 
 use std::future::poll_fn;
 use std::io;
+use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
@@ -404,6 +405,15 @@ impl<H: ConnectionHandler> Connection<H> {
     /// Writes replies, and awaits the futures that the handler returns, until the handler is idle.
     async fn run_step(&mut self, mut step: Step<H::Ticket>) -> Result<Next, End> {
         loop {
+            if self.state.handler.is_blocked()
+                && let Transport::Own(stream) = &self.stream
+                && let Some(watch) = self.state.registration.watch_close()
+            {
+                match stream {
+                    AnyStream::Socket(socket) => watch(socket.as_fd()),
+                    AnyStream::Memory(pipe) => pipe.ask_for_socket(watch),
+                }
+            }
             if let Err(end) = self.write().await {
                 if let Step::Wait(ticket) = step {
                     self.state.keep_if_needed(ticket);
