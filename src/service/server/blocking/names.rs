@@ -14,7 +14,8 @@
 
 use crate::command::admission::Admitted;
 use crate::command::parse::is;
-use crate::command::spec::{Behaviour, Flag, Group, Spec};
+use crate::command::spec::access::UPDATE;
+use crate::command::spec::{Behaviour, Flag, Group, KeyFlag, KeySpec, Spec};
 use crate::keyspace::subscribers::{Kind, Name};
 use crate::keyspace::{order_hash, order_slot};
 use crate::planted::{Bug, plants};
@@ -81,14 +82,20 @@ pub struct KeyName {
     pub elements: u16,
 }
 
+impl KeyName {
+    pub fn is_in(&self, db: u8) -> bool {
+        !matches!(self.databases, Databases::One(own) if own != db)
+    }
+}
+
 /// The keys and channels of some requests.
 #[derive(Default)]
 pub struct Names {
     pub keys: Vec<KeyName>,
     channels: Vec<u64>,
     has_script: bool,
-    /// Whether a script declares no key, and so may reach any.
-    has_keyless_script: bool,
+    /// Whether they may fill any key, as SWAPDB and a script without declared keys do.
+    fills_any_key: bool,
     flushes: Vec<Databases>,
 }
 
@@ -101,6 +108,19 @@ fn is_flush(spec: &Spec) -> bool {
     is_sweeping && is_about_keys
 }
 
+/// Returns whether a command other than a script can give one of its `keys` something that a blocked client
+/// would take. A wrong `false` costs that client a second round.
+#[inline]
+fn may_fill(spec: &Spec, keys: &KeySpec) -> bool {
+    use Group::{Bitmap, Bloom, Generic, Hash, HyperLogLog, Json, Set, String};
+    match spec.group {
+        Bitmap | Bloom | Hash | HyperLogLog | Json | Set | String => false,
+        // These commands change only expiry times.
+        Generic if keys.flags == UPDATE => false,
+        _ => keys.flags.iter().any(|flag| matches!(flag, KeyFlag::Insert | KeyFlag::Update)),
+    }
+}
+
 impl Names {
     /// Adds the names of a call in the database `db`.
     #[inline]
@@ -109,12 +129,15 @@ impl Names {
         if spec.is_write() || spec.waits(args).is_some() {
             let (first, crosses) = (self.keys.len(), spec.does(Behaviour::ChangesDatabase));
             let databases = if crosses { Databases::All } else { Databases::One(db) };
-            let elements = if spec.runs_lua() { ELEMENTS_OF_SCRIPT } else { 1 };
-            let name = |key: &bytes::Bytes| KeyName { hash: order_hash(key), databases, elements };
-            self.keys.extend(call.keys().map(name));
+            for keys in spec.keys {
+                let elements =
+                    if spec.runs_lua() { ELEMENTS_OF_SCRIPT } else { may_fill(spec, keys).into() };
+                let name = |at: usize| KeyName { hash: order_hash(&args[at]), databases, elements };
+                self.keys.extend(keys.positions(args).map(name));
+            }
             match &mut self.keys[first..] {
-                [] if spec.runs_lua() => self.has_keyless_script = true,
-                [only] if !spec.runs_lua() => {
+                [] => self.fills_any_key |= spec.runs_lua() || crosses,
+                [only] if only.elements > 0 && !spec.runs_lua() => {
                     only.elements = u16::try_from(args.len() - 2).unwrap_or(u16::MAX);
                 }
                 _ => (),
@@ -137,7 +160,7 @@ impl Names {
         self.channels.append(&mut other.channels);
         self.flushes.append(&mut other.flushes);
         self.has_script |= std::mem::take(&mut other.has_script);
-        self.has_keyless_script |= std::mem::take(&mut other.has_keyless_script);
+        self.fills_any_key |= std::mem::take(&mut other.fills_any_key);
     }
 
     #[inline]
@@ -145,7 +168,7 @@ impl Names {
         self.keys.clear();
         self.channels.clear();
         self.flushes.clear();
-        (self.has_script, self.has_keyless_script) = (false, false);
+        (self.has_script, self.fills_any_key) = (false, false);
     }
 
     /// Returns the slots of the keys, and then those of the channels. They are the same in all databases.
@@ -165,9 +188,18 @@ impl Names {
         !self.flushes.is_empty()
     }
 
-    /// Returns the most elements that the requests are expected to add to keys that they do not name.
-    pub fn unnamed_elements(&self) -> usize {
-        if self.has_keyless_script || self.has_flush() { ELEMENTS_OF_SCRIPT.into() } else { 0 }
+    /// Returns the most elements that the requests are expected to add to keys that they do not name, unless
+    /// they are expected to leave those alone.
+    pub fn unnamed_elements(&self) -> Option<usize> {
+        match self.fills_any_key {
+            true => Some(ELEMENTS_OF_SCRIPT.into()),
+            false => self.has_flush().then_some(0),
+        }
+    }
+
+    /// Returns whether the requests can fill a key that they do not name, even if that is not expected.
+    pub fn can_fill_unnamed(&self) -> bool {
+        self.has_script || self.fills_any_key
     }
 
     pub fn may_publish(&self) -> bool {

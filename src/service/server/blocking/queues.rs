@@ -95,6 +95,8 @@ struct Waiter {
     found: Found,
     /// Whether the command has found no element, in the log or in a dry run.
     found_nothing: bool,
+    /// Whether a write that arrived before it may have filled its keys.
+    follows_write: bool,
     /// When it began to wait, on the clock of the submissions.
     since_us: u64,
     /// The number of entries in flight that list it.
@@ -276,6 +278,7 @@ impl Blocked {
             kind,
             found: Found::Nothing,
             found_nothing: false,
+            follows_write: false,
             since_us: self.clock.get().map_or(0, |clock| clock()),
             listed: 0,
             is_leaving: false,
@@ -533,9 +536,15 @@ impl Blocked {
             charge: 0,
             tracking_clients: items.tracking_clients,
         };
+        let moved = served.iter().filter_map(|(number, _)| waiters[number].destination());
+        let moved = moved.filter(|key| by_key.contains_key(key)).map(|it| (order_hash(&it.1), 1));
+        let demand = listing.demand(self, moved.collect(), false);
         let then = self.after_listing(listing, left_to_list, then);
         let blocked = Arc::clone(self);
-        let respond: Respond = Box::new(move |outcome| blocked.complete(served, outcome, then));
+        let respond: Respond = Box::new(move |outcome| {
+            drop(demand);
+            blocked.complete(served, outcome, then);
+        });
         drop(queues);
         propose(submission, respond);
     }

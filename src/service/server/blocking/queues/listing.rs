@@ -3,6 +3,9 @@
 //! Each write in flight has a *demand*: the number of elements that it may add to each awaited key. An entry
 //! lists one waiter more than all those demands add up to. So it has enough even if the entries before it
 //! serve some, and the first waiter that finds nothing shows that no second round is needed.
+//!
+//! A listed waiter shares the uncertainty of its entry. So a write that adds nothing, whose demand is 0, has
+//! the waiters listed only if it could remove elements that no demand counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -22,7 +25,7 @@ use crate::node::standby::{Arrival, Listed};
 use crate::node::{Callback, Outcome, SubmissionReplies};
 use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
-use crate::server::blocking::names::Names;
+use crate::server::blocking::names::{KeyName, Names};
 
 /// The most waiters that are considered for one entry, and the most bytes of their commands and keys.
 const WAITERS_MAX: usize = 4096;
@@ -37,6 +40,8 @@ pub(super) struct Listing {
     keys: BTreeSet<(u64, Key)>,
     /// For each hash of a key, the number of demands and their sum.
     demands: BTreeMap<u64, (usize, usize)>,
+    /// The number of demands whose writes can also fill keys that they do not name.
+    open_demands: usize,
     /// The queues that have no elements after the latest applied entry, until it reports its keys.
     pub drained: BTreeSet<(Key, Sharing)>,
     /// The keys that may have elements for unlisted waiters, for as long.
@@ -66,12 +71,19 @@ impl Listing {
     }
 
     /// Counts a demand for so many elements of the keys with these hashes.
-    fn demand(&mut self, blocked: &Arc<Blocked>, elements: Vec<(u64, usize)>) -> Option<Demand> {
+    pub fn demand(
+        &mut self,
+        blocked: &Arc<Blocked>,
+        elements: Vec<(u64, usize)>,
+        is_open: bool,
+    ) -> Option<Demand> {
+        self.open_demands += usize::from(is_open);
         for (hash, elements) in &elements {
             let (count, sum) = self.demands.entry(*hash).or_default();
             (*count, *sum) = (*count + 1, *sum + elements);
         }
-        (!elements.is_empty()).then(|| Demand { blocked: blocked.clone(), elements })
+        (is_open || !elements.is_empty())
+            .then(|| Demand { blocked: blocked.clone(), elements, is_open })
     }
 
     fn keys_with(&self, hash: u64) -> impl Iterator<Item = &Key> {
@@ -84,11 +96,13 @@ impl Listing {
 pub(in crate::server) struct Demand {
     blocked: Arc<Blocked>,
     elements: Vec<(u64, usize)>,
+    is_open: bool,
 }
 
 impl Drop for Demand {
     fn drop(&mut self) {
-        let demands = &mut self.blocked.queues.lock().listing.demands;
+        let Listing { demands, open_demands, .. } = &mut self.blocked.queues.lock().listing;
+        *open_demands -= usize::from(self.is_open);
         for (hash, elements) in &self.elements {
             let (count, sum) = demands.remove(hash).expect("a demand is counted until it ends");
             if count > 1 {
@@ -147,9 +161,17 @@ impl Queues {
                 for number in queue.range((after, Unbounded)) {
                     let waiter = &waiters[number];
                     let is_ready = waiter.is_idle() && waiter.since_us <= last_us;
+                    let may_have_elements = wanted[&key] > 0
+                        || listing.open_demands > 0
+                        || waiter.follows_write
+                        || waiter.passed_over;
+                    if is_ready && listed.is_empty() && !may_have_elements {
+                        break;
+                    }
                     let bytes = command_bytes(waiter.call.get().args()) + key.1.len();
                     is_limited |= bytes > bytes_left;
-                    *has_more = is_ready && (listed.len() > wanted[&key] || bytes > bytes_left);
+                    let has_enough = listed.len() > wanted[&key].max(1);
+                    *has_more = is_ready && (has_enough || bytes > bytes_left);
                     if *has_more || waiters_left == 0 {
                         *has_more = true;
                         break;
@@ -196,15 +218,23 @@ impl Blocked {
             return None;
         }
         let Queues { listing, waiters, .. } = &mut *self.queues.lock();
-        let named = names.keys.iter().filter(|key| listing.keys_with(key.hash).next().is_some());
+        let is_awaited = |key: &&KeyName| listing.keys_with(key.hash).any(|(db, _)| key.is_in(*db));
+        let named = names.keys.iter().filter(is_awaited);
         let mut elements: Vec<_> = named.map(|key| (key.hash, usize::from(key.elements))).collect();
-        if let unnamed @ 1.. = names.unnamed_elements() {
+        if let Some(unnamed) = names.unnamed_elements() {
             let oldest = waiters.values().take(UNNAMED_WAITERS_MAX);
             let keys = oldest.flat_map(|waiter| waiter.keys.iter().take(UNNAMED_WAITERS_MAX));
             let hashes: BTreeSet<u64> = keys.map(|key| order_hash(key)).collect();
             elements.extend(hashes.into_iter().map(|hash| (hash, unnamed)));
         }
-        listing.demand(self, elements)
+        listing.demand(self, elements, names.can_fill_unnamed())
+    }
+
+    /// Records that an earlier write to the keys of a new waiter is unapplied. That write has no demand for them.
+    pub(in crate::server) fn note_earlier_write(&self, number: WaiterId) {
+        if let Some(waiter) = self.queues.lock().waiters.get_mut(&number) {
+            waiter.follows_write = true;
+        }
     }
 
     /// Makes entries list `waiters`, each of which is due an element of its key. Returns what must be called
@@ -216,7 +246,7 @@ impl Blocked {
         then: Callback,
     ) -> Callback {
         let elements = waiters.iter().map(|(_, (_, key), _)| (order_hash(key), 1)).collect();
-        let Some(demand) = listing.demand(self, elements) else { return then };
+        let Some(demand) = listing.demand(self, elements, false) else { return then };
         let limited_entries = listing.limited_entries;
         Box::new(move || {
             let blocked = demand.blocked.clone();
@@ -322,6 +352,7 @@ impl Blocked {
             // The client may have disconnected.
             let Some(waiter) = waiters.get_mut(number) else { continue };
             waiter.listed -= 1;
+            waiter.follows_write &= !reply_of(number).is_some_and(is_null);
             if waiter.found != Found::Nothing {
                 continue;
             }

@@ -205,11 +205,16 @@ fn idle(blocked: &Blocked, count: usize) -> Vec<WaiterId> {
     waiters
 }
 
-fn push(blocked: &Arc<Blocked>) -> Option<Demand> {
-    let (args, mut names) = (["rpush", "a", "job"].map(Bytes::from), Names::default());
-    let Ok(call) = admit(&args, Origin::Log) else { panic!("RPUSH is not admitted") };
-    names.add(0, call);
+fn write(blocked: &Arc<Blocked>, db: u8, line: &str) -> Option<Demand> {
+    let args: Vec<Bytes> = line.split(' ').map(|word| word.to_owned().into()).collect();
+    let Ok(call) = admit(&args, Origin::Log) else { panic!("{line} is not admitted") };
+    let mut names = Names::default();
+    names.add(db, call);
     blocked.expect(&names)
+}
+
+fn push(blocked: &Arc<Blocked>) -> Option<Demand> {
+    write(blocked, 0, "rpush a job")
 }
 
 fn list(blocked: &Arc<Blocked>) -> Option<Listed> {
@@ -309,4 +314,40 @@ fn elements_that_an_entry_leaves_are_not_offered_to_waiters_for_another_type() {
     assert_eq!(blocked.status(waiters[2]), Found::Nothing);
     answer(&proposed, &[Some("a")]);
     assert!(matches!(blocked.status(waiters[3]), Found::Answer(_)));
+}
+
+#[test]
+fn only_a_write_that_can_fill_a_key_has_its_waiters_listed() {
+    let fills = "rpush a x; lpushx a x; linsert a before x y; lmove b a left left; zadd a 1 x; \
+        zincrby a 1 x; zunionstore a 1 b; zrangestore a b 0 1; geoadd a 0 0 x; xadd a * f v; \
+        xgroup setid a g 0; rename b a; renamenx b a; copy b a; move a 1; restore a 0 x; \
+        sort b store a; swapdb 0 1; eval s 1 a; eval s 0";
+    let leaves = "lpop a; ltrim a 0 1; lrem a 0 x; lmove a b left left; zrem a x; xack a g 1; \
+        xtrim a maxlen 1; xdel a 1; xreadgroup group g c streams a >; del a; expire a 1; set a x; \
+        hset a f v; rename a b; copy a b; flushall; eval s 1 b";
+    for (lines, db, is_listed) in [(fills, 0, true), (leaves, 0, false), ("rpush a x", 1, false)] {
+        for line in lines.split("; ") {
+            let (blocked, _) = blocked();
+            idle(&blocked, 1);
+            let _write = write(&blocked, db, line);
+            assert_eq!(list(&blocked).is_some(), is_listed, "{line}");
+        }
+    }
+}
+
+#[test]
+fn a_removal_has_the_waiters_listed_while_their_key_may_get_uncounted_elements() {
+    let (blocked, _) = blocked();
+    let waiter = idle(&blocked, 1)[0];
+    let _removal = write(&blocked, 0, "lpop a");
+    let finds_nothing = |listed: Listed| {
+        (listed.respond)(Ok([Ending::RolledBack(Reply::NullArray)].into_iter().collect()));
+    };
+    let script = write(&blocked, 0, "eval s 1 b");
+    finds_nothing(list(&blocked).expect("the script may compute the key"));
+    drop(script);
+    assert!(list(&blocked).is_none());
+    blocked.note_earlier_write(waiter);
+    finds_nothing(list(&blocked).expect("the earlier write may be a push"));
+    assert!(list(&blocked).is_none());
 }

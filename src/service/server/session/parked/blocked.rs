@@ -114,13 +114,17 @@ impl BlockedCall {
             call,
             (waits.keys, waits.sharing),
         );
+        let follows_write = spec.is_write() && data.pipeline.arrivals.earlier(cx) != Earlier::None;
+        if follows_write {
+            cx.shared.blocked.note_earlier_write(id);
+        }
         let (rounds, repeated_args) = (0, None);
         let retry_at_us = has_claim(call.args()).then(|| cx.now_us() + CLAIM_INTERVAL_US);
         Ok(BlockedCall {
             id,
             until_us,
             yields_until_us,
-            follows_write: spec.is_write() && data.pipeline.arrivals.earlier(cx) != Earlier::None,
+            follows_write,
             retry_at_us,
             rounds,
             repeated_args,
