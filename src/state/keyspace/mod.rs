@@ -173,7 +173,7 @@ pub use streams::{
 };
 pub(crate) use streams::{Deduplication, Producers, release_order};
 pub use strings::StringEditor;
-pub use unrun::{order_hash, order_slot};
+pub use unrun::{awaited_slot, order_hash, order_slot};
 pub use users::{Seeded, UserRow, UserSummary, read_creation, read_users};
 pub use verify::verify;
 pub use view::View;

@@ -227,7 +227,7 @@ rules! {
     forgets_unanswered_items: V4,
     /// An entry records the keys of the writes that it passes over, so that guards can fail.
     records_unrun_writes: V8,
-    /// It does not record a pipeline that is returned because its client must block.
+    /// Of a pipeline that is returned because its client must block, it records only the awaited keys.
     lets_writes_pass_blocked: V9,
 
     // `maxmemory`.

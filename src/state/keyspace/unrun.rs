@@ -27,6 +27,13 @@ pub fn order_slot(hash: u64) -> u16 {
     hash as u16
 }
 
+/// Returns the slot that stands for the blocking commands on the keys in `slot`, from cluster version 9 on. Only
+/// the guards of writes that can fill such a key name it.
+#[inline]
+pub fn awaited_slot(slot: u16) -> u16 {
+    !slot
+}
+
 fn row_of(slot: u16) -> Vec<u8> {
     [&ROW[..], &slot.to_be_bytes()].concat()
 }

@@ -52,7 +52,7 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 20] = [
+        let all: [(&'static str, Race); 21] = [
             ("writes", writes),
             ("new client", new_client),
             ("script that reads for long", script_that_reads_for_long),
@@ -73,6 +73,7 @@ impl World {
             ("pushes in several entries", queues::pushes_in_several_entries),
             ("more waiters than listed", queues::more_waiters_than_listed),
             ("short timeout", queues::short_timeout),
+            ("push behind a pipelined pop", queues::push_behind_pipelined_pop),
         ];
         let (brokers, links, sent) = Default::default();
         let mut races = Races { world: self, brokers, links, sent };
@@ -420,6 +421,7 @@ fn each_way_of_overtaking_is_found() {
         Bug::FlushHoldsOtherDatabases,
         Bug::AwaitedWritesTakeTurns,
         Bug::ListedWaiterServedAgain,
+        Bug::ReturnedPopOvertaken,
         Bug::SubscriptionOvertaken,
         Bug::TransactionMissesMessage,
         Bug::SubscriptionOvertakenInProxy,

@@ -22,8 +22,11 @@ fn block(races: &mut Races, command: &str) -> Option<usize> {
 
 /// Expects that the reply to a client's blocking command has `element`.
 fn expect_element(races: &mut Races, client: usize, element: &str) -> Option<()> {
+    fn has(reply: &Reply, element: &Reply) -> bool {
+        reply == element || matches!(reply, Reply::Array(it) if it.iter().any(|it| has(it, element)))
+    }
     let (reply, element) = (races.reply(client, 1)?, Reply::bulk(element.to_owned()));
-    let has_it = reply == element || matches!(&reply, Reply::Array(it) if it.contains(&element));
+    let has_it = has(&reply, &element);
     races.expect(has_it, &format!("{element:?} for client {client}, not {reply:?}"))
 }
 
@@ -142,4 +145,19 @@ pub fn short_timeout(races: &mut Races, key: &str) -> Option<()> {
     races.send(1, &format!("BLPOP {key} 0.001"));
     races.reply(0, 1)?;
     expect_element(races, 1, "job")
+}
+
+/// The log returns the worker's command, so the worker is not blocked yet when the push arrives.
+pub fn push_behind_pipelined_pop(races: &mut Races, key: &str) -> Option<()> {
+    let (blocking, writes) = races.world.rng.choice([
+        (format!("BLPOP {key} 0"), format!("RPUSH {key} job;LPOP {key}")),
+        (format!("BZPOPMIN {key} 0"), format!("ZADD {key} 1 job;DEL {key}")),
+        (format!("BRPOPLPUSH {key} {key}:taken 0"), format!("RPUSH {key} job;RPUSH {key} other")),
+    ])?;
+    let worker = races.add_direct_client()?;
+    races.stall_replicas(60_000)?;
+    races.send(worker, &format!("INCR {key}:done;{blocking}"));
+    races.call(0, &writes)?;
+    races.reply(worker, 1)?;
+    expect_element(races, worker, "job")
 }

@@ -92,6 +92,8 @@ impl KeyName {
 #[derive(Default)]
 pub struct Names {
     pub keys: Vec<KeyName>,
+    /// The slots of those on which they may block.
+    pub awaited_slots: Vec<u16>,
     channels: Vec<u64>,
     has_script: bool,
     /// Whether they may fill any key, as SWAPDB and a script without declared keys do.
@@ -126,7 +128,11 @@ impl Names {
     #[inline]
     pub fn add(&mut self, db: u8, call: Admitted) {
         let (spec, args) = (call.spec(), call.args());
-        if spec.is_write() || spec.waits(args).is_some() {
+        let waits = spec.waits(args);
+        if let Some(waits) = &waits {
+            self.awaited_slots.extend(waits.keys.iter().map(|key| order_slot(order_hash(key))));
+        }
+        if spec.is_write() || waits.is_some() {
             let (first, crosses) = (self.keys.len(), spec.does(Behaviour::ChangesDatabase));
             let databases = if crosses { Databases::All } else { Databases::One(db) };
             for keys in spec.keys {
@@ -157,6 +163,7 @@ impl Names {
     #[inline]
     pub fn append(&mut self, other: &mut Names) {
         self.keys.append(&mut other.keys);
+        self.awaited_slots.append(&mut other.awaited_slots);
         self.channels.append(&mut other.channels);
         self.flushes.append(&mut other.flushes);
         self.has_script |= std::mem::take(&mut other.has_script);
@@ -166,6 +173,7 @@ impl Names {
     #[inline]
     pub fn clear(&mut self) {
         self.keys.clear();
+        self.awaited_slots.clear();
         self.channels.clear();
         self.flushes.clear();
         (self.has_script, self.fills_any_key) = (false, false);
@@ -174,6 +182,11 @@ impl Names {
     /// Returns the slots of the keys, and then those of the channels. They are the same in all databases.
     pub fn slots(&self) -> impl Iterator<Item = u16> {
         self.keys.iter().map(|key| key.hash).chain(self.channels.iter().copied()).map(order_slot)
+    }
+
+    /// Returns the slots of the keys that the requests can fill.
+    pub fn filled_slots(&self) -> impl Iterator<Item = u16> {
+        self.keys.iter().filter(|key| key.elements > 0).map(|key| order_slot(key.hash))
     }
 
     pub fn is_empty(&self) -> bool {

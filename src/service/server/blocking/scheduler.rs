@@ -25,6 +25,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::names::{Mark, Names};
+use crate::keyspace::awaited_slot;
 use crate::planted::{Bug, clear_if_planted, plants};
 
 /// The least time that a request gets once the earlier ones have let it go.
@@ -178,6 +179,8 @@ pub struct Scheduler<W, R> {
     overtaken: BTreeSet<u64>,
     /// It is empty until the first write.
     slots: Vec<Slot>,
+    /// The number of unapplied blocking commands in each slot that has any.
+    blocking: BTreeMap<u16, usize>,
     /// The number of unapplied flushes.
     flushes: usize,
     /// A log index that is applied, and not below any at which a write has come back.
@@ -199,6 +202,7 @@ impl<W, R> Default for Scheduler<W, R> {
             waiting_marks: 0,
             overtaken: BTreeSet::new(),
             slots: Vec::new(),
+            blocking: BTreeMap::new(),
             flushes: 0,
             settled: 0,
             draining: BTreeMap::new(),
@@ -371,9 +375,15 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
     fn count(&mut self, turn: &mut Turn) -> Option<(Vec<u16>, u64)> {
         let mut followed: Vec<u16> =
             turn.names.slots().filter(|it| self.slot(*it).is_some()).collect();
+        let since = followed.iter().filter_map(|slot| Some(self.slot(*slot)?.since)).min();
+        clear_if_planted(Bug::ReturnedPopOvertaken, &mut self.blocking);
+        if !self.blocking.is_empty() {
+            let awaited = turn.names.filled_slots().filter(|it| self.blocking.contains_key(it));
+            followed.extend(awaited.map(awaited_slot));
+        }
         followed.sort_unstable();
         followed.dedup();
-        let since = followed.iter().filter_map(|slot| Some(self.slot(*slot)?.since)).min();
+        turn.names.awaited_slots.iter().for_each(|it| *self.blocking.entry(*it).or_default() += 1);
         self.slots.resize(1 << u16::BITS, Slot::default());
         for (position, slot) in turn.names.slots().enumerate() {
             let slot = &mut self.slots[usize::from(slot)];
@@ -394,6 +404,11 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
             return;
         }
         self.flushes -= usize::from(turn.names.has_flush());
+        for slot in &turn.names.awaited_slots {
+            if let Some(count @ 2..) = self.blocking.remove(slot) {
+                self.blocking.insert(*slot, count - 1);
+            }
+        }
         let mut released = Vec::new();
         for (position, number) in turn.names.slots().enumerate() {
             let slot = &mut self.slots[usize::from(number)];

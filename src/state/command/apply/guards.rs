@@ -5,11 +5,14 @@
 //! entry records that write's keys (`keyspace/unrun.rs`). A submission that follows an unapplied write to
 //! one of its keys has a [`Guard`]. If that fails, none of its items runs, and the master submits it again
 //! behind the earlier write.
+//!
+//! A blocking command that is returned has found nothing. From cluster version 9 on, it holds back only the
+//! writes that can fill its keys, so that the pipelines of idle workers share their entry.
 
 use super::decoding::NextItem;
 use super::{ApplyError, Applying, ItemOutcome, NotRun, spec_of};
 use crate::command::batch::{Call, Guard, Item};
-use crate::keyspace::{order_hash, order_slot};
+use crate::keyspace::{awaited_slot, order_hash, order_slot};
 
 impl Applying<'_> {
     /// Applies an item, unless the guard of its submission has failed.
@@ -18,16 +21,28 @@ impl Applying<'_> {
         if let Some(guard) = &next.guard {
             self.check_guard(guard)?;
         }
+        let was_blocked = self.is_blocked();
         let outcome = match self.position < self.held_until {
             true => NotRun::EntryFull.into(),
             false => self.apply_item(next)?,
         };
-        // A blocking command has had its turn, and the requests behind it wait for their own connection.
-        let may_be_passed = self.keyspace.rules().lets_writes_pass_blocked && self.is_blocked();
-        if outcome.ending.retry().is_some() && !may_be_passed {
-            self.note_unrun(&next.item);
+        if outcome.ending.retry().is_some() {
+            match self.keyspace.rules().lets_writes_pass_blocked && self.is_blocked() {
+                // The requests behind a blocking command wait for their own connection.
+                true if was_blocked => (),
+                true => self.note_awaited(&next.item),
+                false => self.note_unrun(&next.item),
+            }
         }
         Ok(outcome)
+    }
+
+    /// Records the keys on which the client of a returned command will block.
+    fn note_awaited(&mut self, item: &Item) {
+        let Item::Command(call) = item else { return };
+        let waits = spec_of(call).and_then(|spec| spec.waits(&call.args));
+        let keys = waits.iter().flat_map(|waits| waits.keys);
+        self.keyspace.note_unrun(keys.map(|key| awaited_slot(order_slot(order_hash(key)))));
     }
 
     fn check_guard(&mut self, guard: &Guard) -> Result<(), ApplyError> {
