@@ -127,6 +127,8 @@ pub enum Bug {
     WaiterOvertaken,
     /// An entry serves a blocked client that an earlier entry in flight has served.
     ListedWaiterServedAgain,
+    /// No entry lists a blocked consumer until the log has registered it in its group.
+    NewConsumerOvertaken,
     /// A push passes an earlier pop that the log has returned, before the client of that pop is blocked.
     ReturnedPopOvertaken,
     /// The last of several stream entries delivered to a consumer is not added to its pending list.

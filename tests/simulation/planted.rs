@@ -174,6 +174,7 @@ pub const BUGS: &[Bug] = &[
     Bug::FlushHoldsOtherDatabases,
     Bug::AwaitedWritesTakeTurns,
     Bug::ListedWaiterServedAgain,
+    Bug::NewConsumerOvertaken,
     Bug::ReturnedPopOvertaken,
     Bug::SubscriptionOvertakenInProxy,
     Bug::FirstRequestOvertakenInProxy,
@@ -516,6 +517,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::FlushHoldsOtherDatabases
         | Bug::AwaitedWritesTakeTurns
         | Bug::ListedWaiterServedAgain
+        | Bug::NewConsumerOvertaken
         | Bug::ReturnedPopOvertaken
         | Bug::FirstRequestOvertakenInProxy
         | Bug::SubscriptionOvertakenInProxy => crate::order::plan(seed),

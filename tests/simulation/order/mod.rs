@@ -52,7 +52,7 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 21] = [
+        let all: [(&'static str, Race); 22] = [
             ("writes", writes),
             ("new client", new_client),
             ("script that reads for long", script_that_reads_for_long),
@@ -74,6 +74,7 @@ impl World {
             ("more waiters than listed", queues::more_waiters_than_listed),
             ("short timeout", queues::short_timeout),
             ("push behind a pipelined pop", queues::push_behind_pipelined_pop),
+            ("entry behind a new consumer", queues::entry_behind_new_consumer),
         ];
         let (brokers, links, sent) = Default::default();
         let mut races = Races { world: self, brokers, links, sent };
@@ -421,6 +422,7 @@ fn each_way_of_overtaking_is_found() {
         Bug::FlushHoldsOtherDatabases,
         Bug::AwaitedWritesTakeTurns,
         Bug::ListedWaiterServedAgain,
+        Bug::NewConsumerOvertaken,
         Bug::ReturnedPopOvertaken,
         Bug::SubscriptionOvertaken,
         Bug::TransactionMissesMessage,

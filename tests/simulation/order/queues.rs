@@ -23,7 +23,8 @@ fn block(races: &mut Races, command: &str) -> Option<usize> {
 /// Expects that the reply to a client's blocking command has `element`.
 fn expect_element(races: &mut Races, client: usize, element: &str) -> Option<()> {
     fn has(reply: &Reply, element: &Reply) -> bool {
-        reply == element || matches!(reply, Reply::Array(it) if it.iter().any(|it| has(it, element)))
+        reply == element
+            || matches!(reply, Reply::Array(it) if it.iter().any(|it| has(it, element)))
     }
     let (reply, element) = (races.reply(client, 1)?, Reply::bulk(element.to_owned()));
     let has_it = has(&reply, &element);
@@ -159,5 +160,17 @@ pub fn push_behind_pipelined_pop(races: &mut Races, key: &str) -> Option<()> {
     races.send(worker, &format!("INCR {key}:done;{blocking}"));
     races.call(0, &writes)?;
     races.reply(worker, 1)?;
+    expect_element(races, worker, "job")
+}
+
+/// The entry that creates the worker's consumer is still in flight when the next ones arrive.
+pub fn entry_behind_new_consumer(races: &mut Races, key: &str) -> Option<()> {
+    races.call(0, &format!("XGROUP CREATE {key} group $ MKSTREAM"))?;
+    let thieves =
+        [format!("XTRIM {key} MAXLEN 0"), format!("XREADGROUP GROUP group thief STREAMS {key} >")];
+    let thief = races.world.rng.choice(thieves)?;
+    races.stall_replicas(100_000)?;
+    let worker = block(races, &format!("XREADGROUP GROUP group new BLOCK 0 STREAMS {key} >"))?;
+    races.call(0, &format!("XADD {key} * field job;{thief}"))?;
     expect_element(races, worker, "job")
 }

@@ -99,7 +99,7 @@ struct Waiter {
     follows_write: bool,
     /// When it began to wait, on the clock of the submissions.
     since_us: u64,
-    /// The number of entries in flight that list it.
+    /// The number of entries in flight that list it, or that register its consumer.
     listed: u32,
     /// Whether its session waits for those entries, in order to end the command.
     is_leaving: bool,
@@ -129,15 +129,20 @@ impl Waiter {
         self.is_expired || self.unblocked.is_set() || self.found_nothing && has_closed()
     }
 
-    /// Appends its command as the item at `position`.
-    fn encode(&self, names_users: bool, position: usize, items: &mut EncodedCommands) {
-        let (call, EncodedCommands { bytes, tracking_clients }) = (self.call.get(), items);
-        batch::encode_level(bytes, call.spec().level(call.args()));
+    /// Appends the level and the user of a call of its command with `args`.
+    fn begin_item(&self, args: &[Bytes], names_users: bool, bytes: &mut BytesMut) {
+        batch::encode_level(bytes, self.call.get().spec().level(args));
         let mut is_named = self.user != DEFAULT_USER;
         clear_if_planted(Bug::RevokedWaiterServed, &mut is_named);
         if is_named && names_users {
             batch::encode_user(bytes, &self.user);
         }
+    }
+
+    /// Appends its command as the item at `position`.
+    fn encode(&self, names_users: bool, position: usize, items: &mut EncodedCommands) {
+        let (call, EncodedCommands { bytes, tracking_clients }) = (self.call.get(), items);
+        self.begin_item(call.args(), names_users, bytes);
         if let Some(mark) = &self.round {
             skip_if_planted!(Bug::BlockedPopUnmarked, batch::encode_round(bytes, mark));
         }
@@ -171,6 +176,13 @@ impl Waiter {
 struct EncodedCommands {
     bytes: BytesMut,
     tracking_clients: TrackingClients,
+}
+
+impl EncodedCommands {
+    fn into_submission(self, count: u32) -> ClientSubmission {
+        let (items, tracking_clients) = (self.bytes.freeze(), self.tracking_clients);
+        ClientSubmission { has_scripts: false, items, count, charge: 0, tracking_clients }
+    }
 }
 
 #[derive(Default)]
@@ -529,13 +541,7 @@ impl Blocked {
             // The queued writes may be in entries already, so this item ensures that another one follows.
             batch::encode_clock(&mut items.bytes, 1);
         }
-        let submission = ClientSubmission {
-            has_scripts: false,
-            items: items.bytes.freeze(),
-            count: served.len().max(1) as u32,
-            charge: 0,
-            tracking_clients: items.tracking_clients,
-        };
+        let submission = items.into_submission(served.len().max(1) as u32);
         let moved = served.iter().filter_map(|(number, _)| waiters[number].destination());
         let moved = moved.filter(|key| by_key.contains_key(key)).map(|it| (order_hash(&it.1), 1));
         let demand = listing.demand(self, moved.collect(), false);

@@ -305,16 +305,33 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
 /// Checks whether XREADGROUP would change nothing, so that it does not need a log entry. That is
 /// the case if it finds no entry and the consumer's last-seen time is recent.
 fn delivers_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
+    let GroupRead::Nothing(reply) = foresee(view, args)? else { return Ok(None) };
+    Ok(Some(reply))
+}
+
+/// What an XREADGROUP would do now.
+pub enum GroupRead {
+    /// It may deliver entries.
+    Delivers,
+    /// It would only create its consumer or update the last-seen time. So does the command with these
+    /// arguments, which never delivers anything.
+    Registers(Vec<Bytes>),
+    /// It would change nothing, and have this reply.
+    Nothing(Reply),
+}
+
+/// Returns what the XREADGROUP with `args` would do.
+pub fn foresee(view: &View, args: &[Bytes]) -> Result<GroupRead, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("the parser requires GROUP");
-    let mut replies = Vec::new();
+    let (mut replies, mut is_known) = (Vec::new(), true);
     for (key, from) in call.keys.iter().zip(&call.from) {
         let stream: Option<Elements> = elements(view, key, Type::Stream)?;
         let stream = stream.ok_or_else(|| no_group_to_read(key, group_name))?;
         let group = stream.group(group_name)?.ok_or_else(|| no_group_to_read(key, group_name))?;
         let seen_ms = stream.consumer(group, consumer)?.map(|consumer| consumer.seen_ms);
         let every_ms = call.timeout.map_or(SEEN_EVERY_MS, |_| BLOCKED_SEEN_EVERY_MS);
-        let is_known = seen_ms.is_some_and(|at| now_ms_of(view).saturating_sub(at) < every_ms);
+        is_known &= seen_ms.is_some_and(|at| now_ms_of(view).saturating_sub(at) < every_ms);
         let mut may_deliver = false;
         if let Start::Id(after) = from {
             replies.push((Reply::Bulk(key.clone()), Reply::Array(Vec::new())));
@@ -333,11 +350,18 @@ fn delivers_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>,
                 |idle_ms| reclaiming::may_find(&stream, group, (idle_ms, now_ms_of(view)));
             may_deliver = call.claim_ms.map_or(Ok(false), may_claim)? || has_new;
         }
-        if may_deliver || !is_known {
-            return Ok(None);
+        if may_deliver {
+            return Ok(GroupRead::Delivers);
         }
     }
-    Ok(Some(all_of(replies)))
+    if is_known {
+        return Ok(GroupRead::Nothing(all_of(replies)));
+    }
+    // No pending entry follows the highest id.
+    let ids = std::iter::repeat_n(Bytes::from(StreamId::MAX.to_string()), call.keys.len());
+    let head =
+        [&args[0], &"GROUP".into(), group_name, consumer, &"STREAMS".into()].map(Bytes::clone);
+    Ok(GroupRead::Registers(head.into_iter().chain(call.keys.iter().cloned()).chain(ids).collect()))
 }
 
 fn read_for_group(keyspace: &mut Keyspace, call: Call) -> Outcome {

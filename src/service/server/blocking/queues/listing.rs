@@ -17,7 +17,7 @@ use resp::Reply;
 
 use super::{Blocked, EncodedCommands, Found, Key, Queues, Waiter, WaiterId};
 use crate::command::apply::{Ending, NotRun};
-use crate::command::batch::{Standby, StandbyClient, StandbyQueue};
+use crate::command::batch::{self, Standby, StandbyClient, StandbyQueue};
 use crate::command::parse::command_bytes;
 use crate::command::spec::Sharing;
 use crate::keyspace::{ReadyKey, Type, order_hash};
@@ -82,8 +82,11 @@ impl Listing {
             let (count, sum) = self.demands.entry(*hash).or_default();
             (*count, *sum) = (*count + 1, *sum + elements);
         }
-        (is_open || !elements.is_empty())
-            .then(|| Demand { blocked: blocked.clone(), elements, is_open })
+        (is_open || !elements.is_empty()).then(|| Demand {
+            blocked: blocked.clone(),
+            elements,
+            is_open,
+        })
     }
 
     fn keys_with(&self, hash: u64) -> impl Iterator<Item = &Key> {
@@ -235,6 +238,29 @@ impl Blocked {
         if let Some(waiter) = self.queues.lock().waiters.get_mut(&number) {
             waiter.follows_write = true;
         }
+    }
+
+    /// Proposes `args`, which register the consumer of a waiter that has found nothing, and then wakes it.
+    /// Unlike its own command, they take no entry, so entries may list the waiter meanwhile.
+    pub(in crate::server) fn register(self: &Arc<Self>, number: WaiterId, args: &[Bytes]) {
+        let (mut queues, mut items) = (self.queues.lock(), EncodedCommands::default());
+        let waiter = queues.waiters.get_mut(&number).filter(|it| it.found == Found::Nothing);
+        let (Some(waiter), Some(propose)) = (waiter, self.propose.get()) else { return };
+        (waiter.found_nothing, waiter.listed) = (true, waiter.listed + 1);
+        waiter.begin_item(args, self.names_users.load(Ordering::SeqCst), &mut items.bytes);
+        batch::encode_command(&mut items.bytes, waiter.db, args);
+        let (blocked, client) = (self.clone(), waiter.client.clone());
+        drop(queues);
+        let respond = move |outcome: Result<SubmissionReplies, ClientRefusal>| {
+            let reply = outcome.as_ref().ok().and_then(|it| it.outcomes.first()?.ending.reply());
+            // After a failure the waiter's own command is proposed, and gets the error.
+            if let Some(waiter) = blocked.queues.lock().waiters.get_mut(&number) {
+                waiter.passed_over |= !matches!(reply, Some(Reply::Keyed(_)));
+            }
+            blocked.settle(&[number], Vec::new(), Ok([NotRun::EntryFull].into_iter().collect()));
+            client.iter().for_each(|client| client.notify());
+        };
+        propose(items.into_submission(1), Box::new(respond));
     }
 
     /// Makes entries list `waiters`, each of which is due an element of its key. Returns what must be called

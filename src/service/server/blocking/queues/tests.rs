@@ -351,3 +351,21 @@ fn a_removal_has_the_waiters_listed_while_their_key_may_get_uncounted_elements()
     finds_nothing(list(&blocked).expect("the earlier write may be a push"));
     assert!(list(&blocked).is_none());
 }
+
+#[test]
+fn a_waiter_is_listed_during_its_registration_and_proposed_if_that_fails() {
+    for fails in [false, true] {
+        let (blocked, proposed) = blocked();
+        let waiter = enter(&blocked, "a");
+        blocked.register(waiter, &["xreadgroup".into()]);
+        let _push = push(&blocked);
+        let listed = list(&blocked).expect("the registration takes nothing");
+        (listed.respond)(Ok([Ending::RolledBack(Reply::NullArray)].into_iter().collect()));
+        assert_eq!(blocked.give_up(waiter), Found::Proposed, "its reply waits for the consumer");
+        let reply = if fails { WRONG_TYPE } else { Reply::Keyed(Vec::new()) };
+        let (_, respond) = proposed.lock().remove(0);
+        respond(Ok([Ending::Applied(reply)].into_iter().collect()));
+        assert_eq!(blocked.give_up(waiter), if fails { Found::Proposed } else { Found::Nothing });
+        assert_eq!(proposed.lock().len(), usize::from(fails));
+    }
+}

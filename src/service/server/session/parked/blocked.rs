@@ -14,14 +14,15 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{Parked, Parking, UNBLOCKED};
-use crate::command::admission::{Action, Admitted};
+use crate::command::admission::{Action, Admitted, NodePolicy};
 use crate::command::context::ReadContext;
 use crate::command::delete_only::adds_nothing;
 use crate::command::outcome::{Failure, Read, settle, validate};
 use crate::command::scripting::state::ScriptState;
-use crate::command::stream::reading::{has_claim, with_last_ids};
-use crate::keyspace::View;
-use crate::planted::{Bug, plants};
+use crate::command::spec::Group;
+use crate::command::stream::reading::{GroupRead, foresee, has_claim, with_last_ids};
+use crate::keyspace::{V9, View};
+use crate::planted::{Bug, clear_if_planted, plants};
 use crate::server::ClientRefusal;
 use crate::server::blocking::queues::{Found, WaiterId};
 use crate::server::blocking::scheduler::Earlier;
@@ -88,6 +89,33 @@ pub fn revoke(cx: Context, parking: &Parking, error: Reply) -> Handled {
     }
 }
 
+/// Works like [`dry_run::reply`]. If a consumer needs the log only to be registered, this sets `registration`
+/// to the command for that.
+fn try_on_view(
+    data: &mut DataContext,
+    call: Admitted,
+    registration: &mut Option<Vec<Bytes>>,
+) -> Result<Option<Reply>, NoResult> {
+    let cx = data.cx;
+    if call.spec().group != Group::Stream || !cx.has_cluster_version(V9) {
+        return dry_run::reply(data, call);
+    }
+    let foreseen = data.reader.view(cx, &mut |rows, now_ms, budget| {
+        let view = View::open(rows, cx.client.db(), now_ms, 0)?.with_quota(budget);
+        let foreseen = match foresee(&view, call.args()) {
+            Err(Failure::Store(error)) => return Err(error),
+            foreseen => foreseen.ok(),
+        };
+        Ok((foreseen, Observed { write: true, needs_log: true, ..Observed::of(&view) }))
+    })?;
+    match foreseen {
+        Some(GroupRead::Delivers) => (),
+        Some(GroupRead::Registers(args)) => *registration = Some(args),
+        Some(GroupRead::Nothing(_)) | None => return dry_run::reply(data, call),
+    }
+    Ok(None)
+}
+
 impl BlockedCall {
     fn enqueue(data: &DataContext, call: Admitted) -> Result<BlockedCall, Reply> {
         let (cx, spec) = (data.cx, call.spec());
@@ -138,7 +166,10 @@ impl BlockedCall {
         }
         let is_due = self.retry_at_us.is_some_and(|at_us| at_us <= cx.now_us());
         if is_due || !cx.shared.blocked.found_nothing(self.id) {
-            let tried = dry_run::reply(data, call);
+            let mut registration = None;
+            let tried = try_on_view(data, call, &mut registration);
+            clear_if_planted(Bug::NewConsumerOvertaken, &mut registration);
+            clear_if_planted(Bug::IdleWaiterProposed, &mut registration);
             if is_due && tried.is_ok() {
                 self.retry_at_us = Some(cx.now_us() + CLAIM_INTERVAL_US);
             }
@@ -157,7 +188,10 @@ impl BlockedCall {
                     }
                     let is_over = self.time_left(cx) == Some(Duration::ZERO);
                     self.rounds += 1;
-                    cx.shared.blocked.serve(self.id, self.rounds - 1, is_over);
+                    match registration.filter(|_| !is_over) {
+                        Some(args) => cx.shared.blocked.register(self.id, &args),
+                        None => cx.shared.blocked.serve(self.id, self.rounds - 1, is_over),
+                    }
                     return Err(Wait::Park(Reason::Elements, self.time_left(cx)));
                 }
                 Ok(Some(error @ Reply::Error(_))) => return self.give_up(cx, error, key),
