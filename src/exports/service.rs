@@ -63,9 +63,7 @@ pub mod server {
     #[doc(hidden)]
     pub mod blocking {
         pub mod phases {
-            pub use arakoon_service::server::blocking::phases::{
-                Access, Permit, PhaseScheduler as Phases,
-            };
+            pub use arakoon_service::frozen::phases::{Access, Permit, PhaseScheduler as Phases};
         }
         pub mod queues {
             pub use arakoon_service::server::blocking::queues::{Blocked, Found, Propose, Respond};

@@ -5,7 +5,6 @@
 pub(super) mod deletion_queue;
 pub(super) mod names;
 pub mod order;
-pub mod phases;
 pub mod queues;
 pub(super) mod scheduler;
 pub(super) mod waiters;

@@ -28,7 +28,6 @@ use resp::Reply;
 pub(in crate::server) use self::listing::Demand;
 use self::listing::Listing;
 use super::order::Order;
-use super::phases::PhaseScheduler;
 use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
 use crate::command::apply::{Ending, NotRun, awaited_type};
@@ -206,7 +205,7 @@ pub struct Blocked {
     /// The clock of the submissions. It is set if entries may list waiters.
     clock: OnceLock<Box<dyn Fn() -> u64 + Send + Sync>>,
     /// The server does not use it.
-    pub phases: Arc<PhaseScheduler>,
+    pub phases: Arc<crate::frozen::phases::PhaseScheduler>,
 }
 
 impl std::fmt::Debug for Blocked {
@@ -244,7 +243,7 @@ impl Blocked {
     }
 
     /// Returns whether a waiter would take elements from a key.
-    pub(in crate::server) fn is_awaited(&self, db: u8, key: &Bytes) -> bool {
+    pub(crate) fn is_awaited(&self, db: u8, key: &Bytes) -> bool {
         let queues = self.queues.lock();
         let of_key = queues.by_key.get(&(db, key.clone()));
         of_key.is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))

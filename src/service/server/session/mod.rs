@@ -75,8 +75,7 @@ use self::respond::Responder;
 use self::rights::Rights;
 use self::state::SessionState;
 pub use self::turn::Step;
-use super::blocking::phases::Access;
-use super::blocking::queues::Found;
+use super::blocking::queues::{Blocked, Found};
 use super::clients::registry::Client;
 use super::clients::state::{ClientFlag, ClientState};
 use super::{Backend, ClientRefusal, ClientSubmission, Shared};
@@ -178,12 +177,9 @@ impl Session {
         call.is_some_and(|(id, _)| self.shared.blocked.is_in_flight(id))
     }
 
-    /// Returns how the submitted writes may affect keys that other clients are blocked on, as in
-    /// BLPOP: by adding or by removing elements. Only programs that use
-    /// [`crate::server::blocking::phases`] need it.
-    pub fn access(&self) -> Option<Access> {
-        let submission = self.state.pipeline.in_flight()?;
-        Access::of_submission(submission, |db, key| self.shared.blocked.is_awaited(db, key))
+    /// Returns the submission in flight, and the node's blocked clients.
+    pub(crate) fn in_flight(&self) -> Option<(&ClientSubmission, &Blocked)> {
+        Some((self.state.pipeline.in_flight()?, &self.shared.blocked))
     }
 
     /// Lets the requests of other clients pass those of this session. Call it before waiting for the client

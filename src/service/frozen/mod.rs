@@ -1,5 +1,7 @@
-//! The released methods that take the types of [`arakoon_replication::frozen`]. They only convert
-//! and forward.
+//! The released methods that take the types of [`arakoon_replication::frozen`], which only convert
+//! and forward, and the released types that the server no longer uses.
+
+pub mod phases;
 
 use arakoon_replication::frozen::{Config, NodeMessage, ServerOptions, Settings, with_settings};
 

@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::command::batch::{Call, Items};
 use crate::command::spec::{Behaviour, KeyFlag, Spec};
 use crate::command::table;
-use crate::server::ClientSubmission;
+use crate::server::{ClientSubmission, Session};
 
 /// What a write may do to keys that clients are blocked on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub enum Access {
 
 impl Access {
     /// Works like [`Access::of`] for all commands of a submission.
-    pub(in crate::server) fn of_submission(
+    fn of_submission(
         submission: &ClientSubmission,
         is_awaited: impl Fn(u8, &Bytes) -> bool,
     ) -> Option<Access> {
@@ -82,6 +82,15 @@ impl Access {
             (false, true) => Some(Access::Removes),
             (true, true) => Some(Access::Mixed(hasher.finish())),
         }
+    }
+}
+
+impl Session {
+    /// Returns how the submitted writes may affect keys that other clients are blocked on, as in
+    /// BLPOP: by adding or by removing elements.
+    pub fn access(&self) -> Option<Access> {
+        let (submission, blocked) = self.in_flight()?;
+        Access::of_submission(submission, |db, key| blocked.is_awaited(db, key))
     }
 }
 
