@@ -46,7 +46,7 @@ pub use self::stopwatch::Execution;
 use self::stopwatch::Stopwatch;
 use self::tentative::Tentative;
 use self::trace::Tracer;
-pub use self::trace::{trace_batch, trace_items};
+pub use self::trace::{ItemOrder, trace_batch, trace_items};
 use super::acl::{Metered, Reading};
 use super::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use super::arakoon::feeds::may_reach_stream;

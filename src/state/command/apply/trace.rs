@@ -75,10 +75,20 @@ pub fn trace_batch<E: From<ApplyError>>(
     })
 }
 
-/// Is called with the position of an item, that of the command if the item is split, the commands
+/// Where an item stands in its entry.
+#[derive(Clone, Copy)]
+pub struct ItemOrder {
+    /// Its position among the encoded items.
+    pub position: usize,
+    /// It rises in the order in which the items run. It equals the position until the entry serves a blocked
+    /// client, whose command has one of the last positions.
+    pub turn: usize,
+}
+
+/// Is called with the order of an item, the position of the command if the item is split, the commands
 /// that have run, and their changes.
 type VisitItem<'a, E> =
-    &'a mut dyn FnMut(usize, Option<usize>, &Calls, &Difference) -> Result<(), E>;
+    &'a mut dyn FnMut(ItemOrder, Option<usize>, &Calls, &Difference) -> Result<(), E>;
 type Visit<'a, E> = &'a mut dyn FnMut(WritePosition, Boundary, &Difference) -> Result<(), E>;
 
 /// Like [`trace_batch`], but splits only the transactions that `splits` selects by position and
@@ -110,11 +120,19 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
     let split: Vec<usize> = (0..items.len()).filter(|at| splits(*at, &items[*at].0)).collect();
     let is_split = |item: usize| split.binary_search(&item).is_ok();
     let splits = (!split.is_empty()).then_some(&is_split as &dyn Fn(usize) -> bool);
+    let (mut reached, mut served) = (0, 0);
     trace(batch, store, users, splits, &on_script, &mut |position, boundary, difference| {
+        if position.item < first_blocked {
+            reached = position.item + 1;
+        } else if boundary == Boundary::Kept {
+            served += 1;
+        }
+        let order =
+            ItemOrder { position: position.item, turn: (reached + served).saturating_sub(1) };
         if boundary == Boundary::Command {
             let call = items[position.item].0.get(position.call).cloned();
             let calls = call.into_iter().chain(of_scripts.take()).collect();
-            return visit(position.item, Some(position.call), &calls, difference);
+            return visit(order, Some(position.call), &calls, difference);
         } else if is_split(position.item)
             || boundary == Boundary::Dropped && position.item >= first_blocked
         {
@@ -129,7 +147,7 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
         if boundary == Boundary::Dropped || runs_once && !difference.has_rows() {
             calls.clear();
         }
-        visit(position.item, None, &calls, difference)
+        visit(order, None, &calls, difference)
     })
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::groups::ALONE;
 use crate::keyspace::{Header, ReplicatedClock, Version};
 
-/// A command or a transaction: the index of its entry, and its position in that.
+/// A command or a transaction: the index of its entry, and its turn in that. Later writes have higher ids.
 pub(super) type WriteId = (u64, usize);
 
 #[derive(Clone, Copy, Serialize, Deserialize)]

@@ -117,8 +117,8 @@ impl Tracer {
                 && Intent::of(calls).markers.is_empty()
         };
         trace_items(batch, store, &mut self.users, &splits, &mut |item, call, calls, difference| {
-            let (write, intent) = ((index.0, item), Intent::of(calls));
-            match (items.get(&item), call) {
+            let (write, intent) = ((index.0, item.turn), Intent::of(calls));
+            match (items.get(&item.position), call) {
                 (Some((writes, matches)), None) if selects_undos || intent.markers.is_empty() => {
                     self.selected += *writes as u64;
                     self.implied += (writes - matches.len()) as u64;

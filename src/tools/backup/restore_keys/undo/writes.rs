@@ -3,7 +3,6 @@
 use std::fmt;
 use std::str::FromStr;
 
-use super::record::WriteId;
 use crate::backup::{Filter, LoggedWrite, Moment};
 
 /// A range of log indexes, with both of its ends, or one write at an index.
@@ -84,7 +83,7 @@ impl Writes {
         self.ranges.iter().any(|range| (range.first..=range.last).contains(&index))
     }
 
-    pub(super) fn selects(&self, (index, item): WriteId, write: &LoggedWrite) -> bool {
+    pub(super) fn selects(&self, (index, item): (u64, usize), write: &LoggedWrite) -> bool {
         let has_write = |range: &IndexRange| {
             (range.first..=range.last).contains(&index) && range.item.is_none_or(|it| it == item)
         };
