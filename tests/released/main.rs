@@ -17,3 +17,4 @@ mod version_5;
 mod version_6;
 mod version_7;
 mod version_8;
+mod version_9;
