@@ -233,3 +233,18 @@ fn a_long_search_is_left_to_the_log() {
     assert_eq!(send(&mut client, "LREM long 0 no"), (true, Reply::Integer(0)));
     assert_eq!(send(&mut client, "LREM long 0 element-9999"), (true, Reply::Integer(1)));
 }
+
+#[test]
+fn a_check_of_its_own_keeps_a_poll_out_of_the_log_where_a_trial_gives_up() {
+    let checked = "LPOP KEY;SPOP KEY;ZPOPMIN KEY;RPOPLPUSH KEY l;LPUSHX KEY a;LTRIM KEY 0 1;SMOVE KEY s m;\
+        SREM KEY m;ZREM KEY m;ZREMRANGEBYRANK KEY 0 1;HDEL KEY f;XACK KEY g 1;XTRIM KEY MAXLEN 1;\
+        PERSIST KEY;EXPIRE KEY 5;RENAME KEY s;GETEX KEY;DELIFEQ KEY v;SET KEY v XX";
+    let mut importing = Client::new();
+    assert!(!matches!(send(&mut importing, "AK.IMPORT BEGIN 1 first").1, Reply::Error(_)));
+    for (mut client, key) in [(importing, "no".to_owned()), (client(), "k".repeat(20_000))] {
+        for line in checked.split(';') {
+            assert!(!send(&mut client, &line.replace("KEY", &key)).0, "{line}");
+        }
+        assert!(send(&mut client, &format!("LREM {key} 0 a")).0, "LREM has only a trial");
+    }
+}
