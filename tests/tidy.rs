@@ -45,7 +45,17 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("transaction_log", &["paxos", "disk"]),
     (
         "node",
-        &["command", "peers", "transaction_log", "snapshot", "keyspace", "store", "paxos", "disk"],
+        &[
+            "command",
+            "export",
+            "peers",
+            "transaction_log",
+            "snapshot",
+            "keyspace",
+            "store",
+            "paxos",
+            "disk",
+        ],
     ),
     ("status", &["command", "config", "keyspace", "node", "paxos", "peers"]),
     ("directory", &["config", "node", "transaction_log", "keyspace", "store", "paxos", "disk"]),

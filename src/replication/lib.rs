@@ -4,7 +4,7 @@
 
 pub use arakoon_paxos as paxos;
 pub use arakoon_state::disk;
-use arakoon_state::{command, keyspace, planted, store};
+use arakoon_state::{command, export, keyspace, planted, store};
 
 pub mod config;
 pub mod directory;

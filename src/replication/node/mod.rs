@@ -51,7 +51,7 @@ pub mod timings;
 mod tracking;
 mod version_gate;
 
-pub use apply::{Applier, UsersNeeded};
+pub use apply::{Applier, CommandSink, UsersNeeded};
 pub use clock::{StampClock, StampFloor};
 pub use condition::{Condition, DiskSpace};
 pub use driver::{Driver, DriverSetup, ServingSettings, UNAPPLIED_ENTRIES_MAX, write_timeout_us};

@@ -30,6 +30,7 @@ pub mod context;
 pub mod delete_only;
 pub mod describe;
 pub mod double;
+pub(crate) mod effect;
 pub mod generic;
 pub mod geo;
 pub mod glob;

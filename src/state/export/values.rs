@@ -50,8 +50,21 @@ impl FoundKey<'_, '_> {
 
     /// Returns the value as a payload for RESTORE, unless that would exceed `bytes_max`.
     pub fn dump(&self, bytes_max: usize) -> Result<Option<Bytes>, ExportError> {
+        self.dump_for(None, bytes_max)
+    }
+
+    /// Like [`FoundKey::dump`], in the format of `target` if there is one.
+    pub(super) fn dump_for(
+        &self,
+        target: Option<Target>,
+        bytes_max: usize,
+    ) -> Result<Option<Bytes>, ExportError> {
         let mut out = Bounded { bytes: Vec::new(), bytes_max };
-        match self.write_alone(FileWriter::of_dump(&mut out), self.name) {
+        let file = match target {
+            Some(target) => FileWriter::of_dump_for(&mut out, target),
+            None => FileWriter::of_dump(&mut out),
+        };
+        match self.write_alone(file, self.name) {
             Ok(()) => Ok(Some(out.bytes.into())),
             Err(ExportError::Write(_)) => Ok(None),
             Err(error) => Err(error),

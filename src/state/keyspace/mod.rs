@@ -10,6 +10,7 @@
 //! - `tree`: the B+ trees that hold the elements of collections and streams.
 //! - `limits`: the meter, which bounds the work and memory of every command.
 //! - `effects`: messages, keyspace events and key accesses that an entry reports.
+//! - `replica`: the commands with which a Redis replica follows an entry.
 //! - `scripting`: stored scripts, function libraries and script limits.
 //! - `legacy`: what only the entries of older cluster versions do.
 //!
@@ -97,6 +98,7 @@ mod maxmemory;
 mod once;
 mod origin;
 mod random;
+pub mod replica;
 mod row_keys;
 mod row_queue;
 mod rules;

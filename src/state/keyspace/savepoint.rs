@@ -10,6 +10,7 @@ use super::indexes::{Directory, IndexState};
 use super::keys::databases::{DATABASES_MIN, Databases};
 use super::keys::deletion_record::RangeDeletion;
 use super::keys::meta::{Database, Meta};
+use super::replica::Mark;
 use super::{Keyspace, Maxmemory, OnceQueue, SessionQueue};
 use crate::planted::{Bug, skip_if_planted};
 use crate::store::RowsMut;
@@ -22,6 +23,7 @@ pub(super) struct Savepoint {
     changes: u64,
     ready_keys: usize,
     published: usize,
+    replica: Option<Mark>,
     sizes: usize,
     moves: usize,
     journal: usize,
@@ -131,6 +133,7 @@ impl Keyspace<'_> {
             changes: self.changes,
             ready_keys: self.effects.ready_keys.len(),
             published: self.effects.published.len(),
+            replica: self.replica.as_ref().map(|recorder| recorder.savepoint()),
             sizes: self.effects.sizes.len(),
             moves: self.effects.moves.len(),
             journal: self.journal.savepoint(),
@@ -174,6 +177,9 @@ impl Keyspace<'_> {
             Bug::RollbackKeepsMessages,
             self.effects.published.truncate(before.published)
         );
+        if let Some((recorder, mark)) = self.replica.as_mut().zip(before.replica) {
+            recorder.roll_back(mark);
+        }
         self.effects.sizes.truncate(before.sizes);
         self.effects.moves.truncate(before.moves);
         self.journal.roll_back(before.journal);

@@ -20,6 +20,7 @@ use super::limits::metered_rows::MeteredRows;
 use super::limits::metering::Metering;
 use super::maxmemory::Evicting;
 use super::once::OnceChanges;
+use super::replica::{Recorder, words};
 use super::row_keys::{TAG_KEY, deadline_row, prefix, with_key_row};
 use super::rules::Rules;
 use super::savepoint::Savepoint;
@@ -65,6 +66,7 @@ pub struct Keyspace<'a> {
     /// B-tree nodes that await deletion.
     garbage_before: GarbageQueue,
     pub(super) effects: &'a mut EntryEffects,
+    pub(super) replica: Option<&'a mut Recorder>,
     pub(super) feeds: Feeds,
     pub(super) indexes: Indexes,
     pub(super) once: OnceChanges,
@@ -124,6 +126,7 @@ impl<'a> Keyspace<'a> {
             collections,
             garbage_before,
             effects,
+            replica: None,
             feeds,
             indexes,
             once,
@@ -147,6 +150,7 @@ impl<'a> Keyspace<'a> {
         assert!(self.savepoints.is_empty(), "the entry ended with an open savepoint");
         assert!(!self.has_feed_events(), "the entry ended before its feeds had all changes");
         assert!(self.round.is_none(), "the entry ended before it left its round");
+        self.finish_recording();
         self.once_ids().write_queue();
         self.journal.write(self.rows.unmetered);
         self.deleted_names.write(self.rows.unmetered);
@@ -303,6 +307,11 @@ impl<'a> Keyspace<'a> {
     /// Returns a read view of the selected database, including the changes that the current log
     /// entry has made so far.
     pub fn view(&self) -> View<'_> {
+        self.unmetered_view().within(&self.rows.meter, self.rows.skipped_by_scans())
+    }
+
+    #[inline(always)]
+    pub(super) fn unmetered_view(&self) -> View<'_> {
         let clock_ms = self.meta.clock_ms;
         let rows: &dyn Rows = &*self.rows.unmetered;
         // Each command or transaction of the entry gets a different seed.
@@ -312,7 +321,6 @@ impl<'a> Keyspace<'a> {
             .with_latest(self.rules().bounds_key_versions.then_some(self.version))
             .with_rules(self.rules)
             .with_entry_meta(&self.meta, &self.deletions)
-            .within(&self.rows.meter, self.rows.skipped_by_scans())
     }
 
     /// Returns the meter that all reads and writes of the log entry charge.
@@ -464,6 +472,7 @@ impl<'a> Keyspace<'a> {
         let (fields, is_paged) = (FieldDeadlines::default(), false);
         let header =
             Header { kind, is_paged, version, created: version, deadline_ms, size, fields };
+        self.replicate_whole(key, &header, value);
         self.put(key, header, value, old)
     }
 
@@ -478,6 +487,7 @@ impl<'a> Keyspace<'a> {
         if header.gone_at(self.expired_until_ms()) {
             return self.delete(key, &stored.header);
         }
+        self.replicate_deadline(key, deadline_ms);
         match self.needs_pages(&header) || self.needs_pages_to_renew(&stored.header, deadline_ms) {
             true => self.put_pages(key, header, &stored.content(), Some(&stored.header)),
             false => {
@@ -501,6 +511,7 @@ impl<'a> Keyspace<'a> {
         let content = self.rewritten_content(key, stored)?;
         let content = self.sizes().remeasured(space, header.kind, content)?;
         let content = self.requeue_purge(name, header.kind, content)?;
+        self.expect_silence(key);
         self.eviction().note_moved(selected, key, name);
         self.put(name, header, &content, old)?;
         self.changes += 1;
@@ -519,6 +530,7 @@ impl<'a> Keyspace<'a> {
         old: Option<&Header>,
     ) -> Result<(), StoreError> {
         let header = source.header.changed_at(self.version);
+        self.expect_silence(key);
         match source.header.kind.is_collection() {
             true => {
                 // The header does not say how many of the fields expire.
@@ -579,6 +591,7 @@ impl<'a> Keyspace<'a> {
         self.feed_writer().replace_databases(
             |db| one != other && (db == one || db == other),
             |keyspace| {
+                keyspace.replicate(|| words!["SWAPDB", u64::from(one), u64::from(other)]);
                 let (one, other) = (usize::from(one), usize::from(other));
                 let first = keyspace.meta.databases[one];
                 *keyspace.database_mut(one) =
@@ -611,8 +624,13 @@ impl<'a> Keyspace<'a> {
     pub fn flush_database(&mut self) -> Result<(), StoreError> {
         self.changes += 1;
         let selected = self.selected();
-        self.feed_writer()
-            .replace_databases(|db| db == selected, |keyspace| keyspace.empty(selected.into()))
+        self.feed_writer().replace_databases(
+            |db| db == selected,
+            |keyspace| {
+                keyspace.replicate(|| words!["FLUSHDB", "ASYNC"]);
+                keyspace.empty(selected.into())
+            },
+        )
     }
 
     /// Flushes all databases in constant time.
@@ -620,7 +638,10 @@ impl<'a> Keyspace<'a> {
         self.changes += 1;
         self.feed_writer().replace_databases(
             |_| true,
-            |keyspace| (0..keyspace.databases()).for_each(|db| keyspace.empty(db)),
+            |keyspace| {
+                keyspace.replicate(|| words!["FLUSHALL", "ASYNC"]);
+                (0..keyspace.databases()).for_each(|db| keyspace.empty(db))
+            },
         )
     }
 
@@ -765,6 +786,7 @@ impl<'a> Keyspace<'a> {
             Some(_) => self.count_hidden(space, key, header),
             None => self.notify_expired(database, key, header),
         }
+        self.replicate_gone(database, key, header);
         self.remove(database, key, header)
     }
 
@@ -774,6 +796,7 @@ impl<'a> Keyspace<'a> {
         key: &[u8],
         header: &Header,
     ) -> Result<(), StoreError> {
+        self.replicate_removal(database, key, header);
         if header.has_rows() {
             self.free_rows_of(database, key)?;
         }

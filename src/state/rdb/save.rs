@@ -193,6 +193,13 @@ impl<'a> FileWriter<'a> {
         }
     }
 
+    /// Like [`FileWriter::of_dump`], in the format of `target`.
+    pub(crate) fn of_dump_for(out: &'a mut dyn Write, target: Target) -> FileWriter<'a> {
+        let version = target.header().0.trim_start_matches(char::is_alphabetic).parse();
+        let dump_version = version.expect("a file's magic ends with its version");
+        FileWriter { target, dump_version, ..FileWriter::of_dump(out) }
+    }
+
     /// Writes the source code of a function library. The target must have functions.
     pub fn library(&mut self, code: &[u8]) -> io::Result<()> {
         self.buffer.put_u8(LIBRARY);

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::counts::AppliedCounts;
 use super::debtors::{Answered, Debtors};
 use super::deferred::{self, Settled};
+use super::follower::CommandSink;
 use super::overhead::Overhead;
 use super::users::UsersNeeded;
 use crate::command::apply::{
@@ -16,6 +17,7 @@ use crate::command::apply::{
 };
 use crate::command::subscribers::insert_counts;
 use crate::command::users::UserTable;
+use crate::keyspace::replica::{Recorder, Unreplicable};
 use crate::keyspace::{
     Changed, ClusterRecord, Debts, EventClasses, Identity, Meta, OWED_ENTRIES_MAX, Published,
     Rules, Skipped, index_once_ids,
@@ -44,6 +46,7 @@ pub struct Applier {
     counts: Arc<AppliedCounts>,
     cluster_known: Option<ClusterListener>,
     on_node_event: Option<EventListener>,
+    sink: Option<Arc<dyn CommandSink>>,
     /// The keyspace notification classes that apply until a replicated CONFIG SET overrides them.
     default_event_classes: EventClasses,
     /// The keyspace notification classes in effect.
@@ -79,6 +82,7 @@ impl Applier {
             counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
             on_node_event: None,
+            sink: None,
             default_event_classes: EventClasses::NONE,
             events: EventClasses::NONE,
             replayed_until: Position::default(),
@@ -128,6 +132,12 @@ impl Applier {
     /// Sets the callback that receives the events of applied entries.
     pub fn set_event_listener(&mut self, on_node_event: EventListener) {
         self.on_node_event = Some(on_node_event);
+    }
+
+    /// Sets the receiver of the commands for Redis replicas.
+    #[doc(hidden)]
+    pub fn set_command_sink(&mut self, sink: Arc<dyn CommandSink>) {
+        self.sink = Some(sink);
     }
 
     /// Reports the users to the event listener. They count as complete once `needed` is applied.
@@ -384,16 +394,21 @@ impl Applier {
         // If an attempt to apply the entry fails, all its changes are discarded. The next attempt
         // skips the command that panicked, or undoes the changes of the command that returned an
         // error.
-        let (rows, effects) = loop {
+        let sink = self.sink.as_ref().and_then(|sink| Some((sink.target()?, sink.clone())));
+        let (rows, effects, recorder) = loop {
             let mut rows = self.store.entry();
             debts.clear();
             let noted = had_high_debt.then_some(&mut debts);
-            match panics::contain(|| self.run(entry, &mut rows, mode, &progress, noted)) {
+            let mut recorder =
+                sink.as_ref().map(|(target, it)| Recorder::new(*target, it.bytes_max()));
+            match panics::contain(|| {
+                self.run(entry, &mut rows, mode, &progress, noted, recorder.as_mut())
+            }) {
                 Ok(Err(error @ ApplyError::FailedAfterChange(_))) if !mode.undo_each_command => {
                     tracing::error!(index = %entry.index, "{error}; the command is rolled back on all nodes");
                     mode.undo_each_command = true;
                 }
-                Ok(effects) => break (rows, effects?),
+                Ok(effects) => break (rows, effects?, recorder),
                 Err(_) => {
                     let item = progress.running.take().filter(|it| !progress.skipped.contains(it));
                     let item = item.ok_or(ApplyError::Panicked(entry.index.0))?;
@@ -421,6 +436,17 @@ impl Applier {
             self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         }
         self.note(entry, &effects)?;
+        if let Some(((_, sink), recorder)) = sink.zip(recorder) {
+            sink.accept(
+                entry.index.0,
+                match self.applied.skipped {
+                    Some(_) => Err(Unreplicable(
+                        "this node has skipped a command that panicked".to_owned(),
+                    )),
+                    None => recorder.finish(),
+                },
+            );
+        }
         if let Some(jobs) = effects.jobs.filter(|_| had_high_debt) {
             self.debtors.repay(Debts::repaid_by(jobs), self.applied.jobs);
         }
@@ -482,12 +508,14 @@ impl Applier {
         mode: Mode,
         progress: &Progress,
         debts: Option<&mut Vec<Debts>>,
+        recorder: Option<&mut Recorder>,
     ) -> Result<Effects, ApplyError> {
         match &entry.value {
             Value::Batch(batch) => {
                 let on_script = |call| self.emit(NodeEvent::Script(call));
                 let observer = Some(Observer { on_script: &on_script, progress });
-                let options = Options { users: Some(&self.users), observer, debts, tracer: None };
+                let options =
+                    Options { users: Some(&self.users), observer, debts, tracer: None, recorder };
                 return apply_batch(entry.index.0, batch, rows, mode, options);
             }
             Value::Establish { members } => change_members(rows, |known| {

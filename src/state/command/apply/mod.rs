@@ -56,6 +56,7 @@ use super::scripting::{self, LuaCall};
 use super::spec::Spec;
 use super::users::{Seed, UserTable};
 use crate::command::scripting::state::ScriptState;
+use crate::keyspace::replica::Recorder;
 use crate::keyspace::subscribers::Update;
 use crate::keyspace::{
     Changed, ClusterRecord, Debts, EntryEffects, EventClasses, JobReport, JobStatus, KeyMove,
@@ -230,6 +231,8 @@ pub struct Options<'a> {
     pub debts: Option<&'a mut Vec<Debts>>,
     /// Is called between the writes of clients.
     pub tracer: Tracer<'a>,
+    /// Receives the commands for a Redis replica. It must be new.
+    pub recorder: Option<&'a mut Recorder>,
 }
 
 /// Applies `batch`, the payload of the log entry at `index`. The caller commits the rows on
@@ -239,7 +242,7 @@ pub fn apply_batch(
     batch: &Bytes,
     rows: &mut dyn RowsMut,
     mode: Mode,
-    Options { users, observer, debts, tracer }: Options,
+    Options { users, observer, debts, tracer, recorder }: Options,
 ) -> Result<Effects, ApplyError> {
     let users = match users {
         Some(users) => users,
@@ -251,6 +254,7 @@ pub fn apply_batch(
     let (event_classes, notes_reads) = (mode.events, mode.notes_reads);
     let mut recorded = EntryEffects { event_classes, notes_reads, ..EntryEffects::default() };
     let mut keyspace = Keyspace::begin(rows, &mut recorded, index, batch.stamp_ms, batch.seed)?;
+    keyspace.set_recorder(recorder);
     if let Some(victims) = &batch.victims {
         keyspace
             .eviction()

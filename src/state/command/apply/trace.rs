@@ -167,7 +167,8 @@ fn trace<E: From<ApplyError>>(
             on_script: &|call| on_script(call.is_some()),
             progress: &Progress::default(),
         };
-        let options = Options { users: Some(users), observer: Some(observer), debts: None, tracer };
+        let options =
+            Options { users: Some(users), observer: Some(observer), tracer, ..Options::default() };
         apply_batch(index, batch, &mut rows, mode, options)
     };
     let outcomes = if splits.is_some() { run(None)?.outcomes } else { Vec::new() };

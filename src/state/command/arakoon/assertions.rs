@@ -63,7 +63,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.confirm",
         arity: 3,
-        kind: write_kind!(key_and_value, confirm),
+        kind: write_kind!(key_and_value, confirm, Changes),
         cost: Cost::ARGUMENTS,
         // The key's version shows whether the value was equal, so the command reads the value.
         keys: &[KeySpec::at(1, CHANGE)],
@@ -106,7 +106,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.nop",
         arity: 1,
-        kind: write_kind!(nothing, nop),
+        kind: write_kind!(nothing, nop, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::Fast],

@@ -54,7 +54,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "ak.feed|create",
         arity: -5,
-        kind: write_kind!(Create::parse, create),
+        kind: write_kind!(Create::parse, create, Changes),
         keys: &[KeySpec::at(2, ADD)],
         flags: &[Flag::DenyOom, Flag::NoScript],
         syntax: "key PREFIX prefix [VALUES] [MAXLEN count]",
@@ -71,7 +71,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "ak.feed|drop",
         arity: 3,
-        kind: write_kind!(stream_of_call, drop_feed),
+        kind: write_kind!(stream_of_call, drop_feed, Changes),
         keys: &[KeySpec::at(2, DROP)],
         syntax: "key",
         summary: "Ends the feed of a stream, and keeps the stream.",

@@ -64,7 +64,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.delrange",
         arity: 3,
-        kind: write_kind!(bounds_of_call, delete_range),
+        kind: write_kind!(bounds_of_call, delete_range, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[],
@@ -85,7 +85,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.delprefix",
         arity: 2,
-        kind: write_kind!(prefix_of_call, delete_range),
+        kind: write_kind!(prefix_of_call, delete_range, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[],

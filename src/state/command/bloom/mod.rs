@@ -17,6 +17,7 @@ use super::outcome::{Failure, Outcome};
 use super::parse::{is, wrong_arity};
 use super::spec::access::{ADD, CHANGE, INSPECT, READ, UPDATE};
 use super::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::keyspace::replica::Feature;
 use crate::keyspace::{BloomBlocks, Elements, Type, View};
 use crate::rdb::bloom::Filter;
 use crate::store::StoreError;
@@ -25,7 +26,7 @@ pub(super) static COMMANDS: &[Spec] = &[
     Spec {
         name: "bf.reserve",
         arity: -4,
-        kind: write_kind!(Reservation::parse, reserve),
+        kind: write_kind!(Reservation::parse, reserve, SameWith(Feature::Bloom)),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -39,7 +40,7 @@ pub(super) static COMMANDS: &[Spec] = &[
     Spec {
         name: "bf.add",
         arity: 3,
-        kind: write_kind!(Insertion::parse_one, insert),
+        kind: write_kind!(Insertion::parse_one, insert, SameWith(Feature::Bloom)),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom],
@@ -56,7 +57,7 @@ pub(super) static COMMANDS: &[Spec] = &[
     Spec {
         name: "bf.madd",
         arity: -3,
-        kind: write_kind!(Insertion::parse_many, insert),
+        kind: write_kind!(Insertion::parse_many, insert, SameWith(Feature::Bloom)),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom],
@@ -73,7 +74,7 @@ pub(super) static COMMANDS: &[Spec] = &[
     Spec {
         name: "bf.insert",
         arity: -4,
-        kind: write_kind!(Insertion::parse, insert),
+        kind: write_kind!(Insertion::parse, insert, SameWith(Feature::Bloom)),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom],
@@ -174,7 +175,7 @@ pub(super) static COMMANDS: &[Spec] = &[
     Spec {
         name: "bf.loadchunk",
         arity: 4,
-        kind: write_kind!(Chunk::parse, load_chunk),
+        kind: write_kind!(Chunk::parse, load_chunk, SameWith(Feature::Bloom)),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],

@@ -44,7 +44,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "restore",
         arity: -4,
-        kind: write_kind!(RestoreCall::parse, restore),
+        kind: write_kind!(RestoreCall::parse, restore, Value),
         cost: Cost { asked: bytes_of_dump, ..Cost::ARGUMENTS },
         keys: &[KeySpec::at(1, OVERWRITE)],
         flags: &[Flag::DenyOom],

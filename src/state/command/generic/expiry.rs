@@ -18,7 +18,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "expire",
         arity: -3,
-        kind: write_kind!(ExpireCall::parse_expire, expire),
+        kind: write_kind!(ExpireCall::parse_expire, expire, Changes),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -35,7 +35,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pexpire",
         arity: -3,
-        kind: write_kind!(ExpireCall::parse_pexpire, expire),
+        kind: write_kind!(ExpireCall::parse_pexpire, expire, Changes),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -52,7 +52,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "expireat",
         arity: -3,
-        kind: write_kind!(ExpireCall::parse_expireat, expire),
+        kind: write_kind!(ExpireCall::parse_expireat, expire, Changes),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -69,7 +69,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pexpireat",
         arity: -3,
-        kind: write_kind!(ExpireCall::parse_pexpireat, expire),
+        kind: write_kind!(ExpireCall::parse_pexpireat, expire, Changes),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -86,7 +86,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "persist",
         arity: 2,
-        kind: write_kind!(first_key, persist),
+        kind: write_kind!(first_key, persist, Changes),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],

@@ -19,7 +19,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "del",
         arity: -2,
-        kind: write_kind!(all_keys, delete),
+        kind: write_kind!(all_keys, delete, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::range(1, -1, REMOVE)],
         flags: &[],
@@ -37,7 +37,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "unlink",
         arity: -2,
-        kind: write_kind!(all_keys, delete),
+        kind: write_kind!(all_keys, delete, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::range(1, -1, REMOVE)],
         flags: &[Flag::Fast],
@@ -137,7 +137,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "flushdb",
         arity: -1,
-        kind: write_kind!(flush_mode, flushdb),
+        kind: write_kind!(flush_mode, flushdb, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[],
@@ -157,7 +157,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "flushall",
         arity: -1,
-        kind: write_kind!(flush_mode, flushall),
+        kind: write_kind!(flush_mode, flushall, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[],

@@ -22,7 +22,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rename",
         arity: 3,
-        kind: write_kind!(two_keys, rename),
+        kind: write_kind!(two_keys, rename, Same),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, OVERWRITE)],
         flags: &[],
@@ -36,7 +36,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "renamenx",
         arity: 3,
-        kind: write_kind!(two_keys, renamenx),
+        kind: write_kind!(two_keys, renamenx, Same),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, INSERT)],
         flags: &[Flag::Fast],
@@ -50,7 +50,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "copy",
         arity: -3,
-        kind: write_kind!(with_databases CopyCall::parse, copy),
+        kind: write_kind!(with_databases CopyCall::parse, copy, Same),
         cost: Cost::COPY,
         keys: &[KeySpec::at(1, READ), KeySpec::at(2, OVERWRITE)],
         flags: &[Flag::DenyOom],
@@ -68,7 +68,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "move",
         arity: 3,
-        kind: write_kind!(with_databases key_and_db, move_key),
+        kind: write_kind!(with_databases key_and_db, move_key, Same),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::Fast],
@@ -86,7 +86,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "swapdb",
         arity: 3,
-        kind: write_kind!(with_databases two_databases, swapdb),
+        kind: write_kind!(with_databases two_databases, swapdb, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::Fast],

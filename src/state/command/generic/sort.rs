@@ -33,7 +33,7 @@ const DESTINATION: KeySpec = KeySpec {
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sort",
-        kind: write_kind!(with_store, sort_and_store),
+        kind: write_kind!(with_store, sort_and_store, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, READ), DERIVED, DESTINATION],
         flags: &[Flag::DenyOom],

@@ -22,7 +22,7 @@ use crate::keyspace::{Elements, Keyspace, Metering, ReadError, Type, View};
 pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "georadius",
-        kind: write_kind!(georadius_storing, search_and_store),
+        kind: write_kind!(georadius_storing, search_and_store, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, READ), destination("STORE", 6), destination("STOREDIST", 6)],
         flags: &[Flag::DenyOom],
@@ -43,7 +43,7 @@ pub static COMMANDS: &[Spec] = &[
     GEORADIUS_RO,
     Spec {
         name: "georadiusbymember",
-        kind: write_kind!(georadiusbymember_storing, search_and_store),
+        kind: write_kind!(georadiusbymember_storing, search_and_store, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, READ), destination("STORE", 5), destination("STOREDIST", 5)],
         flags: &[Flag::DenyOom],
@@ -81,7 +81,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "geosearchstore",
         arity: -8,
-        kind: write_kind!(Search::parse_storing, search_and_store),
+        kind: write_kind!(Search::parse_storing, search_and_store, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::at(2, READ)],
         flags: &[Flag::DenyOom],

@@ -20,7 +20,7 @@ use crate::keyspace::{Keyspace, Type, View};
 const HEXPIRE: Spec = Spec {
     name: "hexpire",
     arity: -6,
-    kind: write_kind!(ExpireCall::parse_hexpire, expire),
+    kind: write_kind!(ExpireCall::parse_hexpire, expire, Changes),
     cost: Cost::ARGUMENTS,
     keys: &[KeySpec::at(1, UPDATE)],
     flags: &[Flag::Fast],
@@ -58,21 +58,21 @@ pub static COMMANDS: &[Spec] = &[
     HEXPIRE,
     Spec {
         name: "hpexpire",
-        kind: write_kind!(ExpireCall::parse_hpexpire, expire),
+        kind: write_kind!(ExpireCall::parse_hpexpire, expire, Changes),
         syntax: "key milliseconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
         summary: "Gives hash fields a TTL in milliseconds.",
         ..HEXPIRE
     },
     Spec {
         name: "hexpireat",
-        kind: write_kind!(ExpireCall::parse_hexpireat, expire),
+        kind: write_kind!(ExpireCall::parse_hexpireat, expire, Changes),
         syntax: "key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
         summary: "Makes hash fields expire at a Unix time in seconds.",
         ..HEXPIRE
     },
     Spec {
         name: "hpexpireat",
-        kind: write_kind!(ExpireCall::parse_hpexpireat, expire),
+        kind: write_kind!(ExpireCall::parse_hpexpireat, expire, Changes),
         syntax: "key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields:integer field ...",
         summary: "Makes hash fields expire at a Unix time in milliseconds.",
         ..HEXPIRE
@@ -80,7 +80,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hpersist",
         arity: -5,
-        kind: write_kind!(key_and_fields, persist),
+        kind: write_kind!(key_and_fields, persist, Changes),
         syntax: "key FIELDS numfields:integer field ...",
         summary: "Removes the expiry time of hash fields.",
         more: More { dry_run: Some(trial), ..More::NONE },

@@ -30,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hset",
         arity: -4,
-        kind: write_kind!(pairs_of, hset),
+        kind: write_kind!(pairs_of, hset, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -44,7 +44,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hmset",
         arity: -4,
-        kind: write_kind!(pairs_of, hmset),
+        kind: write_kind!(pairs_of, hmset, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -64,7 +64,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hsetnx",
         arity: 4,
-        kind: write_kind!(pairs_of, hsetnx),
+        kind: write_kind!(pairs_of, hsetnx, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -148,7 +148,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hdel",
         arity: -3,
-        kind: write_kind!(all_arguments, hdel),
+        kind: write_kind!(all_arguments, hdel, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],
@@ -204,7 +204,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hincrby",
         arity: 4,
-        kind: write_kind!(field_and_integer, hincrby),
+        kind: write_kind!(field_and_integer, hincrby, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -218,7 +218,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hincrbyfloat",
         arity: 4,
-        kind: write_kind!(field_and_float, hincrbyfloat),
+        kind: write_kind!(field_and_float, hincrbyfloat, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],

@@ -21,7 +21,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hgetdel",
         arity: -5,
-        kind: write_kind!(key_and_fields, hgetdel),
+        kind: write_kind!(key_and_fields, hgetdel, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -35,7 +35,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hgetex",
         arity: -5,
-        kind: write_kind!(GetCall::parse, hgetex),
+        kind: write_kind!(GetCall::parse, hgetex, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::Fast],
@@ -53,7 +53,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "hsetex",
         arity: -6,
-        kind: write_kind!(SetCall::parse, hsetex),
+        kind: write_kind!(SetCall::parse, hsetex, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],

@@ -22,7 +22,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.arrappend",
         arity: -4,
-        kind: write_kind!(InsertCall::parse_append, insert),
+        kind: write_kind!(InsertCall::parse_append, insert, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom],
@@ -36,7 +36,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.arrinsert",
         arity: -5,
-        kind: write_kind!(InsertCall::parse_insert, insert),
+        kind: write_kind!(InsertCall::parse_insert, insert, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom],
@@ -50,7 +50,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.arrpop",
         arity: -2,
-        kind: write_kind!(PopCall::parse, pop),
+        kind: write_kind!(PopCall::parse, pop, Changes),
         cost: Cost { values: |_| Values::FirstTwice, ..Cost::ARGUMENTS },
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[],
@@ -64,7 +64,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.arrtrim",
         arity: 5,
-        kind: write_kind!(bounds_of_trim, trim),
+        kind: write_kind!(bounds_of_trim, trim, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],

@@ -18,7 +18,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.del",
         arity: -2,
-        kind: write_kind!(Deletion::parse, delete),
+        kind: write_kind!(Deletion::parse, delete, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -32,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.forget",
         arity: -2,
-        kind: write_kind!(Deletion::parse, delete),
+        kind: write_kind!(Deletion::parse, delete, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -46,7 +46,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.clear",
         arity: -2,
-        kind: write_kind!(target_of_clear, clear),
+        kind: write_kind!(target_of_clear, clear, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, EDIT)],
         flags: &[],

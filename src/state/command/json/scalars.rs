@@ -20,7 +20,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.numincrby",
         arity: 4,
-        kind: write_kind!(all_arguments, numincrby),
+        kind: write_kind!(all_arguments, numincrby, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[],
@@ -34,7 +34,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.nummultby",
         arity: 4,
-        kind: write_kind!(all_arguments, nummultby),
+        kind: write_kind!(all_arguments, nummultby, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[],
@@ -48,7 +48,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.numpowby",
         arity: 4,
-        kind: write_kind!(all_arguments, numpowby),
+        kind: write_kind!(all_arguments, numpowby, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[],
@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.toggle",
         arity: 3,
-        kind: write_kind!(Target::parse, toggle),
+        kind: write_kind!(Target::parse, toggle, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[],
@@ -76,7 +76,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.strappend",
         arity: -3,
-        kind: write_kind!(all_arguments, strappend),
+        kind: write_kind!(all_arguments, strappend, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom],

@@ -23,7 +23,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.set",
         arity: -4,
-        kind: write_kind!(SetCall::parse_set, set),
+        kind: write_kind!(SetCall::parse_set, set, Changes),
         cost: Cost { values: |args| rewritten(args.iter().take(3)), ..Cost::ARGUMENTS },
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
@@ -40,7 +40,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.mset",
         arity: -4,
-        kind: write_kind!(triples, mset),
+        kind: write_kind!(triples, mset, Changes),
         cost: Cost { values: |args| rewritten(args.iter()), ..Cost::ARGUMENTS },
         keys: &[KeySpec {
             find: Find::Range { last: -1, step: 3, limit: 0 },
@@ -57,7 +57,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "json.merge",
         arity: -4,
-        kind: write_kind!(SetCall::parse_merge, set),
+        kind: write_kind!(SetCall::parse_merge, set, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],

@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lset",
         arity: 4,
-        kind: write_kind!(parse_lset, lset),
+        kind: write_kind!(parse_lset, lset, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
@@ -76,7 +76,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "linsert",
         arity: 5,
-        kind: write_kind!(parse_linsert, linsert),
+        kind: write_kind!(parse_linsert, linsert, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom],
@@ -90,7 +90,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lrem",
         arity: 4,
-        kind: write_kind!(count_and_element, lrem),
+        kind: write_kind!(count_and_element, lrem, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -104,7 +104,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ltrim",
         arity: 4,
-        kind: write_kind!(first_and_last, ltrim),
+        kind: write_kind!(first_and_last, ltrim, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],

@@ -19,6 +19,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE};
 use crate::command::spec::access::{ADD, TAKE};
 use crate::command::spec::{Cost, Deprecated, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::keyspace::replica::words;
 use crate::keyspace::{Keyspace, Metering, Type};
 
 /// The specs of the commands in this module.
@@ -26,7 +27,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lmove",
         arity: 5,
-        kind: write_kind!(Move::parse_lmove, move_element),
+        kind: write_kind!(Move::parse_lmove, move_element, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, ADD)],
         flags: &[Flag::DenyOom],
@@ -40,7 +41,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpoplpush",
         arity: 3,
-        kind: write_kind!(Move::parse_rpoplpush, move_element),
+        kind: write_kind!(Move::parse_rpoplpush, move_element, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, ADD)],
         flags: &[Flag::DenyOom],
@@ -61,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lmpop",
         arity: -4,
-        kind: write_kind!(MultiPop::parse_lmpop, take_first),
+        kind: write_kind!(MultiPop::parse_lmpop, take_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[MPOP_KEYS],
         flags: &[],
@@ -78,7 +79,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "blpop",
         arity: -3,
-        kind: write_kind!(MultiPop::parse_blpop, pop_first),
+        kind: write_kind!(MultiPop::parse_blpop, pop_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -96,7 +97,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "brpop",
         arity: -3,
-        kind: write_kind!(MultiPop::parse_brpop, pop_first),
+        kind: write_kind!(MultiPop::parse_brpop, pop_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -114,7 +115,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "blmove",
         arity: 6,
-        kind: write_kind!(Move::parse_blmove, move_element),
+        kind: write_kind!(Move::parse_blmove, move_element, Unblocked("LMOVE")),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, ADD)],
         flags: &[Flag::DenyOom, Flag::Blocking],
@@ -128,7 +129,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "brpoplpush",
         arity: 4,
-        kind: write_kind!(Move::parse_brpoplpush, move_element),
+        kind: write_kind!(Move::parse_brpoplpush, move_element, Unblocked("RPOPLPUSH")),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, ADD)],
         flags: &[Flag::DenyOom, Flag::Blocking],
@@ -150,7 +151,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "blmpop",
         arity: -5,
-        kind: write_kind!(MultiPop::parse_blmpop, take_first),
+        kind: write_kind!(MultiPop::parse_blmpop, take_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[BMPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -276,6 +277,11 @@ fn take_elements(
         let mut list = collection(keyspace, key, Type::List)?;
         if list.count() > 0 {
             let taken = take(&mut list, call.end, call.count)?;
+            let name = if call.end == End::Left { "LPOP" } else { "RPOP" };
+            list.replicate(|key| match taken.len() as u64 {
+                1 => words![name, key],
+                count => words![name, key, count],
+            });
             list.finish_as(call.end.pop_event())?;
             return Ok(Some((Reply::Bulk(key.clone()), taken)));
         }

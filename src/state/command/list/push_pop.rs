@@ -18,7 +18,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lpush",
         arity: -3,
-        kind: write_kind!(parse_lpush, push),
+        kind: write_kind!(parse_lpush, push, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -32,7 +32,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpush",
         arity: -3,
-        kind: write_kind!(parse_rpush, push),
+        kind: write_kind!(parse_rpush, push, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -46,7 +46,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lpushx",
         arity: -3,
-        kind: write_kind!(parse_lpushx, push),
+        kind: write_kind!(parse_lpushx, push, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -60,7 +60,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpushx",
         arity: -3,
-        kind: write_kind!(parse_rpushx, push),
+        kind: write_kind!(parse_rpushx, push, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -74,7 +74,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lpop",
         arity: -2,
-        kind: write_kind!(parse_lpop, pop),
+        kind: write_kind!(parse_lpop, pop, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -88,7 +88,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "rpop",
         arity: -2,
-        kind: write_kind!(parse_rpop, pop),
+        kind: write_kind!(parse_rpop, pop, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],

@@ -109,7 +109,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "eval",
         arity: -3,
-        kind: write_kind!(Call::parse, eval),
+        kind: write_kind!(Call::parse, eval, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::counted(2, CHANGE)],
         flags: &[Flag::NoScript],
@@ -123,7 +123,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "evalsha",
         arity: -3,
-        kind: write_kind!(Call::parse, evalsha),
+        kind: write_kind!(Call::parse, evalsha, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::counted(2, CHANGE)],
         flags: &[Flag::NoScript],
@@ -182,7 +182,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "script|load",
         arity: 3,
-        kind: write_kind!(script_text, load),
+        kind: write_kind!(script_text, load, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::NoScript],
@@ -215,7 +215,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "script|flush",
         arity: -2,
-        kind: write_kind!(flush_mode, flush),
+        kind: write_kind!(flush_mode, flush, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::NoScript],

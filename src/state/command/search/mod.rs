@@ -52,7 +52,7 @@ const INFO: Spec = Spec {
 const ALIAS: Spec = Spec {
     name: "ft.aliasadd",
     arity: 3,
-    kind: write_kind!(all_arguments, indexes::add_alias),
+    kind: write_kind!(all_arguments, indexes::add_alias, Changes),
     cost: Cost::ARGUMENTS,
     flags: &[Flag::DenyOom],
     syntax: "alias index:string",
@@ -64,7 +64,7 @@ const ALIAS: Spec = Spec {
 const DROP: Spec = Spec {
     name: "ft.dropindex",
     arity: -2,
-    kind: write_kind!(indexes::parse_drop_index, indexes::drop_index),
+    kind: write_kind!(indexes::parse_drop_index, indexes::drop_index, Changes),
     cost: Cost::ARGUMENTS,
     since: "2.0.0",
     syntax: "index:string [DD]",
@@ -115,7 +115,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ft.create",
         arity: -5,
-        kind: write_kind!(indexes::parse_create, indexes::create),
+        kind: write_kind!(indexes::parse_create, indexes::create, Changes),
         syntax: "index:string [ON (HASH | JSON)] [PREFIX count prefix ...] [LANGUAGE language] \
                  [SCORE score:double] [STOPWORDS count [word ...]] \
                  SCHEMA (field [AS alias] (TAG | TEXT | NUMERIC | GEO | VECTOR) [option ...]) ...",
@@ -126,7 +126,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ft.alter",
         arity: -6,
-        kind: write_kind!(indexes::parse_alter, indexes::alter),
+        kind: write_kind!(indexes::parse_alter, indexes::alter, Changes),
         syntax: "index:string SCHEMA ADD \
                  (field [AS alias] (TAG | TEXT | NUMERIC | GEO | VECTOR) [option ...]) ...",
         summary: "Adds fields to an index.",
@@ -136,7 +136,7 @@ pub static COMMANDS: &[Spec] = &[
     DROP,
     Spec {
         name: "ft.drop",
-        kind: write_kind!(indexes::parse_drop, indexes::drop_index),
+        kind: write_kind!(indexes::parse_drop, indexes::drop_index, Changes),
         since: "1.0.0",
         syntax: "index:string [KEEPDOCS]",
         summary: "Drops an index and its aliases, and deletes the documents unless told otherwise.",
@@ -149,14 +149,14 @@ pub static COMMANDS: &[Spec] = &[
     ALIAS,
     Spec {
         name: "ft.aliasupdate",
-        kind: write_kind!(all_arguments, indexes::update_alias),
+        kind: write_kind!(all_arguments, indexes::update_alias, Changes),
         summary: "Gives an index another name, and takes it from any other index.",
         ..ALIAS
     },
     Spec {
         name: "ft.aliasdel",
         arity: 2,
-        kind: write_kind!(all_arguments, indexes::delete_alias),
+        kind: write_kind!(all_arguments, indexes::delete_alias, Changes),
         flags: &[],
         syntax: "alias",
         summary: "Removes an alias.",

@@ -75,7 +75,7 @@ fn limit(
 pub(super) static SET_CLUSTER_SETTING: Spec = Spec {
     name: "config|set",
     arity: -4,
-    kind: write_kind!(change, apply),
+    kind: write_kind!(change, apply, Changes),
     cost: Cost::ARGUMENTS,
     keys: &[],
     flags: ADMIN,

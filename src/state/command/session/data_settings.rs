@@ -21,7 +21,7 @@ const DEFAULTS: [(&str, &str, &str); 2] =
     [(MAXMEMORY, "0", "0b"), (POLICY, "noeviction", "NOEVICTION")];
 
 static SET_DATA_SETTINGS: Spec = Spec {
-    kind: write_kind!(parse, apply),
+    kind: write_kind!(parse, apply, Changes),
     more: More {
         min_version: |args| if args.len() > 1 { V3 } else { 0 },
         audit: Some(audit::setting_names),

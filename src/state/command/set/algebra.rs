@@ -34,7 +34,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sinterstore",
         arity: -3,
-        kind: write_kind!(all_arguments, sinterstore),
+        kind: write_kind!(all_arguments, sinterstore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::range(2, -1, READ)],
         flags: &[Flag::DenyOom],
@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sunionstore",
         arity: -3,
-        kind: write_kind!(all_arguments, sunionstore),
+        kind: write_kind!(all_arguments, sunionstore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::range(2, -1, READ)],
         flags: &[Flag::DenyOom],
@@ -90,7 +90,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sdiffstore",
         arity: -3,
-        kind: write_kind!(all_arguments, sdiffstore),
+        kind: write_kind!(all_arguments, sdiffstore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::range(2, -1, READ)],
         flags: &[Flag::DenyOom],

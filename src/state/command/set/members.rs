@@ -16,6 +16,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
 use crate::command::spec::access::{ADD, DROP, INSPECT, READ, TAKE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::keyspace::replica::words;
 use crate::keyspace::{Keyspace, Metering, Random, ReadError, Type, View};
 
 /// The specs of the commands in this module.
@@ -23,7 +24,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "sadd",
         arity: -3,
-        kind: write_kind!(members_of, sadd),
+        kind: write_kind!(members_of, sadd, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -37,7 +38,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "srem",
         arity: -3,
-        kind: write_kind!(members_of, srem),
+        kind: write_kind!(members_of, srem, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],
@@ -107,7 +108,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "spop",
         arity: -2,
-        kind: write_kind!(key_and_count, spop),
+        kind: write_kind!(key_and_count, spop, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -139,7 +140,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "smove",
         arity: 4,
-        kind: write_kind!(members_of, smove),
+        kind: write_kind!(members_of, smove, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE), KeySpec::at(2, ADD)],
         flags: &[Flag::Fast],
@@ -274,7 +275,9 @@ fn spop(keyspace: &mut Keyspace, (key, count): (&Bytes, Option<u64>)) -> Outcome
         // remaining positions.
         for rank in ranks.into_iter().rev() {
             let member = set.remove_at(rank)?;
-            taken.push(Reply::Bulk(set.keep(member)?.name));
+            let member = set.keep(member)?.name;
+            set.replicate_element(|key| words!["SREM", key], &member);
+            taken.push(Reply::Bulk(member));
         }
     }
     set.finish_as("spop")?;

@@ -37,7 +37,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zinterstore",
         arity: -4,
-        kind: write_kind!(all_arguments, zinterstore),
+        kind: write_kind!(all_arguments, zinterstore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::counted(2, READ)],
         flags: &[Flag::DenyOom],
@@ -65,7 +65,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zunionstore",
         arity: -4,
-        kind: write_kind!(all_arguments, zunionstore),
+        kind: write_kind!(all_arguments, zunionstore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::counted(2, READ)],
         flags: &[Flag::DenyOom],
@@ -93,7 +93,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zdiffstore",
         arity: -4,
-        kind: write_kind!(all_arguments, zdiffstore),
+        kind: write_kind!(all_arguments, zdiffstore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::counted(2, READ)],
         flags: &[Flag::DenyOom],

@@ -23,7 +23,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zadd",
         arity: -4,
-        kind: write_kind!(Add::parse, zadd),
+        kind: write_kind!(Add::parse, zadd, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -37,7 +37,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zincrby",
         arity: 4,
-        kind: write_kind!(Add::parse_zincrby, zadd),
+        kind: write_kind!(Add::parse_zincrby, zadd, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -51,7 +51,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zrem",
         arity: -3,
-        kind: write_kind!(all_arguments, zrem),
+        kind: write_kind!(all_arguments, zrem, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],

@@ -19,6 +19,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::TAKE;
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::keyspace::replica::words;
 use crate::keyspace::{Collection, Keyspace, Type};
 
 /// The specs of the commands in this module.
@@ -26,7 +27,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zpopmin",
         arity: -2,
-        kind: write_kind!(Pop::parse_lowest, pop),
+        kind: write_kind!(Pop::parse_lowest, pop, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -40,7 +41,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zpopmax",
         arity: -2,
-        kind: write_kind!(Pop::parse_highest, pop),
+        kind: write_kind!(Pop::parse_highest, pop, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -54,7 +55,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zmpop",
         arity: -4,
-        kind: write_kind!(MultiPop::parse_zmpop, take_first),
+        kind: write_kind!(MultiPop::parse_zmpop, take_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[MPOP_KEYS],
         flags: &[],
@@ -71,7 +72,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bzpopmin",
         arity: -3,
-        kind: write_kind!(MultiPop::parse_bzpopmin, pop_first),
+        kind: write_kind!(MultiPop::parse_bzpopmin, pop_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking, Flag::Fast],
@@ -89,7 +90,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bzpopmax",
         arity: -3,
-        kind: write_kind!(MultiPop::parse_bzpopmax, pop_first),
+        kind: write_kind!(MultiPop::parse_bzpopmax, pop_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[BPOP_KEYS],
         flags: &[Flag::Blocking, Flag::Fast],
@@ -107,7 +108,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bzmpop",
         arity: -5,
-        kind: write_kind!(MultiPop::parse_bzmpop, take_first),
+        kind: write_kind!(MultiPop::parse_bzmpop, take_first, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[BMPOP_KEYS],
         flags: &[Flag::Blocking],
@@ -265,6 +266,8 @@ fn take_members(
         let mut set = collection(keyspace, key, Type::SortedSet)?;
         if set.count() > 0 {
             let taken = take_from_end(&mut set, call.highest, call.count)?;
+            let name = if call.highest { "ZPOPMAX" } else { "ZPOPMIN" };
+            set.replicate(|key| words![name, key, taken.len() as u64]);
             set.finish_as(event(call.highest))?;
             return Ok(Some((Reply::Bulk(key.clone()), taken)));
         }

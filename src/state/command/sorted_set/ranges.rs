@@ -17,6 +17,7 @@ use crate::command::spec::access::{DROP, OVERWRITE, READ};
 use crate::command::spec::{
     Cost, Deprecated, Flag, Group, KeySpec, More, Spec, read_kind, write_kind,
 };
+use crate::keyspace::replica::words;
 use crate::keyspace::{Elements, EventClass, Keyspace, ReadError, Type, View};
 
 /// The specs of the commands in this module.
@@ -166,7 +167,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zrangestore",
         arity: -5,
-        kind: write_kind!(parse_zrangestore, zrangestore),
+        kind: write_kind!(parse_zrangestore, zrangestore, Value),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE), KeySpec::at(2, READ)],
         flags: &[Flag::DenyOom],
@@ -180,7 +181,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zremrangebyrank",
         arity: 4,
-        kind: write_kind!(by_rank, remove_range),
+        kind: write_kind!(by_rank, remove_range, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -197,7 +198,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zremrangebyscore",
         arity: 4,
-        kind: write_kind!(by_score, remove_range),
+        kind: write_kind!(by_score, remove_range, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -214,7 +215,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zremrangebylex",
         arity: 4,
-        kind: write_kind!(by_lex, remove_range),
+        kind: write_kind!(by_lex, remove_range, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -545,6 +546,10 @@ fn remove_range(keyspace: &mut Keyspace, (key, bounds): (&Bytes, Bounds)) -> Out
         return Ok(Reply::Integer(removed as i64));
     }
     let mut set = collection(keyspace, key, Type::SortedSet)?;
+    // With different scores, the result of ZREMRANGEBYLEX depends on the encoding.
+    if removed > 0 {
+        set.replicate(|key| words!["ZREMRANGEBYRANK", key, range.start, range.end - 1]);
+    }
     if set.removes_in_bulk(removed) {
         set.cut_sorted_set(range)?;
     } else if set.rules().removes_ranges_without_popping {

@@ -424,28 +424,32 @@ impl Spec {
     }
 }
 
-/// Builds a [`Kind::Write`] from a parser and a handler for the parsed call. The same parser
-/// validates the call before it enters the log and parses it when it is applied, so the two cannot
-/// disagree.
+/// Builds a [`Kind::Write`] from a parser, a handler for the parsed call, and its effect on a Redis
+/// replica (`command/effect.rs`). The same parser validates the call before it enters the log and
+/// parses it when it is applied, so the two cannot disagree.
 macro_rules! write_kind {
     // The parser also takes the number of databases, which is known only when the write is applied.
-    (with_databases $parse:path, $run:path) => {
+    (with_databases $parse:path, $run:path, $($effect:tt)+) => {
         $crate::command::spec::Kind::Write {
             check: |args| {
                 let parsed = $parse(args, $crate::keyspace::DATABASES_MAX);
                 parsed.map(drop).map_err($crate::command::outcome::Failure::from)
             },
             apply: $crate::command::admission::sealed::Sealed::new(|context, args| {
-                let parsed = $parse(args, context.databases())?;
-                $run(context, parsed)
+                let effect = $crate::command::effect::Effect::$($effect)+;
+                context.run_with_effect(effect, args, |context, args| {
+                    let parsed = $parse(args, context.databases())?;
+                    $run(context, parsed)
+                })
             }),
         }
     };
-    ($parse:path, $run:path) => {
+    ($parse:path, $run:path, $($effect:tt)+) => {
         $crate::command::spec::Kind::Write {
             check: |args| $parse(args).map(drop).map_err($crate::command::outcome::Failure::from),
             apply: $crate::command::admission::sealed::Sealed::new(|context, args| {
-                $run(context, $parse(args)?)
+                let effect = $crate::command::effect::Effect::$($effect)+;
+                context.run_with_effect(effect, args, |context, args| $run(context, $parse(args)?))
             }),
         }
     };

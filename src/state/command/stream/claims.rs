@@ -25,7 +25,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xclaim",
         arity: -6,
-        kind: write_kind!(Claim::parse, claim),
+        kind: write_kind!(Claim::parse, claim, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -39,7 +39,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xautoclaim",
         arity: -6,
-        kind: write_kind!(AutoClaim::parse, auto_claim),
+        kind: write_kind!(AutoClaim::parse, auto_claim, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -57,7 +57,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.xconsumer",
         arity: -7,
-        kind: write_kind!(SetConsumer::parse, set_consumer),
+        kind: write_kind!(SetConsumer::parse, set_consumer, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],
@@ -140,12 +140,15 @@ impl<'a> Claim<'a> {
 /// `active` is true, entries were claimed, so its active time (its last success) is set too.
 fn mark_seen(
     stream: &mut Collection,
-    group: StreamGroup,
+    (group_name, group): (&Bytes, StreamGroup),
     name: &Bytes,
     (now_ms, active): (u64, bool),
 ) -> Result<(), Failure> {
-    let before = stream.consumer(group, name)?.and_then(|consumer| consumer.active_ms);
-    let active_ms = if active { Some(now_ms) } else { before };
+    let before = stream.consumer(group, name)?;
+    if before.is_none() {
+        stream.replicate_consumer(group_name, name);
+    }
+    let active_ms = if active { Some(now_ms) } else { before.and_then(|it| it.active_ms) };
     Ok(stream.put_consumer(group, name, Consumer { seen_ms: now_ms, active_ms })?)
 }
 
@@ -174,6 +177,7 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
     if call.last > group.last {
         group.last = call.last;
         stream.put_group(group_name, group)?;
+        stream.replicate_group(group_name, group);
     }
     let delivered_ms = match (call.idle_ms, call.time_ms) {
         (Some(idle_ms), _) => now_ms.saturating_sub(idle_ms),
@@ -194,6 +198,7 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
             // The entry was deleted from the stream, so it is removed from the pending list too.
             if let Some(before) = before {
                 stream.delete_pending(group, &before)?;
+                stream.replicate_acknowledgement(group_name, id);
             }
             continue;
         };
@@ -211,10 +216,11 @@ fn claim(keyspace: &mut Keyspace, call: Claim) -> Outcome {
         rescheduled
             .extend((delivered_ms < now_ms || before.is_none()).then_some((delivered_ms, id)));
         stream.put_pending(group, &pending, before.as_ref())?;
+        stream.replicate_pending(group_name, &pending);
         replies.push(claimed_reply(&stream, entry, call.just_id, &mut delivery)?);
     }
     stream.overhead(|it| it.reschedule(group, rescheduled))?;
-    mark_seen(&mut stream, group, consumer, (now_ms, !replies.is_empty()))?;
+    mark_seen(&mut stream, (group_name, group), consumer, (now_ms, !replies.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(replies))
 }
@@ -276,6 +282,7 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
         delivery.add(consumer.len())?;
         let Some(entry) = stream.entry(id)? else {
             stream.delete_pending(group, &before)?;
+            stream.replicate_acknowledgement(group_name, id);
             deleted.push(id_reply(id));
             left -= 1;
             continue;
@@ -287,10 +294,11 @@ fn auto_claim(keyspace: &mut Keyspace, call: AutoClaim) -> Outcome {
         let consumer = consumer.clone();
         let pending = Pending { id, consumer, delivered_ms: now_ms, deliveries };
         stream.put_pending(group, &pending, Some(&before))?;
+        stream.replicate_pending(group_name, &pending);
         claimed.push(claimed_reply(&stream, entry, call.just_id, &mut delivery)?);
         left -= 1;
     };
-    mark_seen(&mut stream, group, consumer, (now_ms, !claimed.is_empty()))?;
+    mark_seen(&mut stream, (group_name, group), consumer, (now_ms, !claimed.is_empty()))?;
     stream.finish()?;
     Ok(Reply::Array(vec![id_reply(cursor), Reply::Array(claimed), Reply::Array(deleted)]))
 }
@@ -365,6 +373,7 @@ impl<'a> SetConsumer<'a> {
 fn set_consumer(keyspace: &mut Keyspace, call: SetConsumer) -> Outcome {
     let (mut stream, group) = stream_and_group(keyspace, call.key, call.group)?;
     stream.put_consumer(group, call.name, call.consumer)?;
+    stream.replicate_consumer(call.group, call.name);
     stream.set_oldest_delivery(group, None)?;
     let mut owned = 0;
     for (id, delivery) in call.entries {
@@ -373,6 +382,7 @@ fn set_consumer(keyspace: &mut Keyspace, call: SetConsumer) -> Outcome {
         let Some((delivered_ms, deliveries)) = delivery.or(kept) else { continue };
         let pending = Pending { id, consumer: call.name.clone(), delivered_ms, deliveries };
         stream.put_pending(group, &pending, before.as_ref())?;
+        stream.replicate_pending(call.group, &pending);
         owned += 1;
     }
     stream.finish()?;

@@ -19,7 +19,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xdel",
         arity: -3,
-        kind: write_kind!(all_arguments, delete),
+        kind: write_kind!(all_arguments, delete, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],
@@ -33,7 +33,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xdelex",
         arity: -5,
-        kind: write_kind!(Delete::parse, delete_with),
+        kind: write_kind!(Delete::parse, delete_with, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],
@@ -47,7 +47,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xackdel",
         arity: -6,
-        kind: write_kind!(Delete::parse_for_group, acknowledge_and_delete),
+        kind: write_kind!(Delete::parse_for_group, acknowledge_and_delete, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, EDIT)],
         flags: &[Flag::Fast],
@@ -145,9 +145,9 @@ fn delete_with(keyspace: &mut Keyspace, call: Delete) -> Outcome {
     Ok(Reply::Array(replies))
 }
 
-fn acknowledge_and_delete(keyspace: &mut Keyspace, (group, call): (&Bytes, Delete)) -> Outcome {
+fn acknowledge_and_delete(keyspace: &mut Keyspace, (name, call): (&Bytes, Delete)) -> Outcome {
     let Some(stream) = stream(keyspace, call.key)? else { return call.nothing() };
-    let Some(group) = stream.group(group)? else { return call.nothing() };
+    let Some(group) = stream.group(name)? else { return call.nothing() };
     let (ids, mut replies) = (call.ids()?, Vec::new());
     let mut deletion = Deletion::new(stream, call.references)?;
     for id in ids {
@@ -156,6 +156,7 @@ fn acknowledge_and_delete(keyspace: &mut Keyspace, (group, call): (&Bytes, Delet
             continue;
         };
         deletion.stream.delete_pending(group, &pending)?;
+        deletion.stream.replicate_acknowledgement(name, id);
         // The acknowledgement succeeds even if the entry was already deleted from the stream.
         let is_kept = deletion.delete(id)? == KEPT;
         replies.push(if is_kept { KEPT } else { DELETED });

@@ -24,7 +24,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xadd",
         arity: -5,
-        kind: write_kind!(Add::parse, add),
+        kind: write_kind!(Add::parse, add, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -84,7 +84,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xsetid",
         arity: -3,
-        kind: write_kind!(SetId::parse, set_id),
+        kind: write_kind!(SetId::parse, set_id, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -211,7 +211,7 @@ fn add(keyspace: &mut Keyspace, call: Add) -> Outcome {
     stream.append(id, call.fields)?;
     stream.note("xadd");
     if let Some(trimming) = call.options.trimming
-        && trimming.apply(&mut stream, state.added, SKIPPED_MAX)? > 0
+        && trimming.apply(&mut stream, state, SKIPPED_MAX)? > 0
     {
         stream.note("xtrim");
     }

@@ -43,7 +43,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xack",
         arity: -4,
-        kind: write_kind!(all_arguments, acknowledge),
+        kind: write_kind!(all_arguments, acknowledge, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],
@@ -74,7 +74,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "xgroup|create",
         arity: -5,
-        kind: write_kind!(SetGroup::parse_create, create),
+        kind: write_kind!(SetGroup::parse_create, create, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(2, INSERT)],
         flags: &[Flag::DenyOom],
@@ -88,7 +88,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "xgroup|createconsumer",
         arity: 5,
-        kind: write_kind!(all_arguments, create_consumer),
+        kind: write_kind!(all_arguments, create_consumer, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(2, INSERT)],
         flags: &[Flag::DenyOom],
@@ -102,7 +102,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "xgroup|delconsumer",
         arity: 5,
-        kind: write_kind!(all_arguments, delete_consumer),
+        kind: write_kind!(all_arguments, delete_consumer, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(2, DROP)],
         flags: &[],
@@ -116,7 +116,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "xgroup|destroy",
         arity: 4,
-        kind: write_kind!(all_arguments, destroy),
+        kind: write_kind!(all_arguments, destroy, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(2, DROP)],
         flags: &[],
@@ -144,7 +144,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "xgroup|setid",
         arity: -5,
-        kind: write_kind!(SetGroup::parse_set_id, set_id),
+        kind: write_kind!(SetGroup::parse_set_id, set_id, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(2, UPDATE)],
         flags: &[],
@@ -251,10 +251,9 @@ fn create(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     let (number, last) = (state.next_group, call.last.unwrap_or(state.last));
     state.next_group += 1;
     stream.put_state(state)?;
-    stream.put_group(
-        call.group,
-        StreamGroup { number, last, read: call.entries_read(&stream, &state) },
-    )?;
+    let group = StreamGroup { number, last, read: call.entries_read(&stream, &state) };
+    stream.put_group(call.group, group)?;
+    stream.replicate_new_group(call.group, group);
     stream.finish_as("xgroup-create")?;
     Ok(Reply::OK)
 }
@@ -286,6 +285,7 @@ fn set_id(keyspace: &mut Keyspace, call: SetGroup) -> Outcome {
     let state = stream.state()?;
     let (last, read) = (call.last.unwrap_or(state.last), call.entries_read(&stream, &state));
     stream.put_group(call.group, StreamGroup { last, read, ..group })?;
+    stream.replicate_group(call.group, StreamGroup { last, read, ..group });
     if last < group.last && stream.rules().schedules_claims {
         stream.set_oldest_delivery(group, None)?;
     }

@@ -10,6 +10,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer_argument, is};
 use crate::command::spec::access::UPDATE;
 use crate::command::spec::{Category, Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::keyspace::replica::Feature;
 use crate::keyspace::{Deduplication, Keyspace, Producers, ReadStream, StreamId, V5};
 use crate::rdb::producers::SETTINGS_MAX;
 
@@ -19,7 +20,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xcfgset",
         arity: -2,
-        kind: write_kind!(Settings::parse, configure),
+        kind: write_kind!(Settings::parse, configure, SameWith(Feature::Producers)),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::Fast],
@@ -33,7 +34,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xidmprecord",
         arity: 5,
-        kind: write_kind!(parse_record, record),
+        kind: write_kind!(parse_record, record, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -47,7 +48,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "ak.xproducers",
         arity: -5,
-        kind: write_kind!(Imported::parse, import),
+        kind: write_kind!(Imported::parse, import, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],

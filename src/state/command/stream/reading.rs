@@ -41,7 +41,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xreadgroup",
         arity: -7,
-        kind: write_kind!(Call::parse_for_group, read_for_group),
+        kind: write_kind!(Call::parse_for_group, read_for_group, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[stream_keys(4)],
         flags: &[Flag::Blocking],
@@ -409,8 +409,11 @@ impl Reader<'_, '_, '_, '_> {
     /// time). If `active` is true, it received entries, so the time of its last success (the active
     /// time) is set too.
     fn mark_seen(&mut self, active: bool) -> Result<(), Failure> {
-        let (_, name) = self.call.group.expect("the parser requires GROUP");
+        let (group_name, name) = self.call.group.expect("the parser requires GROUP");
         let before = self.stream.consumer(self.group, name)?;
+        if before.is_none() {
+            self.stream.replicate_consumer(group_name, name);
+        }
         let active_ms = before.and_then(|consumer| consumer.active_ms);
         let active_ms = if active { Some(self.now_ms) } else { active_ms };
         let consumer = Consumer { seen_ms: self.now_ms, active_ms };
@@ -463,6 +466,8 @@ impl Reader<'_, '_, '_, '_> {
             deliveries,
         };
         self.stream.put_pending(self.group, &again, Some(pending))?;
+        let (group_name, _) = self.call.group.expect("the parser requires GROUP");
+        self.stream.replicate_pending(group_name, &again);
         Ok(entry_reply(entry))
     }
 
@@ -562,6 +567,14 @@ impl Reader<'_, '_, '_, '_> {
             self.group.last = state.last;
         }
         self.stream.put_group(group_name, self.group)?;
+        if !self.call.no_ack {
+            self.stream.replicate_deliveries(
+                group_name,
+                || pending(self.group.last),
+                entries.iter().map(|(id, _)| *id),
+            );
+        }
+        self.stream.replicate_group(group_name, self.group);
         Ok(entries.into_iter().map(entry_reply).collect())
     }
 }

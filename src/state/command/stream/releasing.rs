@@ -14,7 +14,7 @@ use crate::keyspace::{COUNTER_MAX, Keyspace, ReadStream, StreamId, V5};
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "xnack",
     arity: -7,
-    kind: write_kind!(Release::parse, release),
+    kind: write_kind!(Release::parse, release, Changes),
     cost: Cost::ARGUMENTS,
     keys: &[KeySpec::at(1, UPDATE)],
     flags: &[Flag::Fast],
@@ -88,7 +88,7 @@ fn release(keyspace: &mut Keyspace, call: Release) -> Outcome {
         if before.is_some() || call.force && stream.entry(id)?.is_some() {
             let old = before.as_ref().map_or(0, |before| before.deliveries);
             let deliveries = call.deliveries.unwrap_or((call.mode)(old));
-            stream.disown(group, (id, deliveries), before.as_ref())?;
+            stream.disown((call.group, group), (id, deliveries), before.as_ref())?;
             released += 1;
             forced.extend(before.is_none().then_some((0, id)));
         }

@@ -13,14 +13,14 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::DROP;
 use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, write_kind};
-use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, Type};
+use crate::keyspace::{Collection, Keyspace, ReadStream, StreamId, StreamState, Type};
 use crate::store::StoreError;
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "xtrim",
     arity: -4,
-    kind: write_kind!(Trim::parse, trim),
+    kind: write_kind!(Trim::parse, trim, Changes),
     cost: Cost::ARGUMENTS,
     keys: &[KeySpec::at(1, DROP)],
     flags: &[],
@@ -65,10 +65,10 @@ impl Trimming {
     pub fn apply(
         self,
         stream: &mut Collection,
-        added: u64,
+        state: StreamState,
         skipped_max: usize,
     ) -> Result<u64, StoreError> {
-        let entries = stream.entries();
+        let (entries, added) = (stream.entries(), state.added);
         let (count, before) = match self.threshold {
             Threshold::Length(length) => (entries.saturating_sub(length), StreamId::MAX),
             Threshold::Id(id) => (stream.entries_before(id)?, id),
@@ -84,7 +84,11 @@ impl Trimming {
             References::Keep => {}
             References::Delete => stream.release_first(count)?,
             References::OnlyAcknowledged => {
-                return stream.trim_unneeded(before, count, skipped_max);
+                let count = stream.trim_unneeded(before, count, skipped_max)?;
+                if count > 0 {
+                    stream.replicate_deleted_id(state);
+                }
+                return Ok(count);
             }
         }
         stream.trim(count)?;
@@ -221,10 +225,10 @@ fn trims_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Fa
 
 fn trim(keyspace: &mut Keyspace, call: Trim) -> Outcome {
     let Some(mut stream) = stream(keyspace, call.key)? else { return Ok(Reply::Integer(0)) };
-    let added = stream.state()?.added;
+    let state = stream.state()?;
     let is_exhaustive = stream.rules().trims_exhaustively && call.trimming.approximate.is_none();
     let skipped_max = if is_exhaustive { usize::MAX } else { SKIPPED_MAX };
-    let trimmed = call.trimming.apply(&mut stream, added, skipped_max)?;
+    let trimmed = call.trimming.apply(&mut stream, state, skipped_max)?;
     stream.finish_as("xtrim")?;
     Ok(Reply::Integer(trimmed as i64))
 }

@@ -20,7 +20,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bitfield",
         arity: -2,
-        kind: write_kind!(BitfieldCall::parse, bitfield),
+        kind: write_kind!(BitfieldCall::parse, bitfield, Same),
         cost: Cost { asked: bytes_of_bitfield, ..Cost::PAGES },
         keys: &[KeySpec { flags_of_call: Some(access_of_bitfield), ..KeySpec::at(1, CHANGE) }],
         flags: &[Flag::DenyOom],

@@ -19,7 +19,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "setbit",
         arity: 4,
-        kind: write_kind!(SetbitCall::parse, setbit),
+        kind: write_kind!(SetbitCall::parse, setbit, Same),
         cost: Cost { asked: bytes_of_setbit, ..Cost::PAGES },
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom],
@@ -75,7 +75,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bitop",
         arity: -4,
-        kind: write_kind!(BitopCall::parse, bitop),
+        kind: write_kind!(BitopCall::parse, bitop, Value),
         cost: Cost { values: |_| Values::LongestFrom(3), ..Cost::ARGUMENTS },
         keys: &[KeySpec::at(2, OVERWRITE), KeySpec::range(3, -1, READ)],
         flags: &[Flag::DenyOom],

@@ -16,7 +16,7 @@ use crate::keyspace::{EventClass, Keyspace, V5};
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "increx",
     arity: -2,
-    kind: write_kind!(Call::parse, increx),
+    kind: write_kind!(Call::parse, increx, Changes),
     cost: Cost::ARGUMENTS,
     keys: &[KeySpec::at(1, CHANGE)],
     flags: &[Flag::DenyOom, Flag::Fast],

@@ -22,7 +22,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "delifeq",
         arity: 3,
-        kind: write_kind!(key_and_value, delifeq),
+        kind: write_kind!(key_and_value, delifeq, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -36,7 +36,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "delex",
         arity: -2,
-        kind: write_kind!(DelexCall::parse, delex),
+        kind: write_kind!(DelexCall::parse, delex, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec { flags_of_call: Some(access_of_delex), ..KeySpec::at(1, REMOVE) }],
         flags: &[Flag::Fast],

@@ -16,7 +16,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "incr",
         arity: 2,
-        kind: write_kind!(Increment::parse_incr, add),
+        kind: write_kind!(Increment::parse_incr, add, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -30,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "decr",
         arity: 2,
-        kind: write_kind!(Increment::parse_decr, add),
+        kind: write_kind!(Increment::parse_decr, add, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -44,7 +44,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "incrby",
         arity: 3,
-        kind: write_kind!(Increment::parse_incrby, add),
+        kind: write_kind!(Increment::parse_incrby, add, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -58,7 +58,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "decrby",
         arity: 3,
-        kind: write_kind!(Increment::parse_decrby, add),
+        kind: write_kind!(Increment::parse_decrby, add, Same),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -72,7 +72,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "incrbyfloat",
         arity: 3,
-        kind: write_kind!(key_and_amount, add_float),
+        kind: write_kind!(key_and_amount, add_float, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],

@@ -16,7 +16,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "mset",
         arity: -3,
-        kind: write_kind!(pairs_of_mset, mset),
+        kind: write_kind!(pairs_of_mset, mset, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::range(1, -1, OVERWRITE).with_values()],
         flags: &[Flag::DenyOom],
@@ -30,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "msetnx",
         arity: -3,
-        kind: write_kind!(pairs_of_msetnx, msetnx),
+        kind: write_kind!(pairs_of_msetnx, msetnx, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::range(1, -1, INSERT).with_values()],
         flags: &[Flag::DenyOom],
@@ -44,7 +44,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "msetex",
         arity: -4,
-        kind: write_kind!(MsetexCall::parse, msetex),
+        kind: write_kind!(MsetexCall::parse, msetex, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::counted(1, OVERWRITE).with_values()],
         flags: &[Flag::DenyOom],

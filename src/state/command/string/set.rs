@@ -21,7 +21,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "set",
         arity: -3,
-        kind: write_kind!(SetCall::parse_set, set),
+        kind: write_kind!(SetCall::parse_set, set, Changes),
         cost: Cost { values: values_of_set, ..Cost::ARGUMENTS },
         keys: &[KeySpec { flags_of_call: Some(access_of_set), ..KeySpec::at(1, CHANGE) }],
         flags: &[Flag::DenyOom],
@@ -35,7 +35,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "setnx",
         arity: 3,
-        kind: write_kind!(SetCall::parse_setnx, setnx),
+        kind: write_kind!(SetCall::parse_setnx, setnx, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, INSERT)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -53,7 +53,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "setex",
         arity: 4,
-        kind: write_kind!(SetCall::parse_setex, set),
+        kind: write_kind!(SetCall::parse_setex, set, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE)],
         flags: &[Flag::DenyOom],
@@ -70,7 +70,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "psetex",
         arity: 4,
-        kind: write_kind!(SetCall::parse_psetex, set),
+        kind: write_kind!(SetCall::parse_psetex, set, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, OVERWRITE)],
         flags: &[Flag::DenyOom],
@@ -87,7 +87,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "getset",
         arity: 3,
-        kind: write_kind!(SetCall::parse_getset, set),
+        kind: write_kind!(SetCall::parse_getset, set, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],

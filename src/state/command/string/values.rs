@@ -37,7 +37,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "getdel",
         arity: 2,
-        kind: write_kind!(first_key, getdel),
+        kind: write_kind!(first_key, getdel, Changes),
         cost: Cost::VALUE,
         keys: &[KeySpec::at(1, TAKE)],
         flags: &[Flag::Fast],
@@ -54,7 +54,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "getex",
         arity: -2,
-        kind: write_kind!(GetexCall::parse, getex),
+        kind: write_kind!(GetexCall::parse, getex, Changes),
         cost: Cost { values: values_of_getex, ..Cost::ARGUMENTS },
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::Fast],
@@ -82,7 +82,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "append",
         arity: 3,
-        kind: write_kind!(key_and_value, append),
+        kind: write_kind!(key_and_value, append, Same),
         cost: Cost::PAGES,
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -141,7 +141,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "setrange",
         arity: 4,
-        kind: write_kind!(SetrangeCall::parse, setrange),
+        kind: write_kind!(SetrangeCall::parse, setrange, Same),
         cost: Cost { asked: bytes_of_setrange, ..Cost::PAGES },
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],

@@ -23,7 +23,7 @@ const RULE_BYTES_PER_STEP: usize = 64;
 const SET_USER: Spec = Spec {
     name: "acl|setuser",
     arity: -3,
-    kind: write_kind!(after_subcommand, set_user),
+    kind: write_kind!(after_subcommand, set_user, Changes),
     cost: Cost::ARGUMENTS,
     keys: &[],
     flags: &[Flag::Admin, Flag::NoScript, Flag::Loading, Flag::Stale],
@@ -37,7 +37,7 @@ const SET_USER: Spec = Spec {
 
 const DELETE_USERS: Spec = Spec {
     name: "acl|deluser",
-    kind: write_kind!(after_subcommand, delete_users),
+    kind: write_kind!(after_subcommand, delete_users, Changes),
     more: More { behaviours: &[Behaviour::Deletes], min_version: |_| V2, ..More::NONE },
     ..SET_USER
 }
@@ -46,7 +46,7 @@ const DELETE_USERS: Spec = Spec {
 const LOAD: Spec = Spec {
     name: "acl|load",
     arity: -2,
-    kind: write_kind!(after_subcommand, load),
+    kind: write_kind!(after_subcommand, load, Changes),
     more: More { behaviours: &[Behaviour::Scans], min_version: version_of_load, ..SET_USER.more },
     ..SET_USER
 }
@@ -55,7 +55,7 @@ const LOAD: Spec = Spec {
 const REQUIRE_PASS: Spec = Spec {
     name: "config|set",
     arity: 4,
-    kind: write_kind!(after_subcommand, require_pass),
+    kind: write_kind!(after_subcommand, require_pass, Changes),
     ..SET_USER
 }
 .audited(audit::setting_names);

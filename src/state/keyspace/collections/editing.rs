@@ -10,6 +10,7 @@ use super::ordering::OrderRow;
 use super::reading::{Visit, VisitScored};
 use crate::keyspace::keys::header::is_past;
 use crate::keyspace::limits::meter::STEP_BYTES;
+use crate::keyspace::replica::words;
 use crate::keyspace::tree::{
     Action, Allocation, Cache, CachedNodes, Content, Found, Layout, Location, Node, ORDER_NODE,
     OldElement, Reader, Root, Seek, StaleMembers, entry_bytes,
@@ -49,6 +50,7 @@ impl<'a> Keyspace<'a> {
         kind: Type,
         stored: Option<&Stored>,
     ) -> Result<Collection<'k, 'a>, StoreError> {
+        self.replica.iter_mut().for_each(|recorder| recorder.discard_staged());
         let content = match stored {
             Some(stored) => Content::decode(&stored.content)?,
             None => Content { trees: vec![Root::default()], ..Content::default() },
@@ -264,7 +266,10 @@ impl<'k, 'a> Collection<'k, 'a> {
         if self.is_expired(name)? {
             // An expired field is removed first, so that it is added at the end of a small hash
             // like any new field.
-            self.remove_stored(name)?;
+            self.remove_expired(name)?;
+        }
+        if self.kind == Type::Hash {
+            self.replicate_field(name, value, 0);
         }
         self.put_deadline(name, 0)?;
         Ok(!self.change_first(Seek::Name(name), Action::Set(value))?)
@@ -277,6 +282,12 @@ impl<'k, 'a> Collection<'k, 'a> {
         if self.is_expired(name)? { Ok(None) } else { self.remove_stored(name) }
     }
 
+    /// Removes an expired field that a command is about to set.
+    pub(super) fn remove_expired(&mut self, field: &[u8]) -> Result<(), StoreError> {
+        self.replicate_expired_field(field);
+        self.remove_stored(field).map(drop)
+    }
+
     /// Like [`Collection::remove`], but also removes an expired field.
     pub(in crate::keyspace) fn remove_stored(
         &mut self,
@@ -284,6 +295,9 @@ impl<'k, 'a> Collection<'k, 'a> {
     ) -> Result<Option<Candidate<Bytes>>, StoreError> {
         self.put_deadline(name, 0)?;
         let old = self.take_from_first(Seek::Name(name))?;
+        if old.is_some() && self.kind == Type::Hash {
+            self.replicate_element(|key| words!["HDEL", key], name);
+        }
         Ok(old.map(|old| old.value.into()))
     }
 
@@ -514,6 +528,7 @@ impl<'k, 'a> Collection<'k, 'a> {
             return Ok(());
         }
         let fields = self.field_deadlines()?;
+        let needs_substitute = self.settle_commands(self.replaces);
         let Collection { key, old, kind, count, replaces, appended, .. } = self;
         let (space, events) = (self.cache.location().space, std::mem::take(&mut self.events));
         if kind == Type::Hash && !replaces && old.is_some() {
@@ -535,6 +550,9 @@ impl<'k, 'a> Collection<'k, 'a> {
                 Some(old) if replaces => keyspace.delete(key, &old)?,
                 Some(old) => {
                     keyspace.changes += 1;
+                    if !is_gone {
+                        keyspace.replicate_expired_hash(key);
+                    }
                     keyspace.remove_row(keyspace.database, key, &old)?;
                     keyspace.notify_all(kind, &events, key);
                     keyspace.notify(EventClass::Generic, "del", key);
@@ -560,6 +578,9 @@ impl<'k, 'a> Collection<'k, 'a> {
             false => keyspace.put_row(key, header, &content, old.as_ref())?,
         }
         keyspace.content_buffer = content;
+        if needs_substitute {
+            keyspace.replicate_substitute(key);
+        }
         keyspace.notify_all(kind, &events, key);
         Ok(())
     }

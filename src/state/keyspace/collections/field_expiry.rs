@@ -195,7 +195,12 @@ impl Collection<'_, '_> {
     pub fn set_deadline(&mut self, field: &[u8], deadline_ms: u64) -> Result<(), StoreError> {
         match is_past(deadline_ms, self.keyspace.expired_until_ms()) {
             true => self.remove(field).map(drop),
-            false => self.put_deadline(field, deadline_ms),
+            false => {
+                if deadline_ms != 0 || self.has_deadlines() {
+                    self.replicate_field_deadline(field, deadline_ms);
+                }
+                self.put_deadline(field, deadline_ms)
+            }
         }
     }
 
@@ -232,9 +237,12 @@ impl Collection<'_, '_> {
 
     /// Sets a field's value. A field that exists keeps its expiry time.
     pub fn update(&mut self, field: &[u8], value: &[u8]) -> Result<(), StoreError> {
-        if self.is_expired(field)? {
-            self.remove_stored(field)?;
+        let mut deadline_ms = self.deadline_ms(field)?;
+        if is_past(deadline_ms, self.keyspace.expired_until_ms()) {
+            self.remove_expired(field)?;
+            deadline_ms = 0;
         }
+        self.replicate_field(field, value, deadline_ms);
         self.change_first(Seek::Name(field), Action::Set(value)).map(drop)
     }
 

@@ -8,6 +8,7 @@ use super::key_events::EventClass::{
 use super::key_events::{EventClass, EventClasses, KeyEvent, Published, ROW};
 use super::messages::ChannelMessage;
 use crate::keyspace::keys::header::is_past;
+use crate::keyspace::replica::words;
 use crate::keyspace::{Header, Keyspace, Type};
 use crate::store::RowsMut;
 
@@ -16,6 +17,8 @@ impl Keyspace<'_> {
     /// its command is rolled back.
     pub fn publish(&mut self, message: ChannelMessage) {
         self.meter().hold(message.memory_bytes());
+        let name = if message.sharded { "SPUBLISH" } else { "PUBLISH" };
+        self.replicate(|| words![name, &message.channel, &message.payload]);
         self.effects.published.push(Published::Message(message));
     }
 

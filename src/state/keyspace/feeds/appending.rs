@@ -80,6 +80,7 @@ impl FeedWriter<'_, '_> {
         let mut stream = self.keyspace.collection(&feed.stream, Type::Stream, stored.as_ref())?;
         if stored.is_none() {
             stream.put_state(StreamState::default())?;
+            stream.replicate_empty_stream();
             return stream.finish();
         }
         let last = stream.state()?.last;
@@ -100,6 +101,9 @@ impl FeedWriter<'_, '_> {
             let now_ms = self.keyspace.clock().real_ms(self.keyspace.clock_ms());
             let mut stream =
                 self.keyspace.collection(&feed.stream, Type::Stream, stored.as_ref())?;
+            if stored.is_none() && events.iter().all(FeedEvent::is_lost) {
+                stream.replicate_empty_stream();
+            }
             position.last = append_all(&mut stream, events, position, now_ms)?;
             stream.trim(stream.entries().saturating_sub(feed.length_max.unwrap_or(u64::MAX)))?;
             stream.finish_as("xadd")?;
@@ -118,13 +122,16 @@ fn append_all(
     now_ms: u64,
 ) -> Result<StreamId, StoreError> {
     let (mut state, mut entries) = (stream.state()?, Vec::with_capacity(events.len()));
+    let mut new_groups = Vec::new();
     for (seq, event) in (seq + 1..).zip(events).filter(|(_, event)| !event.is_lost()) {
         for name in &event.groups {
             if stream.group(name)?.is_none()
                 && let Some(next_group) = state.next_group.checked_add(1)
             {
                 let (number, read) = (state.next_group, Some(state.added));
-                stream.put_group(name, StreamGroup { number, last: state.last, read })?;
+                let group = StreamGroup { number, last: state.last, read };
+                stream.put_group(name, group)?;
+                new_groups.push((name.clone(), group));
                 state.next_group = next_group;
             }
         }
@@ -135,6 +142,8 @@ fn append_all(
         entries.push((last, event.with("seq", itoa::Buffer::new().format(seq).as_bytes()).fields));
     }
     stream.append_encoded(entries)?;
+    // Redis limits a group's count of read entries to those that were added before.
+    new_groups.iter().for_each(|(name, group)| stream.replicate_new_group(name, *group));
     stream.put_state(state)?;
     Ok(last)
 }

@@ -78,6 +78,7 @@ impl Collection<'_, '_> {
     /// Appends an entry. `fields` alternates between field names and values.
     pub fn append(&mut self, id: StreamId, fields: &[Bytes]) -> Result<(), StoreError> {
         self.appended = self.appended.saturating_add(1);
+        self.replicate_entry(id, fields);
         self.put_element(0, &id.bytes(), &encode_fields(fields)).map(drop)
     }
 
@@ -88,6 +89,7 @@ impl Collection<'_, '_> {
         entries: Vec<(StreamId, Vec<u8>)>,
     ) -> Result<(), StoreError> {
         self.appended = self.appended.saturating_add(entries.len() as u64);
+        entries.iter().for_each(|(id, fields)| self.replicate_encoded_entry(*id, fields));
         if entries.len() <= ONE_BY_ONE_MAX {
             let mut all = entries.iter();
             return all.try_for_each(|(id, it)| self.put_element(0, &id.bytes(), it).map(drop));
@@ -119,11 +121,16 @@ impl Collection<'_, '_> {
 
     /// Deletes an entry, and returns whether it existed.
     pub fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
-        self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)
+        let existed = self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)?;
+        if existed {
+            self.replicate_deletion(id);
+        }
+        Ok(existed)
     }
 
     /// Removes the first `count` entries.
     pub fn trim(&mut self, count: u64) -> Result<(), StoreError> {
+        self.replicate_trimming(0..count);
         self.remove_range(0, SORTED_PAIRS, 0..count)
     }
 
@@ -197,7 +204,7 @@ impl Collection<'_, '_> {
     /// Makes an entry pending without an owner. `before` is its previous record.
     pub(crate) fn disown(
         &mut self,
-        group: StreamGroup,
+        (name, group): (&Bytes, StreamGroup),
         (id, deliveries): (StreamId, u64),
         before: Option<&Pending>,
     ) -> Result<(), StoreError> {
@@ -206,6 +213,7 @@ impl Collection<'_, '_> {
             self.put_element(GROUPS, &group.consumer_name(b""), &placeholder.encode())?;
         }
         let released = Pending { id, consumer: Bytes::new(), delivered_ms: 0, deliveries };
+        self.replicate_pending(name, &released);
         self.put_pending(group, &released, before)
     }
 

@@ -36,6 +36,7 @@ mod schedule;
 pub use lag::Counters;
 pub(crate) use producers::{Deduplication, Producers};
 pub use reading::{Entry, ReadStream, entry_reply_bytes};
+pub(super) use records::strings_of;
 pub use records::{COUNTER_MAX, Consumer, Pending, StreamGroup, StreamId, StreamState};
 pub use references::Readers;
 pub(crate) use release_order::release_order;

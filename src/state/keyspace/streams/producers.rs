@@ -175,6 +175,7 @@ impl Collection<'_, '_> {
         now_ms: u64,
     ) -> Result<(), StoreError> {
         let settings = self.deduplication()?.unwrap_or_default();
+        self.replicate_message((producer, message), entry);
         let expired = self.stored_entry_of((producer, message))?;
         self.forget(expired.map(|id| names(producer, message, id)))?;
         let (first, mut old) = (settings.first_known(now_ms), Vec::new());

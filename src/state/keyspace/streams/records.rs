@@ -56,11 +56,11 @@ impl StreamId {
         self.number().checked_sub(1).map(StreamId::of_number)
     }
 
-    pub(super) fn bytes(self) -> [u8; ID_BYTES] {
+    pub(in crate::keyspace) fn bytes(self) -> [u8; ID_BYTES] {
         self.number().to_be_bytes()
     }
 
-    pub(super) fn of(bytes: &[u8]) -> Result<StreamId, StoreError> {
+    pub(in crate::keyspace) fn of(bytes: &[u8]) -> Result<StreamId, StoreError> {
         let bytes = bytes.first_chunk::<ID_BYTES>().ok_or_else(damaged)?;
         Ok(StreamId::of_number(u128::from_be_bytes(*bytes)))
     }
@@ -261,7 +261,7 @@ pub(super) fn after_all(prefix: &[u8]) -> Vec<u8> {
 }
 
 /// Decodes an entry into its alternating field names and values.
-pub(super) fn strings_of(value: &Bytes) -> Result<Vec<Bytes>, StoreError> {
+pub(in crate::keyspace) fn strings_of(value: &Bytes) -> Result<Vec<Bytes>, StoreError> {
     let (mut strings, mut at) = (Vec::new(), 0);
     while at < value.len() {
         let string = string_at(value, at).ok_or_else(damaged)?;

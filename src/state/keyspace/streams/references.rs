@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use bytes::Bytes;
+
 use super::records::damaged;
 use super::{GROUPS, ReadStream, StreamGroup, StreamId};
 use crate::keyspace::collections::layouts::SORTED_PAIRS;
@@ -28,8 +30,8 @@ const ONE_BY_ONE_MAX: u64 = 8;
 pub struct Readers {
     /// The highest id that has been delivered to every group, or `None` if there are no groups.
     delivered: Option<StreamId>,
-    /// The groups that have pending entries.
-    busy: Vec<StreamGroup>,
+    /// The groups that have pending entries. Their names are empty unless a replica needs them.
+    busy: Vec<(Bytes, StreamGroup)>,
 }
 
 impl Readers {
@@ -44,16 +46,17 @@ impl Collection<'_, '_> {
     /// Returns a summary of the stream's current groups.
     pub fn readers(&self) -> Result<Readers, StoreError> {
         let mut groups = Vec::new();
-        self.each_group(&mut |_, group| {
-            groups.push(group);
+        self.each_group(&mut |name, group| {
+            let name = if self.describes_changes() { name } else { &[] };
+            groups.push((Bytes::copy_from_slice(name), group));
             Ok(true)
         })?;
         let mut readers = Readers { delivered: None, busy: Vec::new() };
-        for group in groups {
+        for (name, group) in groups {
             let before = readers.delivered.unwrap_or(group.last);
             readers.delivered = Some(before.min(group.last));
             if self.pending_count(group, None)? > 0 {
-                readers.busy.push(group);
+                readers.busy.push((name, group));
             }
         }
         Ok(readers)
@@ -64,7 +67,7 @@ impl Collection<'_, '_> {
         if readers.delivered.is_some_and(|delivered| delivered < id) {
             return Ok(true);
         }
-        for group in &readers.busy {
+        for (_, group) in &readers.busy {
             if self.pending(*group, id)?.is_some() {
                 return Ok(true);
             }
@@ -74,9 +77,10 @@ impl Collection<'_, '_> {
 
     /// Removes the stream entry `id` from the pending entries lists of all consumer groups.
     pub fn release(&mut self, readers: &Readers, id: StreamId) -> Result<(), StoreError> {
-        for group in &readers.busy {
+        for (name, group) in &readers.busy {
             if let Some(pending) = self.pending(*group, id)? {
                 self.delete_pending(*group, &pending)?;
+                self.replicate_acknowledgement(name, id);
             }
         }
         Ok(())
@@ -93,8 +97,8 @@ impl Collection<'_, '_> {
         };
         let (first, last) = (id_at(0)?, id_at(count - 1)?);
         let ids = first..last.next().unwrap_or(StreamId::MAX);
-        for group in self.readers()?.busy {
-            self.release_range(group, &ids)?;
+        for (name, group) in self.readers()?.busy {
+            self.release_range((&name, group), &ids)?;
         }
         Ok(())
     }
@@ -103,12 +107,13 @@ impl Collection<'_, '_> {
     /// the number of removed entries or the number of consumers, whichever is smaller.
     fn release_range(
         &mut self,
-        group: StreamGroup,
+        (group_name, group): (&Bytes, StreamGroup),
         ids: &Range<StreamId>,
     ) -> Result<(), StoreError> {
         let ends = [ids.start, ids.end].map(|id| group.pending_name(id));
         let ranks = self.rank(GROUPS, &ends[0])?..self.rank(GROUPS, &ends[1])?;
         let count = ranks.end - ranks.start;
+        self.replicate_release(group_name, ranks.clone());
         if count > self.consumer_count(group)? {
             // One tree holds the group's pending entries, followed by their per-consumer index.
             // This loop removes only index records, so the positions in the outer `ranks` stay
@@ -199,13 +204,17 @@ impl Collection<'_, '_> {
         mut most: u64,
     ) -> Result<u64, StoreError> {
         let mut needed = needed.iter().copied().peekable();
-        self.retain(0, SORTED_PAIRS, ranks, &mut |name, _| {
+        let mut removed = self.describes_changes().then(Vec::new);
+        let count = self.retain(0, SORTED_PAIRS, ranks, &mut |name, _| {
             let Ok(id) = StreamId::of(name) else { return true };
             while needed.next_if(|needed| *needed < id).is_some() {}
             let stays = most == 0 || needed.peek() == Some(&id);
             most -= u64::from(!stays);
+            removed.iter_mut().filter(|_| !stays).for_each(|ids| ids.push(id));
             stays
-        })
+        })?;
+        removed.into_iter().flatten().for_each(|id| self.replicate_deletion(id));
+        Ok(count)
     }
 
     /// Returns the sorted ids of the pending (unacknowledged) entries in `ids`, at most `most` per
@@ -217,7 +226,7 @@ impl Collection<'_, '_> {
         most: usize,
     ) -> Result<(Vec<StreamId>, StreamId), StoreError> {
         let (mut needed, mut known) = (Vec::new(), ids.end);
-        for group in &readers.busy {
+        for (_, group) in &readers.busy {
             let mut count = 0;
             self.search_pending(*group, None, ids.start, &mut |pending| {
                 if pending.id >= known {
@@ -238,6 +247,7 @@ impl Collection<'_, '_> {
     }
 
     fn remove_ranks(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+        self.replicate_trimming(ranks.clone());
         if ranks.end - ranks.start > ONE_BY_ONE_MAX {
             return self.remove_range(0, SORTED_PAIRS, ranks);
         }

@@ -191,6 +191,7 @@ impl StringEditor<'_, '_> {
             size: length as u64,
             fields: FieldDeadlines::default(),
         };
+        keyspace.expect_silence(key);
         keyspace.put_row(key, header, &table.encode(), old.as_ref())
     }
 }

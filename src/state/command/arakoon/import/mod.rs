@@ -86,32 +86,32 @@ const fn change(
 
 static SUBCOMMANDS: &[Spec] = &[
     change(
-        ("ak.import|begin", -4, write_kind!(Begin::parse, begin)),
+        ("ak.import|begin", -4, write_kind!(Begin::parse, begin, Changes)),
         &[],
         "run name [MERGE | REPLACE]",
         "Opens an import, or takes over the open import of that name.",
     ).audited(audit::import_mode),
     change(
-        ("ak.import|apply", -(HEADER_ARGUMENTS as i32), write_kind!(with_databases Groups::parse, advance)),
+        ("ak.import|apply", -(HEADER_ARGUMENTS as i32), write_kind!(with_databases Groups::parse, advance, Changes)),
         &[Behaviour::AppliesGroups],
         "run from to source replication-id offset selected-db [command ...]",
         "Atomically applies a source's commands and stores its position, unless that has been done.",
     )
     .complexity("Depends on the commands"),
     change(
-        ("ak.import|reset", 4, write_kind!(run_and_groups, reset)),
+        ("ak.import|reset", 4, write_kind!(run_and_groups, reset, Changes)),
         &[Behaviour::Deletes],
         "run groups",
         "Deletes the imported data and all positions, and leaves the import open.",
     ).audited(audit::nothing),
     change(
-        ("ak.import|finish", -2, write_kind!(expectation, finish)),
+        ("ak.import|finish", -2, write_kind!(expectation, finish, Changes)),
         &[Behaviour::Deletes],
         "[run groups]",
         "Ends the import and keeps its data, so that clients can write and keys expire.",
     ).audited(audit::nothing),
     change(
-        ("ak.import|abort", 2, write_kind!(no_arguments, abort)),
+        ("ak.import|abort", 2, write_kind!(no_arguments, abort, Changes)),
         &[Behaviour::Deletes],
         "",
         "Ends the import and deletes all keys and functions, unless it was begun with MERGE.",

@@ -24,7 +24,7 @@ use crate::lua::name_of;
 pub static COMMANDS: &[Spec] = &[Spec {
     name: "ak.once",
     arity: -2,
-    kind: write_kind!(check_first_of_transaction, begin_transaction),
+    kind: write_kind!(check_first_of_transaction, begin_transaction, Changes),
     cost: Cost::ARGUMENTS,
     // The keys are those of the wrapped command, so cluster clients must ask COMMAND GETKEYS.
     keys: &[KeySpec { begin: Begin::Derived, ..KeySpec::at(0, CHANGE) }],

@@ -6,6 +6,7 @@ use resp::Reply;
 use super::library::Library;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, shown};
+use crate::keyspace::replica::{Feature, words};
 use crate::keyspace::{Function, Keyspace};
 use crate::rdb;
 
@@ -59,7 +60,17 @@ fn put(keyspace: &mut Keyspace, library: &Library) -> Result<(), Failure> {
         }
     }
     keyspace.put_library(&library.name, &library.code, &library.functions);
+    replicate(keyspace, library);
     Ok(())
+}
+
+fn replicate(keyspace: &mut Keyspace, Library { name, code, functions }: &Library) {
+    if functions.iter().any(Function::is_atomic) {
+        keyspace.refuse_library("the flag 'atomic' in the library", name);
+    } else if keyspace.replica_lacks(Feature::ServerGlobal) && !super::loads_in_redis(code) {
+        keyspace.refuse_library(Feature::ServerGlobal.description(), name);
+    }
+    keyspace.replicate(|| words!["FUNCTION", "LOAD", "REPLACE", code]);
 }
 
 fn all_or_nothing(
@@ -84,6 +95,7 @@ pub(super) fn delete(keyspace: &mut Keyspace, name: &Bytes) -> Outcome {
         return Err(Reply::error("ERR Library not found").into());
     }
     keyspace.delete_library(name)?;
+    keyspace.replicate(|| words!["FUNCTION", "DELETE", name]);
     Ok(Reply::OK)
 }
 
@@ -105,6 +117,7 @@ pub(super) fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
 
 pub(super) fn flush(keyspace: &mut Keyspace, (): ()) -> Outcome {
     keyspace.delete_libraries()?;
+    keyspace.replicate(|| words!["FUNCTION", "FLUSH"]);
     Ok(Reply::OK)
 }
 
@@ -157,6 +170,7 @@ pub(super) fn restore(keyspace: &mut Keyspace, Restore { libraries, policy }: Re
     all_or_nothing(keyspace, |keyspace| {
         if policy == Policy::Flush {
             keyspace.delete_libraries()?;
+            keyspace.replicate(|| words!["FUNCTION", "FLUSH"]);
         }
         for library in &libraries {
             if policy != Policy::Replace && keyspace.view().library(&library.name)?.is_some() {

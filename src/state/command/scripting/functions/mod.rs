@@ -35,7 +35,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "fcall",
         arity: -3,
-        kind: write_kind!(Call::parse, fcall),
+        kind: write_kind!(Call::parse, fcall, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::counted(2, CHANGE)],
         flags: &[Flag::NoScript],
@@ -84,7 +84,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "function|load",
         arity: -3,
-        kind: write_kind!(Load::parse, load),
+        kind: write_kind!(Load::parse, load, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::DenyOom, Flag::NoScript],
@@ -102,7 +102,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "function|delete",
         arity: 3,
-        kind: write_kind!(library_name, delete),
+        kind: write_kind!(library_name, delete, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::NoScript],
@@ -116,7 +116,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "function|flush",
         arity: -2,
-        kind: write_kind!(flush_mode, flush),
+        kind: write_kind!(flush_mode, flush, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[],
         flags: &[Flag::NoScript],
@@ -172,7 +172,7 @@ static SUBCOMMANDS: &[Spec] = &[
     Spec {
         name: "function|restore",
         arity: -3,
-        kind: write_kind!(Restore::parse, restore),
+        kind: write_kind!(Restore::parse, restore, Changes),
         cost: Cost { asked: bytes_of_dump, ..Cost::ARGUMENTS },
         keys: &[],
         flags: &[Flag::DenyOom, Flag::NoScript],

@@ -34,7 +34,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pfadd",
         arity: -2,
-        kind: write_kind!(key_and_others, pfadd),
+        kind: write_kind!(key_and_others, pfadd, Same),
         cost: Cost { asked: |_| dense::BYTES, ..Cost::VALUE },
         keys: &[KeySpec::at(1, ADD)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -62,7 +62,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pfmerge",
         arity: -2,
-        kind: write_kind!(key_and_others, pfmerge),
+        kind: write_kind!(key_and_others, pfmerge, Changes),
         cost: Cost { asked: |_| dense::BYTES, ..Cost::VALUE },
         keys: &[KeySpec::at(1, &[ReadWrite, Access, Insert]), KeySpec::range(2, -1, READ)],
         flags: &[Flag::DenyOom],
@@ -76,7 +76,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "pfdebug",
         arity: 3,
-        kind: write_kind!(all_arguments, pfdebug),
+        kind: write_kind!(all_arguments, pfdebug, Changes),
         cost: Cost { asked: bytes_of_pfdebug, ..Cost::VALUE },
         keys: &[KeySpec::at(2, &[ReadWrite, Access])],
         flags: &[Flag::DenyOom, Flag::Admin],
