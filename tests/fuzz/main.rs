@@ -27,6 +27,7 @@ mod nodes;
 mod packets;
 mod peer_port;
 mod queries;
+mod redis_replicas;
 mod scripts;
 mod sender;
 mod stranger;

@@ -1,0 +1,181 @@
+//! The exact commands for what the fuzzer cannot reach, or cannot see in a replica's data.
+
+use arakoon::command::batch::encode_command;
+use arakoon::export::Target;
+use arakoon::keyspace::CLUSTER_VERSION;
+use arakoon_state::command::batch::{Standby, StandbyClient, StandbyQueue};
+use bytes::{Bytes, BytesMut};
+use resp::{Reply, ReplyDecoder};
+
+use super::source::Source;
+use crate::values::text;
+
+fn source(target: Target) -> Source {
+    Source::new(target, CLUSTER_VERSION, 1000)
+}
+
+/// Returns an entry with one item, whose calls are separated by semicolons.
+fn entry(source: &Source, item: &str) -> Bytes {
+    let call = |line: &str| {
+        (
+            0,
+            resp::split_words(line.as_bytes())
+                .expect("balanced quotes")
+                .into_iter()
+                .map(Bytes::from)
+                .collect(),
+        )
+    };
+    source.entry(&[item.split(';').map(call).collect()])
+}
+
+/// Returns the commands for an entry after its first SELECT, or the error.
+fn commands(source: &mut Source, entry: &Bytes) -> String {
+    let mut stream = match source.apply(entry) {
+        Ok(commands) => BytesMut::from(&commands.parts.concat()[..]),
+        Err(error) => return error.to_string(),
+    };
+    let (mut decoder, mut lines) = (ReplyDecoder::new(1 << 26, 1 << 22), Vec::new());
+    while let Some(Reply::Array(words)) = decoder.decode(&mut stream).expect("RESP") {
+        let words = words.iter().map(|word| match word {
+            Reply::Bulk(word) => String::from_utf8_lossy(word),
+            _ => panic!("{word:?} is not a string"),
+        });
+        lines.push(Vec::from_iter(words).join(" "));
+    }
+    assert!(stream.is_empty() && lines.first().is_none_or(|line| line == "SELECT 0"), "{lines:?}");
+    lines.get(1..).unwrap_or_default().join("; ")
+}
+
+#[track_caller]
+fn check(source: &mut Source, cases: &[(&str, &str)]) {
+    for (item, expected) in cases {
+        let entry = if item.is_empty() { source.clock_entry() } else { entry(source, item) };
+        assert_eq!(commands(source, &entry), *expected, "{item}");
+    }
+}
+
+#[test]
+fn an_item_arrives_whole_or_not_at_all() {
+    let atomic = "eval \"#!lua flags=atomic\\nredis.call('incr', 'n') error('no')\" 0";
+    check(
+        &mut source(Target::Redis7_0),
+        &[
+            (
+                "incr n; set k v ex 5; publish c m",
+                "MULTI; incr n; SET k v PXAT 6000; PUBLISH c m; EXEC",
+            ),
+            ("incr n; json.set j $ 1; ak.assert k absent", ""),
+            (
+                "eval \"redis.call('incr', 'n') redis.call('select', 2) redis.call('incrbyfloat', 'f', 0.1) error('no')\" 0",
+                "MULTI; incr n; SELECT 2; SET f 0.1; EXEC",
+            ),
+            (atomic, ""),
+            (
+                "set k w ifeq x; lpush k a; sadd s a; sadd s a; spop s",
+                "MULTI; sadd s a; SREM s a; EXEC",
+            ),
+        ],
+    );
+}
+
+#[test]
+fn documents_and_filters_reach_a_target_that_has_them() {
+    check(
+        &mut source(Target::Redis8),
+        &[
+            ("json.set j $ [1]; expire j 1", "MULTI; JSON.SET j $ [1]; PEXPIREAT j 2000; EXEC"),
+            ("json.arrappend j $ 2.5", "MULTI; JSON.SET j $ [1,2.5]; PEXPIREAT j 2000; EXEC"),
+            ("json.del j", "DEL j"),
+            ("bf.add f a; bf.add f a", "bf.add f a"),
+        ],
+    );
+}
+
+#[test]
+fn what_the_target_cannot_hold_is_named() {
+    let library = |code| format!("function load \"#!lua name=l\\n{code}\"");
+    let atomic = library(
+        "redis.register_function{function_name='f', callback=function() end, flags={'atomic'}}",
+    );
+    let mut source = source(Target::Redis7_0);
+    check(
+        &mut source,
+        &[
+            ("json.set j $ 1", r#"redis-7.0 cannot hold the JSON document "j""#),
+            ("bf.add f a", r#"redis-7.0 cannot hold the Bloom filter "f""#),
+            (
+                "hsetex h ex 1 fields 1 f v",
+                r#"redis-7.0 cannot hold the expiry times of hash fields in "h""#,
+            ),
+            ("hsetex h fields 1 f v", "HSET h f v"),
+            (
+                "xadd s idmp p i * f v",
+                r#"redis-7.0 cannot hold the ids and settings of IDMP in "s""#,
+            ),
+            (
+                &library("server.register_function('f', function() end)"),
+                r#"redis-7.0 cannot hold the use of `server` in the library "l""#,
+            ),
+            (&atomic, r#"redis-7.0 cannot hold the flag 'atomic' in the library "l""#),
+        ],
+    );
+    source.bytes_max = 1000;
+    let too_large = r#"the commands of one log entry exceed 1000 bytes at the key "d""#;
+    check(&mut source, &[("setbit b 80000 1", "setbit b 80000 1"), ("bitop not d b", too_large)]);
+    source.target = Target::Redis6;
+    check(
+        &mut source,
+        &[("incr n", r#"redis-6 cannot hold the commands of Redis 7.0, such as those for "n""#)],
+    );
+}
+
+#[test]
+fn expired_and_evicted_data_is_deleted() {
+    let mut source = source(Target::Valkey9);
+    let write =
+        entry(&source, "set a 1 px 5; set b 1 px 5; hset h kept 1; hsetex h px 5 fields 2 f 1 g 1");
+    commands(&mut source, &write);
+    source.now_ms += 5;
+    check(
+        &mut source,
+        &[
+            ("incr a; hincrby h f 1", "MULTI; DEL a; incr a; HDEL h f; hincrby h f 1; EXEC"),
+            ("", "MULTI; DEL b; HDEL h g; EXEC"),
+            ("del h", "DEL h"),
+            ("config set maxmemory 1 maxmemory-policy allkeys-random", ""),
+            ("", "DEL a"),
+        ],
+    );
+}
+
+#[test]
+fn a_large_range_deletion_arrives_in_later_entries() {
+    let mut source = source(Target::Redis7_0);
+    let fill = entry(&source, "eval \"for i = 1, 20000 do redis.call('set', 'k' .. i, i) end\" 0");
+    commands(&mut source, &fill);
+    assert!(source.apply(&entry(&source, "ak.delprefix k")).expect("commands").awaits_deletions);
+    check(&mut source, &[("incr k7", "MULTI; DEL k7; incr k7; EXEC")]);
+    let mut deleted = 0;
+    for _ in 0..1000 {
+        source.now_ms += 100;
+        let commands = source.apply(&source.clock_entry()).expect("commands");
+        deleted += String::from_utf8_lossy(&commands.parts.concat()).matches("DEL\r\n").count();
+        if !commands.awaits_deletions {
+            break;
+        }
+    }
+    assert_eq!(deleted, 19_999);
+}
+
+#[test]
+fn a_served_pop_follows_the_write_that_fills_its_key() {
+    let (mut source, mut pops) = (source(Target::Redis7_0), BytesMut::new());
+    for line in ["brpoplpush q r 0", "blpop q 0"] {
+        encode_command(&mut pops, 0, &crate::values::words(line));
+    }
+    let clients = vec![StandbyClient { id: 1, from: 0 }, StandbyClient { id: 2, from: 0 }];
+    let queues = vec![StandbyQueue { db: 0, key: text("q"), clients: vec![0, 1], has_more: false }];
+    let entry = Standby { since: 1, clients, queues }.add_to(&entry(&source, "rpush q a b"), &pops);
+    assert_eq!(commands(&mut source, &entry), "MULTI; rpush q a b; RPOPLPUSH q r; LPOP q; EXEC");
+}
