@@ -142,7 +142,7 @@ fn expired_and_evicted_data_is_deleted() {
         &[
             ("incr a; hincrby h f 1", "MULTI; DEL a; incr a; HDEL h f; hincrby h f 1; EXEC"),
             ("", "MULTI; DEL b; HDEL h g; EXEC"),
-            ("del h", "DEL h"),
+            ("del h", "UNLINK h"),
             ("config set maxmemory 1 maxmemory-policy allkeys-random", ""),
             ("", "DEL a"),
         ],
@@ -178,4 +178,24 @@ fn a_served_pop_follows_the_write_that_fills_its_key() {
     let queues = vec![StandbyQueue { db: 0, key: text("q"), clients: vec![0, 1], has_more: false }];
     let entry = Standby { since: 1, clients, queues }.add_to(&entry(&source, "rpush q a b"), &pops);
     assert_eq!(commands(&mut source, &entry), "MULTI; rpush q a b; RPOPLPUSH q r; LPOP q; EXEC");
+}
+
+#[test]
+fn an_import_arrives_as_its_commands() {
+    let mut source = source(Target::Redis8);
+    check(
+        &mut source,
+        &[
+            ("set old 1", "SET old 1"),
+            ("ak.import begin 1 x replace", "MULTI; FLUSHALL ASYNC; FUNCTION FLUSH; EXEC"),
+            // Nothing expires during an import, just as on a replica.
+            (
+                "ak.import apply 1 0 1 s id 1 0 0 5 set a 1 pxat 7 3 2 incr n",
+                "MULTI; SET a 1 PXAT 7; SELECT 3; incr n; EXEC",
+            ),
+            ("ak.import apply 1 1 2 s id 2 0 0 2 incr a 0 3 lpush a x", ""),
+            ("ak.import finish", ""),
+            ("", "DEL a"),
+        ],
+    );
 }

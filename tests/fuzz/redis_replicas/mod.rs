@@ -281,7 +281,10 @@ fn expiring_fields(values: &mut Values) -> Vec<Call> {
         (format!("hash:{}", values.rng.usize(..2)), values.pick(&["m0", "m1", "m2"]));
     let line = match values.rng.usize(..9) {
         0 => {
-            return vec![words(&format!("del {key}")), words(&format!("hset {key} m0 1 m1 2 m2 3"))];
+            return vec![
+                words(&format!("del {key}")),
+                words(&format!("hset {key} m0 1 m1 2 m2 3")),
+            ];
         }
         1 => format!("hincrby {key} {field} 1"),
         2 => format!("hincrbyfloat {key} {field} 1"),

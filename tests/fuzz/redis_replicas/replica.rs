@@ -52,8 +52,10 @@ impl Replica {
     /// Waits until the replica has run the first `offset` bytes of the stream, none with an error.
     pub fn catch_up(&mut self, offset: usize) {
         eventually("the replica catches up", || {
-            let is_up = self.redis.info("master_link_status") == "up";
-            (is_up && self.redis.info("slave_repl_offset") == offset.to_string()).then_some(())
+            let info = format!("{:?}", self.client.call(&["INFO", "replication"]));
+            let has = |field: &str| info.contains(&format!("{field}\\r"));
+            (has("master_link_status:up") && has(&format!("slave_repl_offset:{offset}")))
+                .then_some(())
         });
         assert_eq!(self.redis.info("unexpected_error_replies"), "0", "{}", self.redis.log());
     }

@@ -76,14 +76,13 @@ impl Source {
         let mut rows = self.stores.each_ref().map(Store::entry);
         let progress = Progress { is_timed: true, ..Progress::default() };
         let observer = Some(Observer { on_script: &|_| (), progress: &progress });
-        let mut recorders = [Some(&mut recorder), None].into_iter();
+        let mut first_only = Some(&mut recorder);
         let [effects, unrecorded] = rows.each_mut().map(|rows| {
             let mode = Mode {
                 undo_each_command: true,
                 ..Mode::read(&*rows, Replies::Wanted).expect("read the mode")
             };
-            let options =
-                Options { observer, recorder: recorders.next().flatten(), ..Options::default() };
+            let options = Options { observer, recorder: first_only.take(), ..Options::default() };
             let mut effects =
                 apply_batch(index, entry, rows, mode, options).expect("apply the entry");
             effects.outcomes.iter_mut().for_each(|outcome| outcome.execution.ns = 0);

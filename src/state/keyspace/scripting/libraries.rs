@@ -11,6 +11,7 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 
+use crate::keyspace::replica::words;
 use crate::keyspace::{Keyspace, ReadError, View};
 use crate::store::{RowsMut, StoreError};
 
@@ -146,6 +147,7 @@ impl Keyspace<'_> {
 
     /// Removes all libraries.
     pub fn delete_libraries(&mut self) -> Result<(), StoreError> {
+        self.replicate(|| words!["FUNCTION", "FLUSH"]);
         for tag in [LIBRARY, FUNCTION] {
             let names = self.view().all_of(tag, |_| Bytes::new());
             let names = names.map_err(ReadError::into_store_error)?;

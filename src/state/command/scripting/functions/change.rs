@@ -117,7 +117,6 @@ pub(super) fn flush_mode(args: &[Bytes]) -> Result<(), Reply> {
 
 pub(super) fn flush(keyspace: &mut Keyspace, (): ()) -> Outcome {
     keyspace.delete_libraries()?;
-    keyspace.replicate(|| words!["FUNCTION", "FLUSH"]);
     Ok(Reply::OK)
 }
 
@@ -170,7 +169,6 @@ pub(super) fn restore(keyspace: &mut Keyspace, Restore { libraries, policy }: Re
     all_or_nothing(keyspace, |keyspace| {
         if policy == Policy::Flush {
             keyspace.delete_libraries()?;
-            keyspace.replicate(|| words!["FUNCTION", "FLUSH"]);
         }
         for library in &libraries {
             if policy != Policy::Replace && keyspace.view().library(&library.name)?.is_some() {
