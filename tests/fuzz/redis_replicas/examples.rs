@@ -143,7 +143,8 @@ fn expired_and_evicted_data_is_deleted() {
             ("incr a; hincrby h f 1", "MULTI; DEL a; incr a; HDEL h f; hincrby h f 1; EXEC"),
             ("", "MULTI; DEL b; HDEL h g; EXEC"),
             ("del h", "UNLINK h"),
-            ("config set maxmemory 1 maxmemory-policy allkeys-random", ""),
+            ("expire a 100", "PEXPIREAT a 101005"),
+            ("config set maxmemory 1 maxmemory-policy volatile-ttl", ""),
             ("", "DEL a"),
         ],
     );

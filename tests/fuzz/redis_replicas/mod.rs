@@ -279,7 +279,7 @@ fn busy_stream(values: &mut Values) -> Vec<Call> {
 fn expiring_fields(values: &mut Values) -> Vec<Call> {
     let (key, field) =
         (format!("hash:{}", values.rng.usize(..2)), values.pick(&["m0", "m1", "m2"]));
-    let line = match values.rng.usize(..9) {
+    let line = match values.rng.usize(..10) {
         0 => {
             return vec![
                 words(&format!("del {key}")),
@@ -291,6 +291,7 @@ fn expiring_fields(values: &mut Values) -> Vec<Call> {
         3 => format!("hsetnx {key} {field} 5"),
         4 => format!("hdel {key} {field}"),
         5 => format!("hsetex {key} keepttl fields 1 {field} 6"),
+        6 => format!("hpersist {key} fields 1 {field}"),
         _ => format!("hsetex {key} px {} fields 1 {field} 7", values.pick(&[10, 30, 500])),
     };
     vec![words(&line)]

@@ -3,7 +3,7 @@
 use arakoon::command::batch::{self, EXPIRED_PER_CLOCK_MAX};
 use arakoon::command::table::find_call;
 use arakoon::export::{self, Control, FoundKey, Target};
-use arakoon::keyspace::{ClusterRecord, Identity, KeyRange, View};
+use arakoon::keyspace::{ClusterRecord, Identity, KeyRange, Type, View};
 use arakoon::rdb::{self, Value};
 use arakoon::store::{Rows, Store};
 use arakoon_state::command::apply::{
@@ -142,6 +142,10 @@ impl Source {
     pub fn value(&self, db: u8, name: &[u8]) -> (Value, u64) {
         self.view(db, |view| {
             let stored = view.find(name).expect("read the key").expect("the key exists");
+            if stored.header.kind == Type::String {
+                let deadline_ms = stored.header.deadline_ms.min(i64::MAX as u64);
+                return (Value::String(view.string(stored).expect("read the string")), deadline_ms);
+            }
             let key = FoundKey {
                 view,
                 name,

@@ -193,25 +193,23 @@ impl Collection<'_, '_> {
     /// Sets the expiry time of an existing field. 0 clears it, and a time in the past deletes the
     /// field.
     pub fn set_deadline(&mut self, field: &[u8], deadline_ms: u64) -> Result<(), StoreError> {
-        match is_past(deadline_ms, self.keyspace.expired_until_ms()) {
-            true => self.remove(field).map(drop),
-            false => {
-                if deadline_ms != 0 || self.has_deadlines() {
-                    self.replicate_field_deadline(field, deadline_ms);
-                }
-                self.put_deadline(field, deadline_ms)
-            }
+        if is_past(deadline_ms, self.keyspace.expired_until_ms()) {
+            self.remove(field)?;
+        } else if self.put_deadline(field, deadline_ms)? {
+            self.replicate_field_deadline(field, deadline_ms);
         }
+        Ok(())
     }
 
+    /// Returns whether the expiry time has changed.
     pub(super) fn put_deadline(
         &mut self,
         field: &[u8],
         deadline_ms: u64,
-    ) -> Result<(), StoreError> {
+    ) -> Result<bool, StoreError> {
         let old_ms = self.deadline_ms(field)?;
         if old_ms == deadline_ms {
-            return Ok(());
+            return Ok(false);
         }
         if self.trees.len() == 1 {
             self.trees.extend([Root::default(), Root::default()]);
@@ -226,13 +224,13 @@ impl Collection<'_, '_> {
             self.change(BY_DEADLINE, SORTED_NAMES, Seek::Name(&new), Action::Set(&[]))?;
             let deadline = Action::Set(&deadline_ms.to_be_bytes());
             self.change(DEADLINES, HASHED_PAIRS, Seek::Name(field), deadline)?;
-            return Ok(());
+            return Ok(true);
         }
         self.change(DEADLINES, HASHED_PAIRS, Seek::Name(field), Action::Remove)?;
         if self.trees[DEADLINES].node.is_empty() {
             self.trees.truncate(DEADLINES);
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Sets a field's value. A field that exists keeps its expiry time.

@@ -10,6 +10,8 @@ use crate::keyspace::{Collection, Header, Keyspace, Type};
 /// The largest payload that stands in for a small change which no command can make. A larger one would
 /// delay the entry's clients.
 const SUBSTITUTE_BYTES_MAX: usize = 1 << 20;
+/// A time in the year 3084, which every server accepts for a hash field.
+const DISTANT_MS: u64 = 1 << 45;
 
 impl<'a> Keyspace<'a> {
     /// Records the entry's commands for a Redis replica in `recorder`, if there is one.
@@ -305,18 +307,16 @@ impl Collection<'_, '_> {
 
     /// Records the new expiry time of a field, where 0 means none.
     pub(in crate::keyspace) fn replicate_field_deadline(&mut self, field: &[u8], deadline_ms: u64) {
-        let is_moot = deadline_ms == 0 && self.keyspace.replica_lacks(Feature::FieldDeadlines);
-        if self.describes_changes() && !is_moot {
+        if self.describes_changes() {
             let deadline_ms = self.keyspace.real_deadline_ms(deadline_ms);
             self.stage(|recorder, database, key| {
                 recorder.require(Feature::FieldDeadlines, database, key);
-                recorder.add(
-                    database,
-                    match deadline_ms {
-                        0 => words!["HPERSIST", key, "FIELDS", "1", field],
-                        _ => words!["HPEXPIREAT", key, deadline_ms, "FIELDS", "1", field],
-                    },
-                );
+                // Redis' HPERSIST ignores a field that has expired by the replica's clock.
+                let time_ms = if deadline_ms == 0 { DISTANT_MS } else { deadline_ms };
+                recorder.add(database, words!["HPEXPIREAT", key, time_ms, "FIELDS", "1", field]);
+                if deadline_ms == 0 {
+                    recorder.add(database, words!["HPERSIST", key, "FIELDS", "1", field]);
+                }
             });
         }
     }
