@@ -17,7 +17,7 @@ use arakoon::command::spec::{Behaviour, Flag, Group};
 use arakoon::command::table::find_call;
 use arakoon::export::Target;
 use arakoon::keyspace::{CLUSTER_VERSION, V1, V3, V5};
-use arakoon::rdb::Value;
+use arakoon::rdb::{self, Value};
 use bytes::Bytes;
 use test_support::report_reduced;
 
@@ -108,7 +108,8 @@ impl Run {
     fn attach(&mut self, program: &OsString) {
         for _ in 0..30 {
             let calls = calls::populate(&mut self.values);
-            self.apply_items(calls.into_iter().map(|call| vec![(0, call)]).collect());
+            let calls = calls.into_iter().filter(|call| !sets_impossible_counter(call));
+            self.apply_items(calls.map(|call| vec![(0, call)]).collect());
         }
         (0..ENTRIES_PER_COMPARISON).for_each(|_| self.random_entry());
         self.replica = Some(Replica::start(program, &self.source.export()));
@@ -147,6 +148,7 @@ impl Run {
             };
             let is_accepted = |call: &Call| {
                 calls::is_well_formed(call)
+                    && !sets_impossible_counter(call)
                     && find_call(call).is_some_and(|it| it.min_version(call) <= self.version)
             };
             if calls.iter().all(is_accepted) {
@@ -257,6 +259,19 @@ impl Drop for Run {
             }
         }
     }
+}
+
+/// Returns whether a call can give a stream a counter that is about to overflow, or that is below what a
+/// group has read. The servers do not agree on how such a counter goes on.
+fn sets_impossible_counter(call: &Call) -> bool {
+    let is_impossible = |stream: rdb::Stream| {
+        stream.added > u32::MAX.into()
+            || stream.groups.iter().any(|it| it.read > Some(stream.added))
+    };
+    let has_dump = call
+        .iter()
+        .any(|it| matches!(rdb::decode(it), Ok(Value::Stream(it)) if is_impossible(it.clone())));
+    has_dump || call.windows(2).any(|it| it[0] == "ENTRIESADDED" && it[1].len() > 10)
 }
 
 /// Returns calls that leave acknowledged, pending and deleted entries with the ids that other calls use.
