@@ -13,7 +13,6 @@ impl ReplicaTarget for Target {
 
     fn has(&self, feature: Feature) -> bool {
         match feature {
-            Feature::Commands => *self != Target::Redis6,
             Feature::FieldDeadlines => self.has_field_deadlines(),
             Feature::Json | Feature::Bloom => self.has_json(),
             Feature::Producers => self.has_producers(),

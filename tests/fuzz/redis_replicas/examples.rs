@@ -123,11 +123,6 @@ fn what_the_target_cannot_hold_is_named() {
     source.bytes_max = 1000;
     let too_large = r#"the commands of one log entry exceed 1000 bytes at the key "d""#;
     check(&mut source, &[("setbit b 80000 1", "setbit b 80000 1"), ("bitop not d b", too_large)]);
-    source.target = Target::Redis6;
-    check(
-        &mut source,
-        &[("incr n", r#"redis-6 cannot hold the commands of Redis 7.0, such as those for "n""#)],
-    );
 }
 
 #[test]
@@ -199,4 +194,14 @@ fn an_import_arrives_as_its_commands() {
             ("", "DEL a"),
         ],
     );
+}
+
+#[test]
+fn releasing_a_deleted_entry_does_not_send_the_stream() {
+    let mut source = source(Target::Redis7_0);
+    let fill = "xadd s 1 f v; xadd s 2 f v; xgroup create s g 0; xreadgroup group g c streams s >; xdel s 1";
+    let fill = entry(&source, fill);
+    commands(&mut source, &fill);
+    let expected = "MULTI; XACK s g 1-0; XCLAIM s g  0 2-0 TIME 0 RETRYCOUNT 1 FORCE JUSTID; EXEC";
+    check(&mut source, &[("xnack s g fail ids 2 1 2", expected)]);
 }

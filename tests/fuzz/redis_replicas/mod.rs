@@ -325,6 +325,11 @@ fn comparable(mut value: Value, is_ahead: bool) -> Value {
             stream.groups.sort_by_key(|group| group.name.clone());
             for group in &mut stream.groups {
                 group.read = group.read.map(|read| read.min(stream.added));
+                // A replica does not keep an entry pending that was released after its deletion.
+                for released in group.consumers.iter_mut().filter(|it| it.name.is_empty()) {
+                    released.pending.retain(|it| stream.entries.iter().any(|(id, _)| *id == it.id));
+                }
+                group.consumers.retain(|it| !it.name.is_empty() || !it.pending.is_empty());
                 group.consumers.sort_by_key(|consumer| consumer.name.clone());
                 for consumer in &mut group.consumers {
                     (consumer.seen_ms, consumer.active_ms) = (0, None);

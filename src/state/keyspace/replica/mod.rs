@@ -24,8 +24,6 @@ use super::{StreamId, View};
 /// What only some servers can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
-    /// The commands of Redis 7.0, in which all changes are described.
-    Commands,
     /// The expiry times of hash fields.
     FieldDeadlines,
     /// JSON documents.
@@ -42,7 +40,6 @@ impl Feature {
     /// Returns the name of the data, to which a quoted name can be appended.
     pub(crate) fn description(self) -> &'static str {
         match self {
-            Feature::Commands => "the commands of Redis 7.0, such as those for",
             Feature::FieldDeadlines => "the expiry times of hash fields in",
             Feature::Json => "the JSON document",
             Feature::Bloom => "the Bloom filter",
@@ -62,7 +59,7 @@ pub enum DumpError {
     Unreadable(String),
 }
 
-/// The server for which commands are recorded.
+/// The server for which commands are recorded. It must have those of Redis 7.0.
 pub trait ReplicaTarget: Send + Sync {
     /// Returns the name by which users choose it.
     fn name(&self) -> &'static str;

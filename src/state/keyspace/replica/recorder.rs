@@ -165,11 +165,9 @@ impl Recorder {
     /// Counts the memory of `words`, and returns whether the recording goes on.
     fn hold(&mut self, database: u8, words: &[Bytes]) -> bool {
         self.bytes += words.iter().map(|word| word.len() + WORD_BYTES).sum::<usize>();
-        let key = || self.key.clone().or_else(|| words.get(1).cloned()).unwrap_or_default();
         if self.bytes > self.bytes_max {
-            self.fail_for_size(database, &key());
-        } else if !self.target.has(Feature::Commands) {
-            self.require(Feature::Commands, database, &key());
+            let key = self.key.clone().or_else(|| words.get(1).cloned()).unwrap_or_default();
+            self.fail_for_size(database, &key);
         }
         !self.has_failed()
     }

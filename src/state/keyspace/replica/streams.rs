@@ -104,6 +104,15 @@ impl Collection<'_, '_> {
         });
     }
 
+    /// Records an entry that XNACK has released. If it is deleted, the replica drops it at once, as the
+    /// next claim would.
+    pub(in crate::keyspace) fn replicate_released(&mut self, group: &Bytes, pending: &Pending) {
+        match self.describes_changes() && self.has_entry(pending.id) {
+            true => self.replicate(|key| claim(key, group, pending, [pending.id].into_iter())),
+            false => self.replicate_acknowledgement(group, pending.id),
+        }
+    }
+
     /// Records that an entry is no longer pending.
     #[inline]
     pub(crate) fn replicate_acknowledgement(&mut self, group: &Bytes, id: StreamId) {
@@ -125,11 +134,15 @@ impl Collection<'_, '_> {
         if !self.describes_changes() {
             return;
         }
-        let found = self.trees[0].reader(&self.uncharged_nodes(), SORTED_PAIRS).find(&id.bytes());
-        match self.unless_failed(found).flatten() {
-            Some(_) => self.replicate(command),
-            None => self.stage(|recorder, _, _| recorder.needs_value = true),
+        match self.has_entry(id) {
+            true => self.replicate(command),
+            false => self.stage(|recorder, _, _| recorder.needs_value = true),
         }
+    }
+
+    fn has_entry(&mut self, id: StreamId) -> bool {
+        let found = self.trees[0].reader(&self.uncharged_nodes(), SORTED_PAIRS).find(&id.bytes());
+        self.unless_failed(found).flatten().is_some()
     }
 
     /// Records the coming removal of the pending entries at `ranks` among the records of groups.

@@ -213,7 +213,7 @@ impl Collection<'_, '_> {
             self.put_element(GROUPS, &group.consumer_name(b""), &placeholder.encode())?;
         }
         let released = Pending { id, consumer: Bytes::new(), delivered_ms: 0, deliveries };
-        self.replicate_pending(name, &released);
+        self.replicate_released(name, &released);
         self.put_pending(group, &released, before)
     }
 
