@@ -139,8 +139,7 @@ fn expired_and_evicted_data_is_deleted() {
             ("", "MULTI; DEL b; HDEL h g; EXEC"),
             ("del h", "UNLINK h"),
             ("expire a 100", "PEXPIREAT a 101005"),
-            ("config set maxmemory 1 maxmemory-policy volatile-ttl", ""),
-            ("", "DEL a"),
+            ("config set maxmemory 1 maxmemory-policy volatile-ttl", "DEL a"),
         ],
     );
 }
