@@ -200,6 +200,7 @@ const SERVER_ORDER: &[&str] = &[
     "query_cursors",
     "discovery",
     "parameters",
+    "replicas",
     "connection",
     "tls",
     "shared",

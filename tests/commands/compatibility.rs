@@ -34,7 +34,6 @@ const NOT_PLANNED: &[(&str, &str)] = &[
     ("cluster|set-config-epoch", MEMBERSHIP),
     ("cluster|setslot", SLOTS),
     ("migrate", "keys stay in their cluster; DUMP and RESTORE move them"),
-    ("psync", "nodes use their own replication protocol"),
     ("replicaof", NO_ONE),
     ("restore-asking", SLOTS),
     ("slaveof", NO_ONE),
@@ -60,11 +59,12 @@ const LIMITS: &[(&str, &str)] = &[
     ("module|unload", "an error"),
     ("object|freq", "only the master knows it"),
     ("object|idletime", "a lower bound, which is 0 on a replica"),
+    ("psync", "on any node that holds data; see [the way back](../operate/way-back.md)"),
     ("publish", "only on the master; see above for its reply"),
-    ("replconf", "only the options of `redis-cli --rdb` and `--functions-rdb`"),
+    ("replconf", "only the options of replicas and of `redis-cli`"),
     ("save", "requests a snapshot and waits for it"),
     ("spublish", "as PUBLISH"),
-    ("sync", "only for an [export](../operate/import.md#export-to-redis); a replica is refused"),
+    ("sync", "the stream follows the file only for a replica and for `redis-cli --replica`"),
 ];
 
 fn is_done(name: &str) -> bool {

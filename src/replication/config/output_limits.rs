@@ -19,7 +19,7 @@ pub struct OutputLimit {
 pub struct OutputLimits {
     /// The output buffer limit of Redis' `normal` client class, which applies to replies.
     pub normal: OutputLimit,
-    /// This limit is stored but unused, because replicas do not connect as clients.
+    /// The lag at which a Redis replica is disconnected. Only the hard limit applies.
     pub replica: OutputLimit,
     /// The output limit for pub/sub messages and CLIENT TRACKING invalidations.
     pub pubsub: OutputLimit,

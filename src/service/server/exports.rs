@@ -28,7 +28,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
 const DISPUTED_WARNING: &str =
     "whatever differs on another node, which disputes this node's data; see `arakoon status`";
-const DISPUTED_ERROR: &str = "another node disputes this node's data; see `arakoon status`, or copy it \
+pub(super) const DISPUTED_ERROR: &str = "another node disputes this node's data; see `arakoon status`, or copy it \
     anyway with `arakoon export`";
 
 /// The formats that are tried if the client cannot name one.
@@ -138,12 +138,10 @@ impl Exports {
         client: Option<Arc<Client>>,
     ) -> Result<RunningExport, String> {
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| too_many())?;
-        let (sender, parts) = mpsc::sync_channel(QUEUED_CHUNKS_MAX);
-        let (control, targets) = (Arc::new(Control::default()), self.targets());
-        let sending = self.files.get().cloned().map(Sending::new);
-        let (mut queue, shared_control) = (Queue { sender, client, sending }, control.clone());
-        let spawned = thread::Builder::new().name("export".into()).spawn(move || {
-            let result = run(&snapshots, index, order, &targets, &mut queue, &shared_control);
+        let (sending, targets) = (self.files.get().cloned().map(Sending::new), self.targets());
+        spawn("export", client, move |queue, control| {
+            queue.sending = sending;
+            let result = run(&snapshots, index, order, &targets, queue, control);
             queue.sending = None;
             // Release the permit before the client sees the end, so that it can start another
             // export at once.
@@ -154,10 +152,28 @@ impl Exports {
             }
             // This fails only if the client is gone or stalled. The result is logged above.
             let _ = queue.push(Part::End(result));
-        });
-        let spawned = spawned.map_err(|error| format!("cannot start the export: {error}"))?;
-        Ok(RunningExport { parts, control, thread: Unparker(spawned.thread().clone()) })
+        })
     }
+
+    /// Returns the permits, one of which each running export holds.
+    pub fn permits(&self) -> Arc<Semaphore> {
+        self.permits.clone()
+    }
+}
+
+/// Starts a thread whose output goes to `client`.
+pub(super) fn spawn(
+    name: &str,
+    client: Option<Arc<Client>>,
+    work: impl FnOnce(&mut Queue, &Control) + Send + 'static,
+) -> Result<RunningExport, String> {
+    let (sender, parts) = mpsc::sync_channel(QUEUED_CHUNKS_MAX);
+    let control = Arc::new(Control::default());
+    let (mut queue, shared_control) = (Queue { sender, client, sending: None }, control.clone());
+    let spawned =
+        thread::Builder::new().name(name.into()).spawn(move || work(&mut queue, &shared_control));
+    let spawned = spawned.map_err(|error| format!("cannot start the export: {error}"))?;
+    Ok(RunningExport { parts, control, thread: Unparker(spawned.thread().clone()) })
 }
 
 fn too_many() -> String {
@@ -249,7 +265,7 @@ impl Drop for Unparker {
 }
 
 /// The export thread's end of the queue.
-struct Queue {
+pub(super) struct Queue {
     sender: SyncSender<Part>,
     client: Option<Arc<Client>>,
     sending: Option<Sending>,
@@ -257,7 +273,7 @@ struct Queue {
 
 impl Queue {
     /// Queues a part, and waits while the queue is full.
-    fn push(&self, mut part: Part) -> io::Result<()> {
+    pub fn push(&self, mut part: Part) -> io::Result<()> {
         let began = Instant::now();
         loop {
             part = match self.sender.try_send(part) {

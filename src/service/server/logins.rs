@@ -58,17 +58,20 @@ pub(super) fn update_all(shared: &Shared) {
     review_users(shared);
 }
 
-/// Returns whether `user` may have the client's subscriptions, and its MONITOR.
+/// Returns whether `user` may have the client's subscriptions, its MONITOR and its replication stream.
 fn may_listen(client: &ClientState, user: Option<&User>) -> bool {
     let Some(user) = user else { return !client.is_listener() };
     let allows_all = |kind| {
         let names = client.mailbox().names(kind);
         names.iter().all(|name| user.may_use_channel(name, kind == Kind::Pattern))
     };
-    let allows_monitor = || user.dry_run(&[Bytes::from_static(b"monitor")]) == Reply::OK;
+    let allows = |line: &'static str| {
+        user.dry_run(&Vec::from_iter(line.split(' ').map(Bytes::from))) == Reply::OK
+    };
     user.is_unrestricted()
         || ([Kind::Channel, Kind::Pattern, Kind::ShardChannel].into_iter().all(allows_all)
-            && (!client.has(ClientFlag::Monitor) || allows_monitor()))
+            && (!client.has(ClientFlag::Monitor) || allows("monitor"))
+            && (!client.is_replica() || allows("psync ? -1") || allows("sync")))
 }
 
 /// Judges the node's current users, and logs the warnings that did not apply before.

@@ -35,6 +35,7 @@ pub mod node_backend;
 pub mod parameters;
 pub mod pubsub;
 mod query_cursors;
+mod replicas;
 mod restrictions;
 mod scripts;
 mod secrets;

@@ -28,6 +28,7 @@ use crate::command::glob;
 use crate::command::parse::{PAIR_BYTES_LIMIT, SYNTAX, integer, is, shown};
 use crate::command::users::HIDDEN_PASSWORD;
 use crate::config::OutputLimits;
+use crate::export::Target;
 use crate::server::backend::NodeSettings;
 use crate::server::pubsub::tracking;
 use crate::server::secrets::{REDACTED, is_secret_setting};
@@ -40,6 +41,10 @@ use crate::status::{NodeInfo, NodeRole};
 const KEEPALIVE_DEFAULT_S: i64 = 300;
 /// The setting for programs that refuse to start below some version of Redis.
 pub(super) const REDIS_VERSION_SETTING: &str = "arakoon-redis-version";
+/// The setting that names the oldest server among the Redis replicas.
+pub(super) const REPLICA_TARGET_SETTING: &str = "arakoon-replica-target";
+/// The setting that states how many databases those replicas have.
+pub(super) const REPLICA_DATABASES_SETTING: &str = "arakoon-replica-databases";
 
 /// The settings that CONFIG SET can change, and some values that are set at startup.
 #[derive(Debug)]
@@ -63,6 +68,8 @@ pub struct Parameters {
     encodings: [AtomicI64; ENCODINGS.len()],
     /// The version of Redis that the node reports.
     redis_version: Mutex<String>,
+    replica_target: Mutex<Target>,
+    replica_databases: AtomicI64,
     /// The node presents itself as part of a Redis cluster. It is set once, from the config file.
     cluster_enabled: AtomicBool,
     /// The highest allowed `maxclients`, which follows from the limit on open files at startup.
@@ -94,6 +101,8 @@ impl Default for Parameters {
             memory_bytes: AtomicU64::new(u64::MAX),
             encodings: ENCODINGS.map(AtomicI64::new),
             redis_version: Mutex::new(hello::REDIS_VERSION.to_owned()),
+            replica_target: Mutex::default(),
+            replica_databases: AtomicI64::new(16),
             cluster_enabled: AtomicBool::new(true),
             clients_allowed: AtomicU64::new(0),
             io_threads: AtomicU64::new(1),
@@ -169,6 +178,16 @@ impl Parameters {
         self.redis_version.lock().clone()
     }
 
+    /// Returns the server for which Redis replicas get their copy and their commands.
+    pub(super) fn replica_target(&self) -> Target {
+        *self.replica_target.lock()
+    }
+
+    /// Returns how many databases the Redis replicas have.
+    pub(super) fn replica_databases(&self) -> usize {
+        usize::try_from(self.replica_databases.load(Ordering::Relaxed)).unwrap_or(0)
+    }
+
     /// Returns how many times per second rates are sampled and idle clients are checked.
     pub fn hz(&self) -> u64 {
         // Redis also accepts values outside of this range.
@@ -206,6 +225,7 @@ enum Change {
     OutputLimits,
     LogLevel,
     RedisVersion,
+    ReplicaTarget,
 }
 
 struct Setting {
@@ -270,6 +290,14 @@ fn redis_version(value: &[u8]) -> Result<String, String> {
     }
 }
 
+/// Parses a target other than Redis 6, which lacks the commands of the stream.
+fn replica_target(value: &[u8]) -> Result<Target, String> {
+    Target::named(value).filter(|target| *target != Target::Redis6).ok_or_else(|| {
+        let known = Target::NAMES.iter().filter(|(_, target)| *target != Target::Redis6);
+        format!("argument must be one of {}", Vec::from_iter(known.map(|it| it.0)).join(", "))
+    })
+}
+
 fn nothing(_: &Sources) -> String {
     String::new()
 }
@@ -328,6 +356,18 @@ static SETTINGS: &[Setting] = &[
         name: REDIS_VERSION_SETTING,
         value: |sources| sources.parameters.redis_version(),
         change: Change::RedisVersion,
+    },
+    number(
+        REPLICA_DATABASES_SETTING,
+        16,
+        i32::MAX as i64,
+        |sources| sources.parameters.replica_databases().to_string(),
+        |it| &it.replica_databases,
+    ),
+    Setting {
+        name: REPLICA_TARGET_SETTING,
+        value: |sources| sources.parameters.replica_target().name().to_owned(),
+        change: Change::ReplicaTarget,
     },
     fixed("bind", |sources| hello::host_and_port(&sources.node.address).0.to_owned()),
     busy_threshold("busy-reply-threshold"),
@@ -521,6 +561,7 @@ enum Validated {
     OutputLimits(OutputLimits),
     LogLevel(String),
     RedisVersion(String),
+    ReplicaTarget(Target),
 }
 
 impl Parameters {
@@ -622,6 +663,7 @@ impl Parameters {
             Change::Switch(_) => Ok(Validated::Switch(setting, directives::switch(value)?)),
             Change::LogLevel => Ok(Validated::LogLevel(log_level::parse(value)?)),
             Change::RedisVersion => redis_version(value).map(Validated::RedisVersion),
+            Change::ReplicaTarget => replica_target(value).map(Validated::ReplicaTarget),
             Change::Percentiles => percentiles(value).map(Validated::Percentiles),
             Change::OutputLimits => {
                 let limits = self.output_limits.get().with(&String::from_utf8_lossy(value))?;
@@ -651,6 +693,7 @@ impl Parameters {
             Validated::Directive(name, value) => self.set_directive(name, value),
             Validated::LogLevel(level) => log_level::set(level),
             Validated::RedisVersion(version) => *self.redis_version.lock() = version,
+            Validated::ReplicaTarget(target) => *self.replica_target.lock() = target,
             Validated::Number(setting, value) => {
                 if let Change::Number(_, _, field) = setting.change {
                     field(self).store(value, Ordering::Relaxed);

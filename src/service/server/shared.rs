@@ -22,6 +22,7 @@ use super::parameters::rewrite::Rewriter;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::query_cursors::QueryCursors;
+use super::replicas::Replicas;
 use super::restrictions::Restrictions;
 use super::scripts::Scripts;
 use super::statistics::Statistics;
@@ -72,6 +73,7 @@ pub struct Shared {
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,
     pub(super) exports: Exports,
+    pub(super) replicas: Replicas,
     /// It is set only in the mode for Redis' arguments.
     pub(super) dumps: OnceLock<Dumps>,
     /// The file that CONFIG REWRITE changes.
@@ -124,6 +126,7 @@ impl Shared {
             waiters: Waiters::default(),
             deletions: DeletionQueue::default(),
             exports: Exports::default(),
+            replicas: Replicas::new(seed),
             dumps: OnceLock::new(),
             rewriter: OnceLock::new(),
             restrictions: OnceLock::new(),

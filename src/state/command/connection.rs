@@ -61,7 +61,7 @@ pub enum Export {
     InParts,
     /// REPLCONF.
     ReplConf,
-    /// SYNC.
+    /// SYNC, or PSYNC if the call has arguments.
     Sync,
 }
 

@@ -161,6 +161,11 @@ pub fn write(
     })
 }
 
+/// Writes an RDB file without data, and returns its size.
+pub fn write_empty(target: Target, out: &mut dyn Write) -> io::Result<u64> {
+    FileWriter::new(out, target, 0).finish()
+}
+
 /// Calls `visit` with the name, header and content of each key of a database.
 fn each_key(
     view: &View,

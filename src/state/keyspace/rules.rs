@@ -122,6 +122,8 @@ rules! {
     allows_block_in_scripts: V2,
     /// SYNC and the other commands that export are known to scripts, which may not call them.
     knows_exports: V2,
+    /// The same holds for PSYNC.
+    knows_psync: V9,
     /// AK.UPGRADE is known to scripts, which may not call it.
     knows_upgrade: V2,
     /// A script may not publish to a channel of Sentinel.

@@ -9,7 +9,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use super::counts::AppliedCounts;
 use super::debtors::{Answered, Debtors};
 use super::deferred::{self, Settled};
-use super::follower::CommandSink;
 use super::overhead::Overhead;
 use super::users::UsersNeeded;
 use crate::command::apply::{
@@ -46,7 +45,6 @@ pub struct Applier {
     counts: Arc<AppliedCounts>,
     cluster_known: Option<ClusterListener>,
     on_node_event: Option<EventListener>,
-    sink: Option<Arc<dyn CommandSink>>,
     /// The keyspace notification classes that apply until a replicated CONFIG SET overrides them.
     default_event_classes: EventClasses,
     /// The keyspace notification classes in effect.
@@ -82,7 +80,6 @@ impl Applier {
             counts: Arc::new(AppliedCounts { is_unconfirmed, ..AppliedCounts::default() }),
             cluster_known: None,
             on_node_event: None,
-            sink: None,
             default_event_classes: EventClasses::NONE,
             events: EventClasses::NONE,
             replayed_until: Position::default(),
@@ -132,12 +129,6 @@ impl Applier {
     /// Sets the callback that receives the events of applied entries.
     pub fn set_event_listener(&mut self, on_node_event: EventListener) {
         self.on_node_event = Some(on_node_event);
-    }
-
-    /// Sets the receiver of the commands for Redis replicas.
-    #[doc(hidden)]
-    pub fn set_command_sink(&mut self, sink: Arc<dyn CommandSink>) {
-        self.sink = Some(sink);
     }
 
     /// Reports the users to the event listener. They count as complete once `needed` is applied.
@@ -218,6 +209,7 @@ impl Applier {
     pub fn freeze(&self, position: Position) -> Option<FrozenState> {
         let Applied { index, stamp_ms, changes, .. } = self.applied;
         assert_eq!(index, position.index, "the store is not at the entry to freeze");
+        self.counts.sink.get().inspect(|sink| sink.frozen(index.0));
         let frozen = || FrozenState { position, stamp_ms, changes, view: self.store.freeze() };
         self.applied.skipped.is_none().then(frozen)
     }
@@ -239,6 +231,7 @@ impl Applier {
             self.emit(NodeEvent::UsersChanging(snapshot.name.index.0))
         );
         snapshots.load(snapshot.name, &self.store)?;
+        self.counts.sink.get().inspect(|sink| sink.replaced());
         snapshots.end_divergence(snapshot.name)?;
         index_once_ids(&self.store.entry())?;
         let meta = Meta::read(&self.store.read())?;
@@ -394,13 +387,13 @@ impl Applier {
         // If an attempt to apply the entry fails, all its changes are discarded. The next attempt
         // skips the command that panicked, or undoes the changes of the command that returned an
         // error.
-        let sink = self.sink.as_ref().and_then(|sink| Some((sink.target()?, sink.clone())));
+        let recording = self.counts.sink.get().and_then(|sink| sink.begin(entry.index.0));
         let (rows, effects, recorder) = loop {
             let mut rows = self.store.entry();
             debts.clear();
             let noted = had_high_debt.then_some(&mut debts);
             let mut recorder =
-                sink.as_ref().map(|(target, it)| Recorder::new(*target, it.bytes_max()));
+                recording.map(|(target, bytes_max)| Recorder::new(target, bytes_max));
             match panics::contain(|| {
                 self.run(entry, &mut rows, mode, &progress, noted, recorder.as_mut())
             }) {
@@ -436,7 +429,9 @@ impl Applier {
             self.counts.is_unconfirmed.store(self.applied.skipped.is_some(), Ordering::SeqCst);
         }
         self.note(entry, &effects)?;
-        if let Some(((_, sink), recorder)) = sink.zip(recorder) {
+        if let Some(recorder) = recorder
+            && let Some(sink) = self.counts.sink.get()
+        {
             sink.accept(
                 entry.index.0,
                 match self.applied.skipped {

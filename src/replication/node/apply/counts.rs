@@ -5,6 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
+use super::follower::CommandSink;
 use crate::keyspace::{ChannelMessage, EventClasses};
 use crate::node::eviction::Eviction;
 use crate::node::standby::{Arrival, ListBlocked, Listed};
@@ -44,6 +45,7 @@ pub struct AppliedCounts {
     pub(super) is_unconfirmed: AtomicBool,
     pub(super) receivers: OnceLock<ReceiverCounter>,
     pub(super) blocked: OnceLock<BlockedLister>,
+    pub(super) sink: OnceLock<Arc<dyn CommandSink>>,
 }
 
 impl AppliedCounts {
@@ -64,6 +66,12 @@ impl AppliedCounts {
         list: impl Fn(&[Arrival], u64) -> Option<Listed> + Send + Sync + 'static,
     ) {
         self.blocked.get_or_init(|| BlockedLister(Box::new(list)));
+    }
+
+    /// Sets the receiver of the commands for Redis replicas. Only the first call has an effect.
+    #[doc(hidden)]
+    pub fn send_commands_to(&self, sink: Arc<dyn CommandSink>) {
+        self.sink.get_or_init(|| sink);
     }
 
     pub(in crate::node) fn list_blocked(&self, arrivals: &[Arrival], since: u64) -> Option<Listed> {

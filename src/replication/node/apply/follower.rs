@@ -5,16 +5,23 @@ use crate::keyspace::replica::{ReplicaCommands, Unreplicable};
 
 /// Receives the commands that a Redis replica must run. All methods are called on the apply thread.
 pub trait CommandSink: Send + Sync {
-    /// Returns the server for which the next entry is recorded, or `None` if no replica needs it.
-    fn target(&self) -> Option<Target>;
-
-    /// Returns the most memory that the commands of one entry may take. The default lies above what
-    /// an entry can write.
-    fn bytes_max(&self) -> usize {
-        1 << 30
-    }
+    /// Precedes each entry. Returns the server for which it is recorded and the most memory that its
+    /// commands may take, or `None` if no replica needs it.
+    fn begin(&self, index: u64) -> Option<(Target, usize)>;
 
     /// Takes the commands of each recorded entry, after it is committed and before its replies are
     /// sent. After an error, no replica can follow without a new copy.
     fn accept(&self, index: u64, commands: Result<ReplicaCommands, Unreplicable>);
+
+    /// Reports that the present state, which is at `index`, has been frozen for a snapshot.
+    fn frozen(&self, index: u64);
+
+    /// Reports that a snapshot of another node has replaced the state.
+    fn replaced(&self);
+}
+
+impl std::fmt::Debug for dyn CommandSink {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("CommandSink")
+    }
 }

@@ -187,6 +187,7 @@ impl ClientState {
     fn list_flags(&self) -> String {
         let flags = [
             (self.has(ClientFlag::Monitor), 'O'),
+            (self.is_replica(), 'S'),
             (self.is_subscribed(), 'P'),
             (self.queued.load(Ordering::Relaxed) > 0, 'x'),
             (self.waits(), 'b'),

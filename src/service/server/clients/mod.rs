@@ -146,7 +146,7 @@ impl Clients {
     }
 
     /// Closes the connections that need the master, after this node has lost its leadership.
-    /// Subscribers, monitors, clients in READONLY mode and those of the `sentinel` port stay connected.
+    /// Listeners, such as subscribers, clients in READONLY mode and those of the `sentinel` port stay connected.
     pub fn close_master_clients(&self) {
         self.step_down.lock().record(Instant::now());
         let Some(registry) = self.registry() else { return };

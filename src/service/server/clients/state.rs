@@ -104,6 +104,8 @@ pub(in crate::server) struct ClientState {
     /// One more than the last command's index in the command table; 0 before the first command.
     pub(super) last_command: AtomicUsize,
 
+    /// Whether the client gets the replication stream.
+    is_replica: AtomicBool,
     /// Whether the client is that of a proxy.
     is_proxied: AtomicBool,
     /// Whether the same client of a proxy has a newer connection.
@@ -345,9 +347,17 @@ impl ClientState {
         self.is_subscribed() && !self.has(ClientFlag::Resp3)
     }
 
-    /// Returns whether the client is a subscriber or a monitor, which may stay silent for ever.
+    /// Returns whether the client is a subscriber, a monitor or a Redis replica, which may stay silent for ever.
     pub fn is_listener(&self) -> bool {
-        self.is_subscribed() || self.has(ClientFlag::Monitor)
+        self.is_subscribed() || self.has(ClientFlag::Monitor) || self.is_replica()
+    }
+
+    pub fn is_replica(&self) -> bool {
+        self.is_replica.load(Ordering::Relaxed)
+    }
+
+    pub fn set_replica(&self) {
+        self.is_replica.store(true, Ordering::Relaxed);
     }
 
     pub fn is_killed(&self) -> bool {

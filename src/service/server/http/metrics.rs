@@ -1,8 +1,9 @@
 //! `/metrics`. Each scrape reads the counters that INFO reads, so metrics add no work to requests.
 //!
 //! A label's value is a command of the table, a member's name or a word of this file. No client can
-//! choose one.
+//! choose one, except that a Redis replica announces its port.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use prometheus_client::collector::Collector;
@@ -71,6 +72,7 @@ pub(super) fn text(node: &Reporter, elections: u64) -> Option<String> {
         count(elections),
     );
     metrics.add_replication(&info, node);
+    metrics.add_redis_replicas(&node.shared);
     metrics.add_commands(&node.shared);
     metrics.add_clients(&info, &node.shared);
     metrics.add_storage(&info, node);
@@ -436,6 +438,33 @@ impl Metrics {
             "limits_near",
             "The limits that are nearly or fully reached, such as maxmemory.",
             gauge(found("near_limit") + found("limit_reached")),
+        );
+    }
+
+    fn add_redis_replicas(&mut self, shared: &Shared) {
+        let mut report = shared.replicas.report();
+        // Replicas behind one NAT can share an address, which then stands for the slowest.
+        report.replicas.sort_by_key(|it| it.bytes);
+        let lags: BTreeMap<_, _> =
+            report.replicas.iter().map(|it| (it.address.to_string(), it)).collect();
+        let connected = gauge(report.replicas.len() as u64);
+        self.add("stream_replicas", "The Redis replicas that follow this node.", connected);
+        self.add(
+            "stream_refused",
+            "Whether Redis replicas are refused, because their target cannot hold the data.",
+            flag(report.refuses),
+        );
+        self.add("stream_copies", "Full copies begun for Redis replicas.", count(report.copies));
+        self.add_by(
+            ("stream_lag_bytes", "replica"),
+            "The writes that a Redis replica has not acknowledged.",
+            lags.iter().map(|(address, it)| (address.as_str(), gauge(it.bytes))),
+        );
+        self.add_by(
+            ("stream_lag_seconds", "replica"),
+            "The age of the oldest write that a Redis replica has not acknowledged.",
+            lags.iter()
+                .map(|(address, it)| (address.as_str(), Value::Gauge(it.time.as_secs_f64()))),
         );
     }
 

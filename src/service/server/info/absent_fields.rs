@@ -94,8 +94,6 @@ const STATS: &[Field] = &[
     ("total_net_repl_output_bytes", "0"),
     ("instantaneous_input_repl_kbps", "0.00"),
     ("instantaneous_output_repl_kbps", "0.00"),
-    ("sync_full", "0"),
-    ("sync_partial_ok", "0"),
     ("sync_partial_err", "0"),
     ("expired_stale_perc", "0.00"),
     ("expired_time_cap_reached_count", "0"),

@@ -18,6 +18,7 @@ use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
 use crate::server::dumps::{Dumps, SaveStatus};
+use crate::server::replicas::{Lag, Phase, Report};
 use crate::status::NodeInfo;
 use crate::status::info_fields;
 use crate::status::{hello, modules};
@@ -375,6 +376,9 @@ fn stats(facts: &Facts, add: Add) {
     add("total_error_replies", &counters.errors_total());
     add("total_reads_processed", &reads);
     add("total_writes_processed", &writes);
+    let replicas = shared.replicas.report();
+    add("sync_full", &replicas.copies);
+    add("sync_partial_ok", &replicas.continuations);
 }
 
 fn cpu(facts: &Facts, add: Add) {
@@ -452,6 +456,35 @@ fn redundancy(facts: &Facts, add: Add) {
     fields.iter().filter(|(_, value)| !value.is_empty()).for_each(|(name, value)| add(name, value));
 }
 
+/// Describes the Redis replicas. Clients look for nodes in the section `replication`, so they are not there.
+fn redis_replicas(facts: &Facts, add: Add) {
+    let Report { stream, replicas, refuses, copies, continuations } =
+        facts.shared.replicas.report();
+    add("stream_replicas", &replicas.len());
+    add("stream_refused", &u8::from(refuses));
+    add("stream_copies", &copies);
+    add("stream_continuations", &continuations);
+    if let Some((id, offset, backlog_bytes)) = stream {
+        add("stream_id", &id);
+        add("stream_offset", &offset);
+        add("stream_backlog_bytes", &backlog_bytes);
+    }
+    for (number, lag) in replicas.iter().enumerate() {
+        let Lag { address, offset, bytes, index, .. } = lag;
+        let state = match lag.phase {
+            Phase::Copying => "copying",
+            Phase::Loading => "loading",
+            Phase::Online => "online",
+        };
+        let (ms, complete) = (lag.time.as_millis(), u8::from(lag.is_complete));
+        let value = format!(
+            "address={address},state={state},offset={offset},lag_bytes={bytes},lag_ms={ms},\
+             index={index},complete={complete}"
+        );
+        add(&format!("stream_replica{number}"), &value);
+    }
+}
+
 fn arakoon(facts: &Facts, add: Add) {
     let log = facts.shared.unwritten_log();
     let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
@@ -472,6 +505,7 @@ fn arakoon(facts: &Facts, add: Add) {
         add(name, &if is_unknown && facts.presentation.is_tool { "" } else { value });
     }
     redundancy(facts, add);
+    redis_replicas(facts, add);
     if let Some(description) = facts.shared.description.get().filter(|_| !node.is_witness) {
         let named = description.node.get("engine").map(|it| it.trim_matches('"'));
         add("engine", &named.unwrap_or(Engine::DEFAULT.name()));

@@ -268,7 +268,7 @@ impl ConnectionHandler for SessionHandler {
 
     fn output_limit(&self) -> OutputLimit {
         match self.session.is_listener() {
-            // Subscribers and monitors need no limit here, because their own message buffers are
+            // Subscribers, monitors and replicas need no limit here, because their own buffers are
             // already limited.
             true => OutputLimit::default(),
             false => self.shared.parameters.output_limits.get().normal,
@@ -295,6 +295,9 @@ impl ConnectionHandler for SessionHandler {
     fn on_read(&self, bytes: usize) {
         self.shared.stats.counters().read(bytes);
         self.session.client.traffic.bytes_in.add(bytes);
+        if let Some(replica) = &self.session.state.exporting.replica {
+            replica.note_input();
+        }
     }
 
     fn on_written(&self, bytes: usize) {

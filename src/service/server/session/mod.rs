@@ -153,7 +153,7 @@ impl Session {
         self.client.mailbox().is_cut_off()
     }
 
-    /// Returns whether the client is a subscriber or a monitor.
+    /// Returns whether the client is a subscriber, a monitor or a Redis replica.
     pub fn is_listener(&self) -> bool {
         self.client.is_listener()
     }
@@ -282,9 +282,12 @@ impl Session {
         }
     }
 
-    /// Encodes pending pub/sub messages and MONITOR lines. The session must have no writes in
-    /// flight.
+    /// Encodes pending pub/sub messages and MONITOR lines, or the next part of the replication stream. The
+    /// session must have no writes in flight.
     pub fn deliver(&mut self, out: &mut BytesMut) {
+        if let Some(replica) = &mut self.state.exporting.replica {
+            return replica.deliver(&self.client, self.shared.clock.now_us(), out);
+        }
         self.respond(out, |mut responder| responder.deliver());
     }
 

@@ -329,6 +329,7 @@ fn own_profile(options: &ServerOptions) -> Arc<Profile> {
 fn attach_to_log(options: &ServerOptions, shared: &Arc<Shared>, node: &Handle) {
     if !options.membership.own().is_witness() {
         super::events::attach_blocked_clients(shared, node);
+        shared.snapshots.get().inspect(|it| shared.replicas.attach(node, (*it).clone()));
         let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
         super::events::attach_broker(shared, node, options.membership.own_id(), times);
     }
@@ -381,6 +382,7 @@ fn start_ticker(links: &PeerLinks, backend: &Arc<NodeBackend>, master_events: Ar
     let (ticked, counted, own_node) = (backend.clone(), links.shared.clone(), links.handle.clone());
     tasks::spawn(ticker::run(links.shared.clone(), move || {
         master_events.poll();
+        counted.replicas.tick(&counted.parameters, || ticked.follows().is_ok());
         if let Some(status) = own_node.status() {
             counted.pubsub.tick(&status, counted.clock.now_us());
             report_key_use(&own_node, &status, &peers);

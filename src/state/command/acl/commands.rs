@@ -32,7 +32,6 @@ const ABSENT: &[&str] = &[
     "cluster|slot-stats",
     "cluster|syncslots",
     "migrate",
-    "psync",
     "replicaof",
     "restore-asking",
     "slaveof",

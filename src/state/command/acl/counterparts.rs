@@ -51,6 +51,8 @@ pub(super) fn of(spec: &Spec, args: &[Bytes]) -> &'static [AnyOf] {
     let has_subcommand = |name| args.get(1).is_some_and(|it| is(it, name));
     match command {
         Connection::Export(Export::InParts) => &[SYNC],
+        // Rules that withhold SYNC, but were written before PSYNC existed here, must withhold both.
+        Connection::Export(Export::Sync) if args.len() > 1 => &[SYNC],
         // A backup holds the hashes of all passwords.
         Connection::Backup => &[SYNC, &["acl|list"]],
         Connection::Member if has_subcommand("LIST") => &[&["cluster|nodes", "+@admin"]],

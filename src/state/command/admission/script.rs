@@ -8,7 +8,7 @@ use resp::Reply;
 
 use super::{Reason, check_channel};
 use crate::command::acl::Metered;
-use crate::command::connection::Connection;
+use crate::command::connection::{Connection, Export};
 use crate::command::parse::{SYNTAX, shown};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::stream::reading::blocks_in_v1;
@@ -72,6 +72,9 @@ fn check_version(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (R
     let is_known = match spec.kind {
         // Version 1 does not know the commands that export. Their specs state no version, because a
         // client's export must not raise the cluster version.
+        Kind::Connection(Connection::Export(Export::Sync)) if spec.arity != 1 => {
+            mode.rules.knows_psync
+        }
         Kind::Connection(Connection::Export(_)) => mode.rules.knows_exports,
         // The spec of AK.UPGRADE states the newest version, not the one that introduced it.
         Kind::Connection(Connection::Upgrade) => mode.rules.knows_upgrade,

@@ -29,6 +29,19 @@ pub static COMMANDS: &[Spec] = &[
         )
         .complexity(WHOLE_EXPORT)
     },
+    Spec {
+        more: More { audit: Some(audit::nothing), ..READS_ALL_KEYS },
+        ..Spec::of_session(
+            "psync",
+            -3,
+            Connection::Export(Export::Sync),
+            &[Admin, NoScript, NoAsyncLoading, NoMulti],
+            (Group::Server, "2.8.0"),
+            "replicationid offset",
+            "Sends a Redis replica all data, unless it can continue at its offset, and then every later write.",
+        )
+        .complexity(WHOLE_EXPORT)
+    },
     Spec::of_session(
         "replconf",
         -1,
@@ -36,7 +49,7 @@ pub static COMMANDS: &[Spec] = &[
         &[Admin, NoScript, Loading, Stale, NoMulti, AllowBusy],
         (Group::Server, "3.0.0"),
         "[(option value) ...]",
-        "Sets the options of a following SYNC.",
+        "Sets the options of a following SYNC or PSYNC, or acknowledges a replica's offset.",
     ),
     Spec {
         more: More { audit: Some(audit::nothing), ..READS_ALL_KEYS },
@@ -47,7 +60,7 @@ pub static COMMANDS: &[Spec] = &[
             &[Admin, NoScript, NoAsyncLoading, NoMulti],
             (Group::Server, "1.0.0"),
             "",
-            "Sends all data as an RDB file to `redis-cli --rdb`, and closes the connection.",
+            "Sends all data as an RDB file to `redis-cli --rdb`, and closes the connection. A replica gets every later write instead.",
         )
         .complexity(WHOLE_EXPORT)
     },

@@ -4,6 +4,7 @@
 //! measured against the master's chosen index.
 
 mod members;
+mod redis_replicas;
 mod security;
 mod usage;
 mod versions;
@@ -54,7 +55,7 @@ pub struct StatusArgs {
     json: bool,
     /// Also exit with 1 unless the cluster survives the loss of any one machine and its backup is current,
     /// and while requests fail or wait, connections or keys are lost, a node keeps restarting, a certificate
-    /// expires within a week, or dump.rdb cannot be written.
+    /// expires within a week, dump.rdb cannot be written, or a Redis replica is refused.
     #[arg(long)]
     strict: bool,
     /// The cluster to query.
@@ -172,6 +173,7 @@ fn summary(cluster: &ClusterStatus) -> String {
         text += &versions::describe(&nodes.collect::<Vec<_>>());
     }
     text += &engines(cluster);
+    text.extend(redis_replicas::describe(cluster));
     text.extend(outage_risks(cluster).map(|risk| format!("Risk: {risk}.\n")));
     text.extend(copy_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
@@ -200,7 +202,8 @@ fn engines(cluster: &ClusterStatus) -> String {
 }
 
 fn copy_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
-    dump_warning(cluster).into_iter().chain(risks::of_backup(cluster))
+    let of_replicas = redis_replicas::warnings(cluster);
+    dump_warning(cluster).into_iter().chain(risks::of_backup(cluster)).chain(of_replicas)
 }
 
 fn dump_warning(cluster: &ClusterStatus) -> Option<String> {

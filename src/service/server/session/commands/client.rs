@@ -231,9 +231,9 @@ impl<'a> KillFilter<'a> {
 enum ClientKind {
     Normal,
     Subscriber,
-    /// The Redis client types for replication links. This variant matches no client, because nodes
-    /// do not replicate over client connections.
-    Replication,
+    Replica,
+    /// It matches no client, because nodes do not replicate over client connections.
+    Master,
 }
 
 impl ClientKind {
@@ -244,17 +244,21 @@ impl ClientKind {
         if is(kind, "PUBSUB") {
             return Ok(ClientKind::Subscriber);
         }
-        if ["MASTER", "REPLICA", "SLAVE"].iter().any(|other| is(kind, other)) {
-            return Ok(ClientKind::Replication);
+        if is(kind, "REPLICA") || is(kind, "SLAVE") {
+            return Ok(ClientKind::Replica);
+        }
+        if is(kind, "MASTER") {
+            return Ok(ClientKind::Master);
         }
         Err(Reply::error(format!("ERR Unknown client type '{}'", String::from_utf8_lossy(kind))))
     }
 
     fn is_of(self, client: &ClientState) -> bool {
         match self {
-            ClientKind::Normal => !client.is_subscribed(),
+            ClientKind::Normal => !client.is_subscribed() && !client.is_replica(),
             ClientKind::Subscriber => client.is_subscribed(),
-            ClientKind::Replication => false,
+            ClientKind::Replica => client.is_replica(),
+            ClientKind::Master => false,
         }
     }
 }

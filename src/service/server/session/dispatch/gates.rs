@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use resp::Reply;
 
 use super::refusal::{deny, reject};
@@ -13,7 +14,7 @@ use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::subscribers::scopes_of;
 use crate::keyspace::ChannelMessage;
 use crate::server::ClientRefusal;
-use crate::server::session::context::{Context, Reason, Wait};
+use crate::server::session::context::{Context, Reason, Response, Wait};
 use crate::server::session::data::questions::Asking;
 use crate::server::session::data::{DataContext, scripts};
 use crate::server::session::parked::blocked;
@@ -21,6 +22,14 @@ use crate::server::session::raising::{self, NotRaised};
 use crate::server::session::state::SessionState;
 use crate::server::session::transaction::TransactionState;
 use crate::server::session::{commands, maxmemory, subscribing};
+
+/// Takes every request of a Redis replica, because a reply would become a part of its stream.
+#[inline]
+pub fn replica_gets_no_reply(state: &SessionState, args: &[Bytes]) -> Stage {
+    let Some(replica) = &state.exporting.replica else { return Ok(()) };
+    replica.receive(args);
+    answer(Response::None)
+}
 
 /// Refuses a request with LOADING while this node cannot know the client's rights.
 #[inline]

@@ -59,6 +59,7 @@ fn answer<T>(response: impl Into<Response>) -> Stage<T> {
 pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Request>) -> Handled {
     let (user, raised, mut audited) = (cx.rights.user(), Raised(cx), None);
     let mut stages = || -> Stage<Infallible> {
+        gates::replica_gets_no_reply(state, &requests[0].arguments)?;
         let AdmittedRequest { call, origin, once_id } =
             admission::admit(&cx, &raised, user.as_deref(), state, &requests[0].arguments)?;
         audited = preparation::mark_for_audit(state, call);

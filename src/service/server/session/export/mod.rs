@@ -1,12 +1,16 @@
 //! The commands that export all data as an RDB file: SYNC for `redis-cli --rdb`, and AK.EXPORT for
-//! `arakoon export`. They differ only in how they frame the file.
+//! `arakoon export`. They differ only in how they frame the file. After PSYNC, the replication stream
+//! follows it.
 
 mod in_parts;
+mod replica;
 mod sync;
 mod transfer;
 
 use bytes::Bytes;
+use resp::Reply;
 
+use self::replica::Replica;
 use self::sync::{SyncOptions, SyncTransfer};
 use self::transfer::Transfer;
 use super::context::{Context, Handled};
@@ -18,6 +22,8 @@ pub struct Exporting {
     options: SyncOptions,
     sync: Option<SyncTransfer>,
     in_parts: Option<Transfer>,
+    /// It is set once the connection carries the replication stream.
+    pub replica: Option<Replica>,
 }
 
 impl Exporting {
@@ -31,7 +37,14 @@ impl Exporting {
     pub fn run(&mut self, cx: Context, name: Export, args: &[Bytes], gets_pushes: bool) -> Handled {
         match name {
             Export::ReplConf => Ok(self.options.set(&args[1..]).into()),
-            Export::Sync => sync::run(cx, &mut self.sync, self.options, gets_pushes),
+            Export::Sync if gets_pushes && self.sync.is_none() => {
+                let text = "ERR SYNC needs a connection without subscriptions, MONITOR or tracking";
+                Ok(Reply::error(text).into())
+            }
+            Export::Sync if args.len() > 1 || self.options.wants_stream() => {
+                replica::begin(cx, &mut self.replica, self.options, args)
+            }
+            Export::Sync => sync::run(cx, &mut self.sync, self.options),
             Export::InParts => in_parts::run(cx, &mut self.in_parts, &args[1..]).map(Into::into),
         }
     }

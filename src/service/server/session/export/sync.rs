@@ -1,4 +1,4 @@
-//! REPLCONF and SYNC, as far as `redis-cli --rdb`, `--functions-rdb` and `--cluster backup` use them.
+//! REPLCONF, and the SYNC of `redis-cli --rdb`, `--functions-rdb` and `--cluster backup`.
 //!
 //! ```text
 //! after REPLCONF capa eof:  newlines while nothing is ready, "$EOF:", mark, CRLF, file, mark
@@ -8,20 +8,13 @@
 //! If the export fails, the connection closes before the last mark or byte, and redis-cli reports an
 //! error.
 
-use std::borrow::Cow;
-
 use bytes::Bytes;
 use resp::Reply;
 
 use super::transfer::{Next, Transfer};
-use crate::command::parse::{SYNTAX, is, shown};
+use crate::command::parse::{SYNTAX, integer, is, shown};
 use crate::server::exports::Order;
 use crate::server::session::context::{Context, Handled, Reason, Response, Wait};
-
-const NO_REPLICAS: Reply = Reply::Error(Cow::Borrowed(
-    "ERR a Redis server cannot be a replica of Arakoon; copy the data with arakoon export, or with \
-     redis-cli --rdb",
-));
 
 const MARK_BYTES: usize = 40;
 
@@ -29,14 +22,22 @@ const MARK_BYTES: usize = 40;
 #[derive(Clone, Copy, Default)]
 pub struct SyncOptions {
     /// The client accepts a file that ends with a mark, instead of starting with its length.
-    accepts_mark: bool,
-    /// The client has announced its own address, as only a Redis replica does. It would start over
-    /// each time that the connection closes after the file.
-    is_replica: bool,
+    pub accepts_mark: bool,
+    /// The port that the client has announced, as only a replica does.
+    pub port: Option<u16>,
+    /// The client wants an empty file, as `redis-cli --replica` does.
+    pub omits_data: bool,
+    only_file: bool,
     only_functions: bool,
 }
 
 impl SyncOptions {
+    /// Returns whether the stream follows the file of SYNC. Other clients may read until the connection
+    /// closes.
+    pub fn wants_stream(self) -> bool {
+        (self.port.is_some() || self.omits_data) && !self.only_file && !self.only_functions
+    }
+
     /// Implements REPLCONF.
     pub fn set(&mut self, args: &[Bytes]) -> Reply {
         let (pairs, []) = args.as_chunks::<2>() else { return SYNTAX };
@@ -45,12 +46,18 @@ impl SyncOptions {
             if is(option, "CAPA") {
                 new.accepts_mark |= is(value, "EOF");
             } else if is(option, "RDB-ONLY") && matches!(&value[..], b"0" | b"1") {
-                // No commands follow the file in either case.
+                new.only_file = value == "1";
             } else if is(option, "RDB-FILTER-ONLY") && is(value, "FUNCTIONS") {
                 new.only_functions = true;
-            } else if is(option, "LISTENING-PORT") || is(option, "IP-ADDRESS") {
-                self.is_replica = true;
-                return NO_REPLICAS;
+            } else if is(option, "RDB-FILTER-ONLY") && value.is_empty() {
+                new.omits_data = true;
+            } else if is(option, "LISTENING-PORT") {
+                new.port = integer(value).and_then(|port| u16::try_from(port).ok());
+                if new.port.is_none() {
+                    return Reply::error("ERR value is not an integer or out of range");
+                }
+            } else if is(option, "IP-ADDRESS") || is(option, "VERSION") {
+                // No client is sent to a replica, and a setting names the format.
             } else {
                 return Reply::error(format!(
                     "ERR Unrecognized REPLCONF option: {}",
@@ -71,15 +78,10 @@ pub struct SyncTransfer {
 }
 
 /// Implements SYNC.
-pub fn run(
-    cx: Context,
-    state: &mut Option<SyncTransfer>,
-    options: SyncOptions,
-    gets_pushes: bool,
-) -> Handled {
+pub fn run(cx: Context, state: &mut Option<SyncTransfer>, options: SyncOptions) -> Handled {
     let SyncTransfer { transfer, mark } = match state {
         Some(running) => running,
-        None => match begin(cx, options, gets_pushes)? {
+        None => match begin(cx, options)? {
             Ok(transfer) => state.insert(SyncTransfer { transfer, mark: None }),
             Err(error) => return Ok(error.into()),
         },
@@ -109,24 +111,13 @@ pub fn run(
     }
 }
 
-fn begin(
-    cx: Context,
-    options: SyncOptions,
-    gets_pushes: bool,
-) -> Result<Result<Transfer, Reply>, Wait> {
-    if options.is_replica {
-        return Ok(Err(NO_REPLICAS));
-    }
-    if gets_pushes {
-        let text = "ERR SYNC needs a connection without subscriptions, MONITOR or tracking";
-        return Ok(Err(Reply::error(text)));
-    }
+fn begin(cx: Context, options: SyncOptions) -> Result<Result<Transfer, Reply>, Wait> {
     let SyncOptions { only_functions, accepts_mark, .. } = options;
     Transfer::begin(cx, Order::Sync { only_functions, announces_length: !accepts_mark })
 }
 
 /// Returns a mark that no stored value can contain on purpose, because clients cannot predict it.
-fn new_mark(cx: Context) -> String {
+pub fn new_mark(cx: Context) -> String {
     let seed = [cx.shared.seed, cx.client.id(), cx.now_us()].map(u64::to_le_bytes);
     blake3::hash(seed.as_flattened()).to_hex()[..MARK_BYTES].to_owned()
 }

@@ -11,7 +11,7 @@ use crate::server::session::context::{Context, Reason, Wait};
 use crate::server::session::parked::save::{NOT_WRITTEN, SaveStep, Saving};
 
 /// The client hears from its export at least this often, so that it can detect a node that hangs.
-const KEEPALIVE_US: u64 = 1_000_000;
+pub const KEEPALIVE_US: u64 = 1_000_000;
 
 /// What to send to the client next.
 pub enum Next {

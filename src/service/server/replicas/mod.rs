@@ -1,0 +1,348 @@
+//! Serves Redis' replication protocol, so that Redis servers and tools can follow this node.
+//!
+//! While a replica is there, the applier passes the commands of each entry to the `recorder`, which
+//! appends them to the `backlog` of the one `stream`. Each replica has a `sender` thread, which hands
+//! its session first an export of a snapshot, and then the backlog from the offset behind that snapshot.
+//! The apply thread never waits for any of them: `spill` moves what lagging replicas need to the disk,
+//! and a replica whose bytes are lost gets a new copy.
+
+mod backlog;
+mod recorder;
+mod sender;
+mod spill;
+mod stream;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use parking_lot::Mutex;
+
+use self::recorder::{Recorder, State};
+use self::sender::Sender;
+use self::stream::{BREAK_MAX, Replica, Stream};
+pub(super) use self::stream::{Lag, Phase};
+use super::clients::registry::Client;
+use super::exports::{self, Exports, Part, RunningExport};
+use super::parameters::{Parameters, REPLICA_DATABASES_SETTING, REPLICA_TARGET_SETTING};
+use crate::export::{self, Control, ExportError, Options, Target};
+use crate::keyspace::Meta;
+use crate::node::Handle;
+use crate::node::snapshot::SnapshotDirectory;
+use crate::store::Rows;
+
+/// How many replicas a node serves. Each has a thread, and up to 3 MiB of buffers.
+const REPLICAS_MAX: usize = 32;
+/// A node keeps its replicas for this long after it has stopped serving even stale reads.
+const ISOLATION_GRACE: Duration = Duration::from_secs(5);
+/// After this many failed copies in a row, a replica must pause before each further one.
+const FAILED_COPIES_MAX: u32 = 3;
+const COPY_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// After a search for data that the target cannot hold, the node pauses for this many times as long.
+const PAUSE_PER_CHECK: u32 = 20;
+
+/// What a replica asks for.
+pub(super) struct Request {
+    pub address: SocketAddr,
+    /// The stream's id and the offset in PSYNC. It is `None` for SYNC.
+    pub position: Option<(Bytes, Option<u64>)>,
+    /// The mark that ends the copy, if the replica accepts one.
+    pub mark: Option<String>,
+    /// Whether the copy has the data. `redis-cli --replica` wants only the stream.
+    pub wants_data: bool,
+}
+
+/// Where copies come from.
+#[derive(Clone)]
+struct Source {
+    node: Handle,
+    snapshots: SnapshotDirectory,
+}
+
+impl Source {
+    /// Fails if the cluster has more databases than a replica. After a SELECT that has failed, that replica
+    /// would write to the wrong database.
+    fn check_databases(&self, of_replica: usize) -> Result<(), String> {
+        let meta = Meta::read(&self.node.store().read());
+        let count = meta.map_err(|error| error.to_string())?.databases.count();
+        if count <= of_replica {
+            return Ok(());
+        }
+        Err(format!(
+            "the cluster has {count} databases; give the replica as many, and state that in \
+             {REPLICA_DATABASES_SETTING}"
+        ))
+    }
+}
+
+/// The state of the replication, for INFO and the metrics.
+#[derive(Default)]
+pub(super) struct Report {
+    /// The stream's id, the offset behind its last write, and the size of its backlog.
+    pub stream: Option<(String, u64, u64)>,
+    pub replicas: Vec<Lag>,
+    /// Whether a replica has recently been refused, because its target cannot hold the data.
+    pub refuses: bool,
+    pub copies: u64,
+    pub continuations: u64,
+}
+
+/// The Redis replicas of a node.
+pub(super) struct Replicas {
+    recorder: Arc<Recorder>,
+    source: OnceLock<Source>,
+    seed: u64,
+    isolated_at: Mutex<Option<Instant>>,
+    copies: AtomicU64,
+    continuations: AtomicU64,
+}
+
+impl Replicas {
+    /// `seed` must differ between nodes and between starts.
+    pub fn new(seed: u64) -> Replicas {
+        let (recorder, source, isolated_at, copies, continuations) = Default::default();
+        Replicas { recorder, source, seed, isolated_at, copies, continuations }
+    }
+
+    /// Connects to the node's applier. It must precede the first client.
+    pub fn attach(&self, node: &Handle, snapshots: SnapshotDirectory) {
+        node.counts().send_commands_to(self.recorder.clone());
+        self.source.get_or_init(|| Source { node: node.clone(), snapshots });
+    }
+
+    /// Returns whether replicas are refused, and the caller should now [examine](Replicas::check) the data.
+    pub fn is_check_due(&self, target: Target) -> bool {
+        let state = self.recorder.state.lock();
+        let refusal = state.refusal.as_ref().filter(|it| it.target == target);
+        refusal.is_some_and(|it| it.cause.is_some() && it.check_at <= Instant::now())
+    }
+
+    /// Lifts the refusal if `target` holds `rows`. It may read all keys, but writes nothing.
+    pub fn check(&self, rows: &dyn Rows, target: Target) {
+        let began = Instant::now();
+        if let Some(refusal) = &mut self.recorder.state.lock().refusal {
+            // The replica may time out and ask again while this check runs.
+            refusal.check_at = began + Duration::from_secs(3600);
+        }
+        // An export looks for such data before its first write, which fails here.
+        let (options, mut full) = (Options { target, ..Options::default() }, &mut [0u8; 0][..]);
+        let result = export::write(rows, options, &mut full, &Control::default());
+        if let Some(refusal) = &mut self.recorder.state.lock().refusal {
+            refusal.check_at = Instant::now() + PAUSE_PER_CHECK * began.elapsed();
+            match result {
+                Err(ExportError::Unsupported(what)) => refusal.cause = Some(obstacle_in(&what)),
+                Err(ExportError::Write(_)) | Ok(_) => refusal.cause = None,
+                Err(ExportError::Read(_) | ExportError::Cancelled) => {}
+            }
+        }
+    }
+
+    /// Begins to serve a replica. `scratch` is a directory, and the space that must stay free on its disk.
+    pub fn admit(
+        &self,
+        connection: &Arc<Client>,
+        request: Request,
+        (parameters, exports): (&Parameters, &Exports),
+        scratch: (PathBuf, u64),
+    ) -> Result<Link, String> {
+        let source = self.source.get().ok_or("this node has no snapshots to copy")?.clone();
+        let databases =
+            if request.wants_data { parameters.replica_databases() } else { usize::MAX };
+        source.check_databases(databases)?;
+        let (applied, id) = (source.node.store().applied(), connection.id());
+        let (mut state, target) = (self.recorder.state.lock(), parameters.replica_target());
+        self.follow_setting(&mut state, target);
+        if let Some(refusal) = state.refusal.as_mut().filter(|_| request.wants_data)
+            && let Some(cause) = &refusal.cause
+        {
+            refusal.told_at = Instant::now();
+            return Err(explained(cause));
+        }
+        let is_new = state.stream.is_none();
+        let stream = state.stream.get_or_insert_with(|| {
+            let seed = [self.seed, id, crate::node::clock::wall_ms()].map(u64::to_le_bytes);
+            let name = blake3::hash(seed.as_flattened()).to_hex()[..40].to_owned();
+            Stream::new(name, target, self.recorder.switch_on(applied), parameters.memory_bytes())
+        });
+        let (name, continues) = (stream.id.clone(), join(stream, connection, &request)?);
+        drop(state);
+        let place = Place { recorder: self.recorder.clone(), id };
+        if is_new {
+            let (recorder, files) = (self.recorder.clone(), spill::Files::new(scratch));
+            let spill = move || spill::run(&recorder, &name, files);
+            let spawned = thread::Builder::new().name("backlog".into()).spawn(spill);
+            spawned.map_err(|error| format!("cannot start a thread: {error}"))?;
+        }
+        let (count, how) = match continues {
+            true => (&self.continuations, "continues from the backlog"),
+            false => (&self.copies, "needs a full copy"),
+        };
+        count.fetch_add(1, Ordering::Relaxed);
+        tracing::info!("the Redis replica {} has connected, and {how}", request.address);
+        let (recorder, permits) = (self.recorder.clone(), exports.permits());
+        let sender = Sender { recorder, source, permits, id, request, databases, continues };
+        let parts = exports::spawn("replica", Some(connection.clone()), move |queue, control| {
+            let Err(reason) = sender.run(queue, control) else { return };
+            tracing::info!(reason, "stopped serving the Redis replica {}", sender.request.address);
+            // This fails only if the replica is gone or stalled.
+            let _ = queue.push(Part::End(Err(reason)));
+        })?;
+        Ok(Link { place, parts })
+    }
+
+    /// Ends what was decided for another target.
+    fn follow_setting(&self, state: &mut State, target: Target) {
+        state.refusal.take_if(|refusal| refusal.target != target);
+        if state.stream.as_ref().is_some_and(|stream| stream.target != target) {
+            self.recorder.end(state, &format!("{REPLICA_TARGET_SETTING} has changed"));
+        }
+    }
+
+    /// Does the periodic work. `follows` returns whether the node serves even reads that may be stale.
+    pub fn tick(&self, parameters: &Parameters, follows: impl FnOnce() -> bool) {
+        let (now, target) = (Instant::now(), parameters.replica_target());
+        let mut isolated_at = self.isolated_at.lock();
+        let has_stream = self.recorder.state.lock().stream.is_some();
+        *isolated_at = (has_stream && !follows()).then(|| isolated_at.unwrap_or(now));
+        let mut state = self.recorder.state.lock();
+        self.follow_setting(&mut state, target);
+        let Some(stream) = &mut state.stream else { return };
+        if isolated_at.is_some_and(|since| now >= since + ISOLATION_GRACE) {
+            // The backlog stays, so the replicas can continue if a master returns soon.
+            stream.replicas.iter().for_each(|it| it.disconnect("this node has no master"));
+        }
+        stream.tick(now, parameters.output_limits.get().replica.hard_bytes);
+        if stream.replicas.is_empty() {
+            self.recorder.end(&mut state, "no replica is left");
+        }
+    }
+
+    pub fn report(&self) -> Report {
+        let state = self.recorder.state.lock();
+        let (stream, refusal) = (state.stream.as_ref(), state.refusal.as_ref());
+        let backlog_bytes = |it: &Stream| it.backlog.end() - it.backlog.start();
+        Report {
+            stream: stream.map(|it| (it.id.clone(), it.written_offset(), backlog_bytes(it))),
+            replicas: stream.map(Stream::lags).unwrap_or_default(),
+            refuses: refusal
+                .is_some_and(|it| it.cause.is_some() && it.told_at.elapsed() < BREAK_MAX),
+            copies: self.copies.load(Ordering::Relaxed),
+            continuations: self.continuations.load(Ordering::Relaxed),
+        }
+    }
+}
+
+/// Adds a replica to the stream, and returns whether it continues without a copy.
+fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Result<bool, String> {
+    let Stream { id, backlog, replicas, .. } = stream;
+    if replicas.iter().filter(|it| it.connection.is_some()).count() >= REPLICAS_MAX {
+        return Err(format!("this node already serves {REPLICAS_MAX} replicas; use another node"));
+    }
+    let asked = request.position.as_ref().filter(|(asked, _)| asked == id).and_then(|it| it.1);
+    let offset = asked.filter(|offset| (backlog.start()..=backlog.end()).contains(offset));
+    let is_earlier = |it: &Replica| it.address == request.address && it.connection.is_none();
+    let earlier = replicas.iter().rfind(|it| is_earlier(it));
+    let failed_copies = earlier.filter(|_| offset.is_none()).map_or(0, |it| it.failed_copies);
+    let pause = COPY_PAUSE_MAX.min(Duration::from_secs(1 << failed_copies.min(10)));
+    if failed_copies >= FAILED_COPIES_MAX && earlier.is_some_and(|it| it.heard_at.elapsed() < pause)
+    {
+        return Err(format!(
+            "this replica has not loaded its last {failed_copies} copies, and must wait {} s; check \
+             its log, and that it is as new as {REPLICA_TARGET_SETTING} ({})",
+            pause.as_secs(),
+            stream.target.name()
+        ));
+    }
+    replicas.retain(|it| !is_earlier(it));
+    if replicas.len() >= 2 * REPLICAS_MAX
+        && let Some(oldest) = replicas.iter().position(|it| it.connection.is_none())
+    {
+        replicas.remove(oldest);
+    }
+    replicas.push(Replica {
+        id: connection.id(),
+        address: request.address,
+        connection: Some(connection.clone()),
+        phase: if offset.is_some() { Phase::Online } else { Phase::Copying },
+        acknowledges: request.position.is_some(),
+        kept: offset.unwrap_or(backlog.end()),
+        sent: offset.unwrap_or(backlog.end()),
+        heard_at: Instant::now(),
+        failed_copies,
+    });
+    Ok(offset.is_some())
+}
+
+/// Returns an export's error without its advice, which concerns `arakoon export`.
+fn obstacle_in(error: &str) -> String {
+    let obstacle = error.rsplit_once("; ").map_or(error, |(obstacle, _)| obstacle);
+    obstacle.trim_start_matches("a file for ").to_owned()
+}
+
+/// Returns the error for a refused replica. Redis logs only its first 255 bytes.
+fn explained(cause: &str) -> String {
+    match cause.contains(" cannot hold ") {
+        true => format!("{cause}; remove such data, or change {REPLICA_TARGET_SETTING}"),
+        false => format!("{cause}; a new copy follows after a pause"),
+    }
+}
+
+/// A session's handle on the replica that it serves. Dropping it ends the sender.
+pub(super) struct Link {
+    place: Place,
+    parts: RunningExport,
+}
+
+impl Link {
+    /// Returns the next output if it is ready.
+    pub fn next(&self) -> Option<Part> {
+        self.parts.next()
+    }
+
+    /// Records that the replica has sent something, which may be the acknowledgement of an offset.
+    pub fn heard(&self, acknowledged: Option<u64>) {
+        self.place.with_replica(|replica| {
+            if replica.phase == Phase::Copying {
+                return;
+            }
+            replica.heard_at = Instant::now();
+            let Some(offset) = acknowledged else { return };
+            (replica.phase, replica.failed_copies) = (Phase::Online, 0);
+            if replica.acknowledges {
+                replica.kept = offset.clamp(replica.kept, replica.sent);
+            }
+            self.place.recorder.changed.notify_all();
+        });
+    }
+}
+
+/// A replica's record in the stream, which is marked as disconnected when this is dropped.
+struct Place {
+    recorder: Arc<Recorder>,
+    id: u64,
+}
+
+impl Place {
+    fn with_replica(&self, work: impl FnOnce(&mut Replica)) {
+        let mut state = self.recorder.state.lock();
+        if let Some(replica) = state.stream.as_mut().and_then(|stream| stream.replica(self.id)) {
+            work(replica);
+        }
+    }
+}
+
+impl Drop for Place {
+    fn drop(&mut self) {
+        let mut state = self.recorder.state.lock();
+        let Some(stream) = &mut state.stream else { return };
+        let Some(replica) = stream.replica(self.id) else { return };
+        (replica.connection, replica.heard_at) = (None, Instant::now());
+        replica.failed_copies += u32::from(replica.phase != Phase::Online);
+        // A client of SYNC cannot continue, so nothing is kept for it.
+        stream.replicas.retain(|it| it.connection.is_some() || it.acknowledges);
+    }
+}

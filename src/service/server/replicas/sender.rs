@@ -1,0 +1,218 @@
+//! The thread that produces everything for one replica: the reply to its request, its copy, and the stream.
+//!
+//! ```text
+//! PSYNC within the backlog:  "+CONTINUE", id, CRLF, stream
+//! any other PSYNC:           "+FULLRESYNC", id, offset, CRLF, copy, stream
+//! SYNC:                      copy, stream
+//! copy:                      "$EOF:", mark, CRLF, file, mark      after REPLCONF capa eof
+//!                            "$", length, CRLF, file              otherwise
+//! ```
+//!
+//! The reply is held back until the file's first bytes exist. A refusal is then still the reply to the
+//! request, and the replica keeps its data.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use tokio::sync::Semaphore;
+
+use super::recorder::Recorder;
+use super::stream::{Phase, Replica, Stream};
+use super::{Request, Source, explained, obstacle_in};
+use crate::export::{self, Control, ExportError, Options, Target};
+use crate::node::snapshot::SnapshotState;
+use crate::paxos::Index;
+use crate::server::exports::{DISPUTED_ERROR, Part, Queue};
+use crate::store::Rows;
+
+/// How often the thread looks at what does not wake it.
+const POLL: Duration = Duration::from_millis(100);
+/// The thread pauses for this long when it has caught up, so that one write carries many entries.
+const GATHER: Duration = Duration::from_millis(1);
+
+/// Why the thread ends. The replica gets it as an error, if its reply has not begun.
+type Ended = String;
+
+pub struct Sender {
+    pub recorder: Arc<Recorder>,
+    pub source: Source,
+    /// The permits that copies share with exports.
+    pub permits: Arc<Semaphore>,
+    /// The id of the replica's connection.
+    pub id: u64,
+    pub request: Request,
+    /// How many databases the replica has.
+    pub databases: usize,
+    /// Whether the replica continues from the backlog, without a copy.
+    pub continues: bool,
+}
+
+impl Sender {
+    /// Runs until the replica has gone, or cannot be served.
+    pub fn run(&self, queue: &mut Queue, control: &Control) -> Result<(), Ended> {
+        let (id, target) = self.with_stream(|stream| (stream.id.clone(), stream.target))?;
+        if self.continues {
+            queue.write_all(format!("+CONTINUE {id}\r\n").as_bytes()).map_err(text)?;
+        } else {
+            self.send_copy(&id, target, queue, control)?;
+        }
+        loop {
+            let mut state = self.recorder.state.lock();
+            let stream = state.stream_with(&id).ok_or_else(gone)?;
+            let &mut Replica { sent, phase, .. } = stream.replica(self.id).ok_or_else(gone)?;
+            // A replica finds the mark only at the end of its input, so nothing may follow it yet.
+            let may_send = phase == Phase::Online || self.request.mark.is_none();
+            let Some(piece) = stream.backlog.read(sent).filter(|_| may_send) else {
+                self.recorder.changed.wait_for(&mut state, POLL);
+                continue;
+            };
+            let end = stream.backlog.end();
+            drop(state);
+            self.source.check_databases(self.databases)?;
+            let bytes =
+                piece.load().map_err(|error| format!("cannot read the backlog: {error}"))?;
+            let sent = sent + bytes.len() as u64;
+            self.with_replica(|replica| {
+                replica.sent = sent;
+                replica.kept = if replica.acknowledges { replica.kept } else { sent };
+            })?;
+            queue.push(Part::Chunk(bytes)).map_err(text)?;
+            if sent == end {
+                thread::sleep(GATHER);
+            }
+        }
+    }
+
+    fn with_stream<T>(&self, work: impl FnOnce(&mut Stream) -> T) -> Result<T, Ended> {
+        let mut state = self.recorder.state.lock();
+        let stream = state.stream.as_mut().ok_or_else(gone)?;
+        stream.replica(self.id).ok_or_else(gone)?;
+        Ok(work(stream))
+    }
+
+    fn with_replica<T>(&self, work: impl FnOnce(&mut Replica) -> T) -> Result<T, Ended> {
+        self.with_stream(|stream| stream.replica(self.id).map(work))?.ok_or_else(gone)
+    }
+
+    fn send_copy(
+        &self,
+        id: &str,
+        target: Target,
+        queue: &mut Queue,
+        control: &Control,
+    ) -> Result<(), Ended> {
+        let (mut rows, mut _permit) = (None, None);
+        if self.request.wants_data {
+            _permit = Some(self.poll(|| Ok(self.permits.try_acquire().ok()))?);
+            rows = Some(self.open_snapshot()?);
+        }
+        let options = Options { target, ..Options::default() };
+        let write = |out: &mut dyn Write| match &rows {
+            None => export::write_empty(target, out).map_err(text),
+            Some(rows) => match export::write(rows, options, out, control) {
+                Ok(summary) => {
+                    let address = self.request.address;
+                    for what in &summary.dropped {
+                        tracing::warn!("the copy for the Redis replica {address} lacks {what}");
+                    }
+                    Ok(summary.bytes)
+                }
+                Err(ExportError::Unsupported(what)) => Err(self.refuse(id, obstacle_in(&what))),
+                Err(error) => Err(text(error)),
+            },
+        };
+        let mut header = match self.with_replica(|it| it.acknowledges.then_some(it.sent))? {
+            Some(offset) => format!("+FULLRESYNC {id} {offset}\r\n"),
+            None => String::new(),
+        };
+        header += &match &self.request.mark {
+            Some(mark) => format!("$EOF:{mark}\r\n"),
+            // A snapshot always gives the same file, so a first pass measures it without storing it.
+            None => format!("${}\r\n", write(&mut io::sink())?),
+        };
+        let bytes = write(&mut AfterHeader { header, queue })?;
+        self.with_replica(|replica| {
+            let confirms = replica.acknowledges || self.request.mark.is_some();
+            replica.phase = if confirms { Phase::Loading } else { Phase::Online };
+            replica.heard_at = Instant::now();
+        })?;
+        tracing::info!(bytes, "sent a copy to the Redis replica {}", self.request.address);
+        queue.write_all(self.request.mark.as_deref().unwrap_or_default().as_bytes()).map_err(text)
+    }
+
+    /// Opens a snapshot that the backlog continues, and moves the replica to the offset behind it. A new
+    /// snapshot is written only if there is no such snapshot yet.
+    fn open_snapshot(&self) -> Result<SnapshotState, Ended> {
+        let Source { node, snapshots } = &self.source;
+        if snapshots.disputant().map_err(text)?.is_some() {
+            return Err(DISPUTED_ERROR.to_owned());
+        }
+        let (wanted, failures) = (self.with_stream(|stream| stream.index)?, snapshots.failures());
+        self.poll(|| {
+            let newest = snapshots.newest().map(|it| it.name.index.0);
+            let offset = self.with_stream(|stream| stream.offset_after(newest?))?;
+            let (Some(index), Some(offset)) = (newest, offset) else {
+                if snapshots.failures() > failures {
+                    let cause = snapshots.last_failure().unwrap_or_default();
+                    return Err(format!("this node cannot write a snapshot to copy: {cause}"));
+                }
+                node.write_own_snapshot(Index(wanted.max(newest.map_or(0, |index| index + 1))));
+                return Ok(None);
+            };
+            self.with_replica(|replica| (replica.kept, replica.sent) = (offset, offset))?;
+            let rows = snapshots.open_state(index);
+            let rows =
+                rows.map_err(|error| format!("cannot read this node's snapshot: {error}"))?;
+            // A newer snapshot may have appeared meanwhile.
+            Ok(rows.filter(|rows| rows.index() == newest))
+        })
+    }
+
+    /// Repeats `attempt` until it has a result, or the replica has gone.
+    fn poll<T>(&self, mut attempt: impl FnMut() -> Result<Option<T>, Ended>) -> Result<T, Ended> {
+        loop {
+            self.with_replica(|_| ())?;
+            match attempt()? {
+                Some(result) => return Ok(result),
+                None => thread::sleep(POLL),
+            }
+        }
+    }
+
+    /// Refuses all replicas. This one stays connected, so that it gets the error.
+    fn refuse(&self, id: &str, cause: String) -> Ended {
+        let (mut state, error) = (self.recorder.state.lock(), explained(&cause));
+        if let Some(stream) = state.stream_with(id) {
+            stream.replicas.retain(|replica| replica.id != self.id);
+            self.recorder.refuse(&mut state, cause);
+        }
+        error
+    }
+}
+
+fn gone() -> Ended {
+    "the stream has ended; connect again".to_owned()
+}
+
+fn text(error: impl ToString) -> Ended {
+    error.to_string()
+}
+
+/// Sends a header just before the first bytes.
+struct AfterHeader<'a> {
+    header: String,
+    queue: &'a mut Queue,
+}
+
+impl Write for AfterHeader<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.queue.write_all(std::mem::take(&mut self.header).as_bytes())?;
+        self.queue.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,303 @@
+//! One replication stream: its backlog, and the position of each replica in it.
+//!
+//! An offset counts bytes, as in Redis. The backlog keeps what a replica has not acknowledged, also while
+//! that replica is away for a short time.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+
+use super::backlog::Backlog;
+use crate::export::Target;
+use crate::keyspace::replica::ReplicaCommands;
+use crate::server::clients::registry::Client;
+
+/// RedisShake acknowledges nothing while its offset is 0.
+const FIRST_OFFSET: u64 = 1;
+/// How long the backlog is kept for a replica that has disconnected.
+pub const BREAK_MAX: Duration = Duration::from_secs(120);
+/// A replica that sends nothing for this long is disconnected. It is the default of Redis' `repl-timeout`.
+const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// The same for a connection whose replica has connected again, as it does after a cut in the network.
+const REPLACED_SILENCE_MAX: Duration = Duration::from_secs(3);
+/// An idle stream gets a PING this often, so that replicas do not time out.
+const PING_EVERY: Duration = Duration::from_secs(5);
+const PING: Bytes = Bytes::from_static(b"*1\r\n$4\r\nPING\r\n");
+/// The backlog takes at most one of this many parts of the node's `memory`, and one entry twice as much.
+const MEMORY_PARTS: u64 = 8;
+const MEMORY_BYTES_MAX: u64 = 256 << 20;
+/// How many snapshots' offsets are kept. One snapshot is on disk, one is being written, and one waits.
+const SNAPSHOTS_MAX: usize = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Phase {
+    /// The replica waits for the full copy, or receives it.
+    Copying,
+    /// The whole copy is on its way, but the replica has not confirmed it.
+    Loading,
+    Online,
+}
+
+pub struct Replica {
+    /// The id of its connection.
+    pub id: u64,
+    /// Its host, and the port that it has announced.
+    pub address: SocketAddr,
+    /// It is `None` after the replica has disconnected.
+    pub connection: Option<Arc<Client>>,
+    pub phase: Phase,
+    /// Whether it knows offsets, and so acknowledges them. A client of SYNC does not.
+    pub acknowledges: bool,
+    /// The offset from which it would continue after a break.
+    pub kept: u64,
+    /// The offset of the next byte to send.
+    pub sent: u64,
+    /// When it connected, began to load, last sent something after that, or disconnected.
+    pub heard_at: Instant,
+    /// How many copies in a row it has not loaded.
+    pub failed_copies: u32,
+}
+
+impl Replica {
+    pub fn disconnect(&self, reason: &str) {
+        if let Some(connection) = &self.connection {
+            tracing::warn!("disconnected the Redis replica {}: {reason}", self.address);
+            connection.kill();
+        }
+    }
+}
+
+/// How far behind the stream a connected replica is.
+pub struct Lag {
+    pub address: SocketAddr,
+    pub phase: Phase,
+    pub offset: u64,
+    pub bytes: u64,
+    /// The age of the oldest write that it has not acknowledged.
+    pub time: Duration,
+    /// The log index up to which it has all writes, or 0.
+    pub index: u64,
+    /// Whether it has every write that this node has applied.
+    pub is_complete: bool,
+}
+
+/// A replica that has the stream up to `offset` has all writes up to the log index `index`.
+#[derive(Clone, Copy)]
+struct Progress {
+    offset: u64,
+    index: u64,
+}
+
+pub struct Stream {
+    pub id: String,
+    pub target: Target,
+    pub backlog: Backlog,
+    pub replicas: Vec<Replica>,
+    /// The index of the last entry that the stream includes.
+    pub index: u64,
+    /// The most that the commands of one entry may take.
+    pub entry_bytes_max: usize,
+    memory_bytes_max: u64,
+    /// The size of the largest entry that may still be in memory.
+    largest_bytes: u64,
+    /// The end of the last write. Its index lags while a range deletion is incomplete.
+    written: Progress,
+    /// Earlier values of `written`, each with its time.
+    samples: VecDeque<(Instant, Progress)>,
+    /// The index and the offset of each recent state from which a snapshot may exist.
+    snapshots: VecDeque<(u64, u64)>,
+    /// The end of the backlog at the last tick, and since when it has been there.
+    idle: (u64, Instant),
+}
+
+impl Stream {
+    /// Begins a stream behind the entry at `index`. `memory_bytes` is the node's `memory`.
+    pub fn new(id: String, target: Target, index: u64, memory_bytes: u64) -> Stream {
+        Stream {
+            id,
+            target,
+            backlog: Backlog::new(FIRST_OFFSET),
+            replicas: Vec::new(),
+            index,
+            entry_bytes_max: (memory_bytes / MEMORY_PARTS * 2).try_into().unwrap_or(usize::MAX),
+            memory_bytes_max: MEMORY_BYTES_MAX.min(memory_bytes / MEMORY_PARTS),
+            largest_bytes: 0,
+            written: Progress { offset: FIRST_OFFSET, index },
+            samples: VecDeque::new(),
+            snapshots: VecDeque::from([(index, FIRST_OFFSET)]),
+            idle: (FIRST_OFFSET, Instant::now()),
+        }
+    }
+
+    /// Returns the connected replica with this id.
+    pub fn replica(&mut self, id: u64) -> Option<&mut Replica> {
+        self.replicas.iter_mut().find(|it| it.id == id && it.connection.is_some())
+    }
+
+    /// Appends the next entry. It never waits: if the memory is used up, the oldest bytes are lost.
+    pub fn append(&mut self, commands: ReplicaCommands) {
+        self.index += 1;
+        if !commands.awaits_deletions {
+            self.written.index = self.index;
+        }
+        if commands.parts.is_empty() {
+            return;
+        }
+        let start = self.backlog.end();
+        if !self.needs_spill() {
+            self.largest_bytes = 0;
+        }
+        commands.parts.into_iter().for_each(|part| self.backlog.append(part));
+        let end = self.backlog.end();
+        self.written.offset = end;
+        // One entry above the limit must not cost every replica a new copy.
+        self.largest_bytes = self.largest_bytes.max(end - start);
+        let bytes_max = self.memory_bytes_max + self.largest_bytes;
+        if self.backlog.memory_bytes() > bytes_max {
+            self.backlog.trim(end - bytes_max);
+        }
+    }
+
+    /// The rest of the memory takes the bursts with which the disk cannot keep up.
+    pub fn needs_spill(&self) -> bool {
+        self.backlog.memory_bytes() > self.memory_bytes_max / 4
+    }
+
+    pub fn block_to_spill(&self) -> Option<(u64, Bytes)> {
+        self.backlog.oldest_in_memory().filter(|_| self.needs_spill())
+    }
+
+    /// Records that a snapshot of the present state may be written.
+    pub fn note_snapshot(&mut self) {
+        if self.snapshots.len() == SNAPSHOTS_MAX {
+            self.snapshots.pop_front();
+        }
+        self.snapshots.push_back((self.index, self.backlog.end()));
+    }
+
+    /// Returns the offset that follows the snapshot at `index`, if the backlog reaches back to it.
+    pub fn offset_after(&self, index: u64) -> Option<u64> {
+        let noted = self.snapshots.iter().rfind(|it| it.0 == index).map(|it| it.1);
+        let offset = (index == self.index).then(|| self.backlog.end()).or(noted);
+        offset.filter(|offset| *offset >= self.backlog.start())
+    }
+
+    /// Does the periodic work. A replica may lag by `lag_bytes_max`, unless that is 0.
+    pub fn tick(&mut self, now: Instant, lag_bytes_max: u64) {
+        let (start, end) = (self.backlog.start(), self.backlog.end());
+        let connections = Vec::from_iter(self.replicas.iter().map(|it| (it.address, it.id)));
+        self.replicas.retain(|replica| {
+            let silence = now.saturating_duration_since(replica.heard_at);
+            if replica.sent < start || (1..end - replica.sent).contains(&lag_bytes_max) {
+                replica.disconnect("it is too far behind, and needs a new copy");
+                return false;
+            }
+            let Some(connection) = &replica.connection else { return silence < BREAK_MAX };
+            // Replicas behind one NAT can share an address, but they are not silent.
+            if replica.acknowledges
+                && replica.phase != Phase::Copying
+                && silence > REPLACED_SILENCE_MAX
+                && connections.iter().any(|it| it.0 == replica.address && it.1 > replica.id)
+            {
+                replica.disconnect("it has a newer connection");
+                return false;
+            }
+            match replica.phase {
+                // Its session sends a keepalive.
+                Phase::Copying => connection.notify(),
+                Phase::Online if !replica.acknowledges => {}
+                _ if silence > SILENCE_MAX => replica.disconnect("it has stopped acknowledging"),
+                _ => {}
+            }
+            true
+        });
+        let kept = self.replicas.iter().map(|replica| replica.kept).min().unwrap_or(end);
+        self.backlog.trim(kept);
+        while self.samples.get(1).is_some_and(|(_, it)| it.offset <= kept) {
+            self.samples.pop_front();
+        }
+        if self.samples.back().is_none_or(|(_, it)| it.offset < self.written.offset) {
+            self.samples.push_back((now, self.written));
+        }
+        if self.idle.0 != end {
+            self.idle = (end, now);
+        } else if now.saturating_duration_since(self.idle.1) >= PING_EVERY {
+            self.backlog.append(PING);
+        }
+    }
+
+    /// Returns the offset behind the last write.
+    pub fn written_offset(&self) -> u64 {
+        self.written.offset
+    }
+
+    pub fn lags(&self) -> Vec<Lag> {
+        let lag = |&Replica { address, phase, kept: offset, .. }: &Replica| {
+            let bytes = self.written.offset.saturating_sub(offset);
+            let reached = self.samples.partition_point(|(_, it)| it.offset <= offset);
+            let (time, index) = match phase {
+                Phase::Online if bytes == 0 => (Duration::ZERO, self.written.index),
+                Phase::Online => (
+                    self.samples.get(reached).map_or(Duration::ZERO, |(at, _)| at.elapsed()),
+                    self.samples.range(..reached).next_back().map_or(0, |(_, it)| it.index),
+                ),
+                _ => (self.samples.get(reached).map_or(Duration::ZERO, |it| it.0.elapsed()), 0),
+            };
+            let is_complete = phase == Phase::Online && bytes == 0 && index == self.index;
+            Lag { address, phase, offset, bytes, time, index, is_complete }
+        };
+        self.replicas.iter().filter(|it| it.connection.is_some()).map(lag).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn write(stream: &mut Stream, bytes: u64) {
+        let parts = vec![vec![0; bytes as usize].into()];
+        stream.append(ReplicaCommands { parts, awaits_deletions: false });
+    }
+
+    #[test]
+    fn the_memory_is_bounded_but_one_large_entry_fits() {
+        let mut stream = Stream::new(String::new(), Target::default(), 7, 32 * MIB);
+        write(&mut stream, 10 * MIB);
+        stream.note_snapshot();
+        write(&mut stream, 100);
+        assert_eq!([7, 8].map(|it| stream.offset_after(it)), [Some(1), Some(1 + 10 * MIB)]);
+        for _ in 0..100 {
+            write(&mut stream, MIB);
+            assert!(stream.backlog.memory_bytes() <= 25 * MIB);
+        }
+        assert_eq!([7, 8].map(|it| stream.offset_after(it)), [None, None]);
+        assert_eq!(stream.offset_after(stream.index), Some(stream.backlog.end()));
+    }
+
+    #[test]
+    fn the_backlog_outlasts_only_a_short_break() {
+        let (mut stream, now) =
+            (Stream::new(String::new(), Target::default(), 0, 64 * MIB), Instant::now());
+        stream.replicas.push(Replica {
+            id: 1,
+            address: ([127, 0, 0, 1], 6379).into(),
+            connection: None,
+            phase: Phase::Online,
+            acknowledges: true,
+            kept: 1 + MIB,
+            sent: 1 + 2 * MIB,
+            heard_at: now,
+            failed_copies: 0,
+        });
+        (0..3).for_each(|_| write(&mut stream, MIB));
+        stream.tick(now + BREAK_MAX / 2, 0);
+        assert_eq!(stream.backlog.start(), 1 + MIB);
+        stream.tick(now + BREAK_MAX, 0);
+        assert!(stream.replicas.is_empty() && stream.backlog.start() == 1 + 3 * MIB);
+    }
+}

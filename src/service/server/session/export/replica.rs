@@ -1,0 +1,121 @@
+//! The session's side of a Redis replica. Its PSYNC or SYNC ends at once. From then on, the output of the
+//! replica's [thread](crate::server::replicas) is delivered like messages, and no request gets a reply.
+
+use std::net::SocketAddr;
+
+use bytes::{Bytes, BytesMut};
+use resp::{Protocol, Reply};
+
+use super::sync::{SyncOptions, new_mark};
+use super::transfer::KEEPALIVE_US;
+use crate::command::parse::{integer, is};
+use crate::server::clients::state::ClientState;
+use crate::server::exports::Part;
+use crate::server::replicas::{Link, Request};
+use crate::server::session::context::{Context, Handled, Response};
+use crate::server::session::data::long_read;
+
+/// Redis tries again after an error with this code, instead of falling back to SYNC.
+const NO_MASTER: &str = "NOMASTERLINK this node is loading or has no master; try again later";
+
+pub struct Replica {
+    link: Link,
+    /// When the replica was last sent a keepalive. It is `None` once its reply has begun.
+    keepalive_us: Option<u64>,
+}
+
+/// Implements PSYNC, and SYNC for a replica.
+pub fn begin(
+    cx: Context,
+    state: &mut Option<Replica>,
+    options: SyncOptions,
+    args: &[Bytes],
+) -> Handled {
+    let refuse = |text: String| Ok(Reply::error(text).into());
+    if cx.client.is_proxied() {
+        let address = cx.addressed(cx.backend.topology()).address;
+        return refuse(format!(
+            "ERR a proxy does not carry the replication stream; connect the replica to the client \
+             port of a node, such as {address}"
+        ));
+    }
+    let Some(connection) = cx.client.connection() else {
+        return refuse("ERR a replica needs a network connection".to_owned());
+    };
+    let position = match args {
+        [_] => None,
+        // PSYNC names the next byte, and counts from 1.
+        [_, id, next] if let Some(next) = integer(next) => {
+            Some((id.clone(), u64::try_from(next).ok().and_then(|next| next.checked_sub(1))))
+        }
+        [_, _, _] => return refuse("ERR value is not an integer or out of range".to_owned()),
+        _ => return refuse("ERR PSYNC FAILOVER can't be sent to a master.".to_owned()),
+    };
+    if cx.backend.follows().is_err() {
+        return refuse(NO_MASTER.to_owned());
+    }
+    let (shared, target) = (cx.shared, cx.shared.parameters.replica_target());
+    if shared.replicas.is_check_due(target) {
+        cx.require_long_step()?;
+        // The refusal stays if the data cannot be read now.
+        let _ = long_read::run(cx, false, &mut |rows| shared.replicas.check(rows, target));
+    }
+    let peer = connection.address();
+    let port = options.port.filter(|port| *port > 0).unwrap_or(peer.port());
+    let request = Request {
+        address: SocketAddr::new(peer.ip().to_canonical(), port),
+        position,
+        mark: options.accepts_mark.then(|| new_mark(cx)),
+        wants_data: !options.omits_data,
+    };
+    let services = (&shared.parameters, &shared.exports);
+    match shared.replicas.admit(connection, request, services, cx.backend.scratch_space()) {
+        Ok(link) => {
+            cx.client.set_replica();
+            *state = Some(Replica { link, keepalive_us: Some(cx.now_us()) });
+            Ok(Response::Raw(Bytes::new()))
+        }
+        // After another reply, Redis would fall back to SYNC, which cannot continue after a break.
+        Err(reason) => Ok(Response::Close(Some(Reply::error(format!("ERR {reason}"))))),
+    }
+}
+
+impl Replica {
+    /// Takes a request. Only REPLCONF ACK has a meaning.
+    pub fn receive(&self, args: &[Bytes]) {
+        if let [name, option, offset, ..] = args
+            && is(name, "REPLCONF")
+            && is(option, "ACK")
+        {
+            self.link.heard(integer(offset).map(|offset| u64::try_from(offset).unwrap_or(0)));
+        }
+    }
+
+    /// Records any input. A replica that loads its copy sends only empty lines, which are no requests.
+    pub fn note_input(&self) {
+        self.link.heard(None);
+    }
+
+    /// Appends the next output, if there is any.
+    pub fn deliver(&mut self, client: &ClientState, now_us: u64, out: &mut BytesMut) {
+        let Some(connection) = client.connection().filter(|it| !it.must_finish()) else { return };
+        match (self.link.next(), self.keepalive_us) {
+            (Some(Part::Chunk(bytes)), _) => {
+                self.keepalive_us = None;
+                out.extend_from_slice(&bytes);
+                // The connection reads acknowledgements before it asks for the next part.
+                connection.notify();
+            }
+            (Some(Part::End(Err(reason))), Some(_)) => {
+                Reply::error(format!("ERR {reason}")).encode(Protocol::Resp2, out);
+                connection.finish();
+            }
+            (Some(_), _) => connection.finish(),
+            (None, Some(sent_us)) if now_us >= sent_us + KEEPALIVE_US => {
+                self.keepalive_us = Some(now_us);
+                out.extend_from_slice(b"\n");
+            }
+            (None, _) => {}
+        }
+    }
+}
