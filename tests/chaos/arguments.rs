@@ -76,6 +76,10 @@ pub struct Arguments {
     /// Run without the operator, which leaves all the time to random faults.
     #[arg(long)]
     pub no_operator: bool,
+    /// Let a real Redis, which ARAKOON_REDIS_8 names, follow each node, and compare their data at the end.
+    /// That server lacks JSON, so the clients write no documents.
+    #[arg(long)]
+    pub redis_replicas: bool,
     /// Keep the logs, data and history even if the run passes.
     #[arg(long)]
     pub keep: bool,
@@ -219,13 +223,16 @@ impl Arguments {
         if self.no_operator {
             text += " --no-operator";
         }
+        if self.redis_replicas {
+            text += " --redis-replicas";
+        }
         text
     }
 }
 
 /// Returns whether a word is an option of this runner, rather than of the standard test harness.
 fn is_runner_option(word: &str) -> bool {
-    const OPTIONS: [&str; 11] = [
+    const OPTIONS: [&str; 12] = [
         "--zones",
         "--engine",
         "--seconds",
@@ -236,6 +243,7 @@ fn is_runner_option(word: &str) -> bool {
         "--only",
         "--operator",
         "--no-operator",
+        "--redis-replicas",
         "--keep",
     ];
     let name = word.split('=').next().unwrap_or_default();

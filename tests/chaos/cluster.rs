@@ -70,6 +70,7 @@ impl Cluster {
             node.engine = arguments.engine_of(member_id);
         }
         let further = if arguments.zones { ZONE_SETTINGS } else { "" };
+        let replicas = if arguments.redis_replicas { crate::redis_replicas::SETTINGS } else { "" };
         let mut cluster = Cluster {
             nodes,
             members: (0..arguments.nodes).collect(),
@@ -77,7 +78,7 @@ impl Cluster {
             monitor: Monitor::start((0..count).map(network::client_address).collect()),
             backup: RunningBackup::new(directory),
             directory: directory.to_owned(),
-            settings: format!("{SETTINGS}{further}"),
+            settings: format!("{SETTINGS}{further}{replicas}"),
         };
         cluster.write_config()?;
         std::fs::copy(file, directory.join(FIRST_CONFIG))?;

@@ -44,8 +44,8 @@ fn record(shared: &Shared, check: &'static str, result: Checked<()>) {
     }
 }
 
-/// Runs the writing client until the load stops.
-pub async fn write(shared: Arc<Shared>) {
+/// Runs the writing client until the load stops. Without `has_json`, it only increments the counter.
+pub async fn write(shared: Arc<Shared>, has_json: bool) {
     let mut rng = Rng::with_seed(!shared.seed);
     let (mut connection, mut has_index, mut attempt) = (None, false, 0);
     while !shared.is_stopped() {
@@ -55,7 +55,11 @@ pub async fn write(shared: Arc<Shared>) {
             continue;
         };
         attempt += 1;
-        let change = if has_index { change(&mut rng) } else { CREATE_INDEX.to_owned() };
+        let change = match has_index {
+            true if has_json => change(&mut rng),
+            true => "PING".to_owned(),
+            false => CREATE_INDEX.to_owned(),
+        };
         let range = rng.u8(..50)..=rng.u8(50..100);
         let gate = shared.gate.read().await;
         let result = timeout(REPLY_WITHIN, open.pipeline(&pipeline(change, &range, attempt))).await;

@@ -173,7 +173,7 @@ impl Load {
                     .map(|it| runtime.spawn(exactly_once::run(it, shared.clone()))),
             )
             .chain([
-                runtime.spawn(documents::write(shared.clone())),
+                runtime.spawn(documents::write(shared.clone(), !arguments.redis_replicas)),
                 runtime.spawn(documents::subscribe(shared.clone())),
                 runtime.spawn(subscribers::run(shared.clone())),
             ])

@@ -24,6 +24,7 @@ mod network;
 mod node;
 mod operator;
 mod proxy;
+mod redis_replicas;
 mod report;
 mod run_directory;
 mod subscribers;
@@ -44,6 +45,7 @@ use cluster::Cluster;
 use injector::{FaultInjector, RunResult, Stop};
 use load::Load;
 use operator::Operator;
+use redis_replicas::RedisReplicas;
 use report::Report;
 use run_directory::RunDirectory;
 use timeline::{Clock, Timeline};
@@ -86,6 +88,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     // them does.
     let cluster = Cluster::create(arguments, directory.path(), &mut rng)?;
     let proxy = proxy::Proxy::start(arguments.servers())?;
+    let replicas = arguments.redis_replicas.then(|| RedisReplicas::start(arguments)).transpose()?;
     let clock = Clock::start();
     let mut load = Load::start(&runtime, clock, arguments);
     let shared = load.shared.clone();
@@ -98,6 +101,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     load.stop(&runtime);
     drop(proxy);
     let end = end.and_then(|()| check_clients(operator.injector, arguments));
+    let end = end.and_then(|()| replicas.map_or(Ok(()), |it| it.compare(operator.injector)));
     let end = end.and_then(|()| operator.finish());
     let tally = operator.tally;
     let logs = injector.cluster.read_logs();

@@ -11,6 +11,7 @@ mod access;
 mod client;
 mod cluster;
 mod config;
+pub mod content;
 pub mod differential;
 mod machine;
 mod process;

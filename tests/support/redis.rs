@@ -7,6 +7,7 @@ use std::process::{Child, Command};
 use std::time::Duration;
 
 use resp::Reply;
+use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 
 use crate::{Access, Client, eventually, free_ports};
@@ -72,6 +73,11 @@ impl Redis {
         // Neither call fails for a child of this process, and `drop` must not panic.
         let _ = self.child.kill();
         let _ = self.child.wait();
+    }
+
+    /// Sends a signal to the server.
+    pub fn signal(&self, signal: Signal) {
+        kill_process(Pid::from_child(&self.child), signal).expect("signal the server");
     }
 
     /// Returns the directory in which the server saves its data.

@@ -9,6 +9,7 @@ mod import_file;
 mod open_clusters;
 mod owners;
 mod recover;
+mod redis_replicas;
 mod restore;
 mod securing;
 mod setting_up;

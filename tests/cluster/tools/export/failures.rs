@@ -2,7 +2,6 @@
 
 use std::io::{self, Read};
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::path::Path;
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -113,19 +112,6 @@ fn stalled_exports_are_limited_hold_up_nothing_and_end_with_their_clients() {
     assert_eq!(ask(&mut client, "ACL SETUSER default -sync"), "+OK");
     let output = denied.wait_with_output().expect("redis-cli ends");
     assert!(!output.status.success() && output.stdout.len() < 24_000_000);
-}
-
-#[test]
-fn a_real_replica_is_refused_with_the_reason() {
-    let cluster = node_with(0);
-    let mut replica = Server::start(Path::new("redis-server"), None);
-    assert_eq!(replica.ask(&format!("REPLICAOF 127.0.0.1 {}", cluster.port(0))), "+OK");
-    eventually("the replica logs the refusal of SYNC", || {
-        let log = replica.redis.log();
-        let is_refusal =
-            |line: &str| line.contains("aborted") && line.contains("cannot be a replica");
-        log.lines().any(is_refusal).then_some(())
-    });
 }
 
 #[test]

@@ -16,7 +16,7 @@ use super::{Outcome, PASSWORD, arakoon, command, secured, set_user, write};
 
 /// A real server, and a connection to it.
 struct Server {
-    redis: Redis,
+    _redis: Redis,
     client: Client,
 }
 
@@ -30,7 +30,7 @@ impl Server {
             settings += &format!("\ndir {dir}\ndbfilename {name}");
         }
         let redis = Redis::start_program(program, &settings, Access::default());
-        Server { client: redis.connect(), redis }
+        Server { client: redis.connect(), _redis: redis }
     }
 
     /// Starts the Redis that is installed, with a file from the cluster's directory.

@@ -1,0 +1,392 @@
+//! Real servers and `redis-cli --replica` follow a node.
+//!
+//! `ARAKOON_REDIS_8` and `ARAKOON_VALKEY` name the programs of Redis 8 and Valkey 9.
+
+use std::ffi::OsString;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpStream;
+use std::process::{Command, Stdio};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+use resp::Reply;
+use rustix::process::Signal;
+use test_support::{
+    Access, Cluster, Proxy, Redis, Report, WAIT_TIMEOUT, content, eventually, report_skipped, text,
+};
+
+use super::{arakoon, secured, set_user};
+use crate::http;
+
+/// Writes whose result changes if a replica gets them twice, not at all, or as they were sent. `#` stands
+/// for a number.
+const WRITES: [&str; 8] = [
+    "INCR counter;RPUSH list #;APPEND text #",
+    "SET lease:# v EX 36000",
+    "SADD set a# b#;SPOP set",
+    "ZINCRBY zset 0.25 m#;HINCRBY hash f# 2",
+    "XADD stream * n #;XGROUP CREATE stream g 0;XREADGROUP GROUP g c COUNT 1 STREAMS stream >",
+    "MULTI;INCR total;SELECT 3;INCR total;SELECT 0;EXEC",
+    "EVAL redis.call('RPUSH',KEYS[1],redis.call('TIME')[2]) 1 times",
+    "SET range:# v;AK.DELPREFIX range:1",
+];
+
+/// Sends commands that are separated by semicolons to a node, and returns the last reply.
+fn try_ask(cluster: &Cluster, node: usize, line: &str) -> Option<String> {
+    let commands = Vec::from_iter(line.split(';').map(|it| Vec::from_iter(it.split(' '))));
+    let mut client = cluster.connect(node).ok()?;
+    client.set_timeout(WAIT_TIMEOUT);
+    client.pipeline(&commands).ok()?.last().map(text::of)
+}
+
+#[track_caller]
+fn ask(cluster: &Cluster, node: usize, line: &str) -> String {
+    try_ask(cluster, node, line).expect("a reply")
+}
+
+/// Sends each of the [`WRITES`] to the master, at least once.
+fn write(cluster: &Cluster, number: u64) {
+    let line = WRITES.join(";").replace('#', &number.to_string());
+    eventually("the writes are acknowledged", || {
+        try_ask(cluster, cluster.master_now()?, &line).filter(|reply| !reply.starts_with('-'))
+    });
+}
+
+/// Writes values of 256 KiB, which together have this size.
+fn write_mib(cluster: &Cluster, mib: usize) {
+    for number in 0..4 * mib {
+        let value = format!("{number:08}").repeat(32 << 10);
+        eventually("the write is acknowledged", || {
+            let words = ["SET", &format!("large:{}", number % 8), &value];
+            (cluster.call(cluster.master_now()?, &words).ok()? == Reply::OK).then_some(())
+        });
+    }
+}
+
+fn start(program: impl Into<OsString>, cluster: &Cluster, node: usize, settings: &str) -> Redis {
+    // A command that fails on the replica ends it.
+    let settings = format!(
+        "replicaof 127.0.0.1 {}\npropagation-error-behavior panic\n{settings}",
+        cluster.port(node)
+    );
+    Redis::start_program(program, &settings, Access::default())
+}
+
+fn redis_7(cluster: &Cluster, node: usize) -> Redis {
+    start("redis-server", cluster, node, "")
+}
+
+fn report(cluster: &Cluster, node: usize) -> Report {
+    eventually("the node reports", || cluster.report(node))
+}
+
+/// Returns the numbers of copies and of continuations.
+fn counts(cluster: &Cluster, node: usize) -> [u64; 2] {
+    let report = report(cluster, node);
+    ["stream_copies", "stream_continuations"].map(|name| report.number(name).expect("a number"))
+}
+
+/// Waits until `node` reports that `redis` has every write so far, and then compares their data.
+#[track_caller]
+fn assert_follows(cluster: &Cluster, node: usize, redis: &Redis) {
+    let (written, ours) = eventually("the master has replied", || {
+        let mut master = cluster.connect(cluster.master_now()?).ok()?;
+        master.set_timeout(WAIT_TIMEOUT);
+        let ours = content::read(&mut master).ok()?;
+        Some((text::of(&master.call(&["AK.TXID"]).ok()?)[1..].parse::<u64>().ok()?, ours))
+    });
+    eventually("the replica has everything", || {
+        let report = cluster.report(node)?;
+        let mut lines = (0..4).map(|number| report.text(&format!("stream_replica{number}")));
+        let line = lines.find(|line| line.starts_with(&format!("address={},", redis.address())))?;
+        let index = line.split_once("index=")?.1.strip_suffix(",complete=1")?;
+        (index.parse::<u64>().ok()? >= written).then_some(())
+    });
+    let theirs = content::read(&mut redis.connect()).expect("the content");
+    assert!(!ours.is_empty());
+    assert_eq!(content::difference(&ours, &theirs), None, "{}", redis.log());
+}
+
+#[track_caller]
+fn wait_for_log(redis: &Redis, text: &str, count: usize) {
+    eventually(text, || (redis.log().matches(text).count() >= count).then_some(()));
+}
+
+#[test]
+fn each_server_is_copied_under_writes_and_follows_through_failovers() {
+    let mut programs = vec![OsString::from("redis-server")];
+    for variable in ["ARAKOON_REDIS_8", "ARAKOON_VALKEY"] {
+        match std::env::var_os(variable).filter(|it| !it.is_empty()) {
+            Some(program) => programs.push(program),
+            None => report_skipped(&format!("set {variable} to a server program")),
+        }
+    }
+    let mut cluster = Cluster::start_with("lease = \"2s\"");
+    let (node, rounds, stops) = (cluster.master(), AtomicU64::new(0), AtomicBool::new(false));
+    let replicas = std::thread::scope(|scope| {
+        scope.spawn(|| {
+            let began = std::time::Instant::now();
+            while !stops.load(Ordering::SeqCst) && began.elapsed() < WAIT_TIMEOUT {
+                write(&cluster, rounds.fetch_add(1, Ordering::SeqCst));
+            }
+        });
+        eventually("writes flow", || (rounds.load(Ordering::SeqCst) > 5).then_some(()));
+        let replicas = Vec::from_iter(programs.iter().map(|it| start(it, &cluster, node, "")));
+        replicas.iter().for_each(|redis| wait_for_log(redis, "Finished with success", 1));
+        stops.store(true, Ordering::SeqCst);
+        replicas
+    });
+    replicas.iter().for_each(|redis| assert_follows(&cluster, node, redis));
+
+    // The node steps down, and then its successor fails.
+    let successor = eventually("another node is the master", || {
+        try_ask(&cluster, node, "FAILOVER");
+        cluster.master_now().filter(|master| *master != node)
+    });
+    write(&cluster, 1000);
+    cluster.kill(successor);
+    write(&cluster, 1001);
+    replicas.iter().for_each(|redis| assert_follows(&cluster, node, redis));
+    assert_eq!(counts(&cluster, node)[0], replicas.len() as u64);
+}
+
+#[test]
+fn a_replica_continues_after_a_break_and_is_copied_again_after_a_restart() {
+    let mut cluster = Cluster::single_node();
+    write(&cluster, 0);
+    // A snapshot of the present state is used as it is.
+    assert_eq!(ask(&cluster, 0, "SAVE"), "+OK");
+    let redis = redis_7(&cluster, 0);
+    assert_follows(&cluster, 0, &redis);
+    let first_id = report(&cluster, 0).text("stream_id").to_owned();
+    assert_eq!(redis.info("master_replid"), first_id);
+    assert!(!ask(&cluster, 0, "INFO replication").contains(&first_id));
+
+    redis.signal(Signal::STOP);
+    assert_eq!(ask(&cluster, 0, "CLIENT KILL TYPE replica"), ":1");
+    write(&cluster, 1);
+    redis.signal(Signal::CONT);
+    assert_follows(&cluster, 0, &redis);
+    assert_eq!(counts(&cluster, 0), [1, 1]);
+
+    cluster.kill(0);
+    cluster.start_node(0);
+    write(&cluster, 2);
+    assert_follows(&cluster, 0, &redis);
+    assert_eq!(counts(&cluster, 0), [1, 0]);
+    assert_ne!(report(&cluster, 0).text("stream_id"), first_id);
+}
+
+#[test]
+fn a_node_without_a_master_ends_its_streams_and_an_installed_snapshot_causes_a_copy() {
+    let short_log = "snapshot_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
+    let mut cluster = Cluster::start_with(&format!("lease = \"1s\"\n{short_log}"));
+    let node = cluster.replica();
+    write(&cluster, 0);
+    let redis = redis_7(&cluster, node);
+    assert_follows(&cluster, node, &redis);
+
+    let others = cluster.all_but(node);
+    cluster.kill_all_but(node);
+    wait_for_log(&redis, "NOMASTERLINK", 1);
+    assert_eq!(redis.info("master_link_status"), "down");
+
+    let (report, _) = (report(&cluster, node), cluster.stall(node));
+    others.iter().for_each(|other| cluster.start_node(*other));
+    eventually("the others have dropped the log that the node needs", || {
+        write_mib(&cluster, 1);
+        let mut bases = others.iter().map(|it| cluster.report(*it)?.number("log_base_index"));
+        bases.all(|base| base > report.number("last_index").map(|it| it + 10)).then_some(())
+    });
+    write(&cluster, 1);
+    cluster.resume(node);
+    assert_follows(&cluster, node, &redis);
+    assert_ne!(redis.info("master_replid"), report.text("stream_id"));
+}
+
+#[test]
+fn a_stalled_replica_delays_no_write_and_its_backlog_goes_to_disk_up_to_a_limit() {
+    let mut cluster = http::stopped("", &["memory = \"256MiB\""]);
+    cluster.start_all();
+    write(&cluster, 0);
+    let redis = redis_7(&cluster, 0);
+    assert_follows(&cluster, 0, &redis);
+
+    // The backlog has at most 32 MiB of memory.
+    redis.signal(Signal::STOP);
+    write_mib(&cluster, 48);
+    assert_eq!(ask(&cluster, 0, "SET k v;WAIT 1 1"), ":0");
+    assert!(report(&cluster, 0).number("stream_backlog_bytes") > Some(48 << 20));
+    let line = format!("Redis replica {} follows n1, and lags by 48", redis.address());
+    arakoon(&cluster, "status --config cluster.toml").succeeds_with(&[&line]);
+    let metrics = http::get(&cluster.http_address(0), "/metrics").expect("a response").body;
+    let series = format!("arakoon_stream_lag_bytes{{replica=\"{}\"}} 503", redis.address());
+    assert!(metrics.contains(&series), "{metrics}");
+    redis.signal(Signal::CONT);
+    assert_follows(&cluster, 0, &redis);
+    assert_eq!(counts(&cluster, 0)[0], 1);
+
+    let limit = ["CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0"];
+    assert_eq!(cluster.call(0, &limit).expect("a reply"), Reply::OK);
+    redis.signal(Signal::STOP);
+    eventually("the replica is dropped", || {
+        write_mib(&cluster, 1);
+        (!cluster.report(0)?.has("stream_id")).then_some(())
+    });
+    cluster.wait_for_log(0, "too far behind");
+    redis.signal(Signal::CONT);
+    assert_follows(&cluster, 0, &redis);
+    assert_eq!(counts(&cluster, 0)[0], 2);
+}
+
+#[test]
+fn data_that_the_target_cannot_hold_is_named_and_retries_cost_no_copy() {
+    let cluster = Cluster::single_node();
+    assert_eq!(ask(&cluster, 0, "SET k v;JSON.SET first $ 1"), "+OK");
+    let redis = redis_7(&cluster, 0);
+    wait_for_log(&redis, "ERR redis-7.0 cannot hold 1 JSON document (\"first\")", 4);
+    assert_eq!(counts(&cluster, 0), [1, 0]);
+    arakoon(&cluster, "status --strict --config cluster.toml").fails_with(&["refuses a Redis"]);
+    assert!(!ask(&cluster, 0, "INFO").contains("first\\\""));
+
+    ask(&cluster, 0, "DEL first");
+    assert_follows(&cluster, 0, &redis);
+    assert_eq!(ask(&cluster, 0, "JSON.SET second $ 1;SET k later"), "+OK");
+    wait_for_log(&redis, "\"second\"", 3);
+    cluster.wait_for_log(0, "cannot hold the JSON document \"second\"");
+    assert_eq!((counts(&cluster, 0), redis.text("GET k")), ([2, 0], "v".to_owned()));
+    assert_eq!(redis.info("master_link_status"), "down");
+
+    // This server cannot load the newer format, so its copies become rare.
+    assert!(ask(&cluster, 0, "CONFIG SET arakoon-replica-target redis-6").contains("redis-7.0"));
+    assert_eq!(ask(&cluster, 0, "CONFIG SET arakoon-replica-target redis-8"), "+OK");
+    wait_for_log(&redis, "has not loaded its last 3 copies", 1);
+}
+
+#[test]
+fn a_replica_with_too_few_databases_gets_no_write_for_another_one() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, 0, "SET k first");
+    let redis = redis_7(&cluster, 0);
+    assert_follows(&cluster, 0, &redis);
+    assert_eq!(ask(&cluster, 0, "CONFIG SET databases 32;SELECT 20;SET k other"), "+OK");
+    wait_for_log(&redis, "the cluster has 32 databases", 2);
+    assert_eq!((redis.text("GET k"), counts(&cluster, 0)[0]), ("first".to_owned(), 1));
+
+    drop(redis);
+    assert_eq!(ask(&cluster, 0, "CONFIG SET arakoon-replica-databases 32"), "+OK");
+    let larger = start("redis-server", &cluster, 0, "databases 32");
+    assert_follows(&cluster, 0, &larger);
+    assert_eq!(larger.run("SELECT 20\nGET k"), Reply::bulk("other"));
+}
+
+#[test]
+fn a_silent_connection_ends_when_its_replica_has_a_newer_one() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, 0, "SET k v");
+    let redis = redis_7(&cluster, 0);
+    assert_follows(&cluster, 0, &redis);
+    redis.signal(Signal::STOP);
+    let mut newer = cluster.connect(0).expect("connect");
+    newer.call(&["REPLCONF", "listening-port", &redis.port.to_string()]).expect("a reply");
+    newer.send(&["PSYNC", report(&cluster, 0).text("stream_id"), "2"]).expect("send");
+    cluster.wait_for_log(0, "it has a newer connection");
+    assert_eq!(report(&cluster, 0).number("stream_replicas"), Some(1));
+}
+
+#[test]
+fn redis_cli_prints_the_stream_without_a_copy() {
+    let cluster = Cluster::single_node();
+    assert_eq!(ask(&cluster, 0, "JSON.SET earlier $ 1"), "+OK");
+    let mut command = Command::new("redis-cli");
+    command.args(["-p", cluster.port(0), "--replica"]).env_remove("REDISCLI_AUTH");
+    let mut cli = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("start");
+    eventually("it has connected", || {
+        cluster.report(0)?.text("stream_replica0").contains("online").then_some(())
+    });
+    ask(&cluster, 0, "SADD s only;SPOP s");
+    eventually("the writes are sent", || {
+        cluster.report(0)?.text("stream_replica0").ends_with("complete=1").then_some(())
+    });
+    let lines = BufReader::new(cli.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
+    let lines = lines.map(|line| line.to_lowercase()).filter(|line| line.contains("\"s\""));
+    assert_eq!(Vec::from_iter(lines.take(2)), [r#""sadd","s","only""#, r#""srem","s","only""#]);
+    cli.kill().and_then(|()| cli.wait()).expect("end redis-cli");
+    eventually("the recording ends", || (!cluster.report(0)?.has("stream_id")).then_some(()));
+    assert!(!cluster.log(0).contains("snapshot written"));
+}
+
+/// RedisShake announces no capability, so it needs the file's length.
+#[test]
+fn a_replica_without_capabilities_gets_a_length_and_no_replies() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, 0, "SET k before");
+    let mut socket = TcpStream::connect(cluster.address(0)).expect("connect");
+    socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
+    socket.write_all(b"PSYNC ? -1\r\nGET k\r\n").expect("send");
+    let mut input = BufReader::new(socket);
+    let mut lines = (&mut input).lines().map_while(Result::ok).filter(|line| !line.is_empty());
+    let (reply, length) = (lines.next().expect("a reply"), lines.next().expect("a length"));
+    assert_eq!(reply, format!("+FULLRESYNC {} 1", report(&cluster, 0).text("stream_id")));
+    let mut file = vec![0; length[1..].parse().expect("a number")];
+    input.read_exact(&mut file).expect("the file");
+    assert!(file.starts_with(b"REDIS0010") && file.windows(6).any(|it| it == b"before"));
+
+    ask(&cluster, 0, "INCR n");
+    let words = input.lines().map_while(Result::ok).filter(|it| !it.starts_with(['*', '$']));
+    let words = words.map(|word| word.to_lowercase()).filter(|word| word != "ping");
+    assert_eq!(Vec::from_iter(words.take(4)), ["select", "0", "incr", "n"]);
+}
+
+#[test]
+fn no_client_is_sent_to_a_replica_and_the_proxy_says_where_to_connect() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    write(&cluster, 0);
+    let node = cluster.master();
+    let redis = redis_7(&cluster, node);
+    assert_follows(&cluster, node, &redis);
+    let questions = "INFO replication;ROLE;CLUSTER NODES;CLUSTER SLOTS;CLUSTER SHARDS";
+    for line in questions.split(';').chain(["SENTINEL REPLICAS test"]) {
+        let reply = ask(&cluster, node, line);
+        let port = redis.port.to_string();
+        let names_port = reply.split(|it: char| !it.is_ascii_hexdigit()).any(|it| it == port);
+        assert!(!reply.starts_with('-') && !names_port, "{line}: {reply}");
+    }
+    assert!(ask(&cluster, node, "INFO replication").contains("connected_slaves:2"));
+
+    let proxy = Proxy::start(&cluster, "60s");
+    let reply = text::of(&proxy.connect().call(&["PSYNC", "?", "-1"]).expect("a reply"));
+    assert!(reply.starts_with("-ERR a proxy") && reply.ends_with(cluster.address(node)), "{reply}");
+}
+
+#[test]
+fn a_replica_needs_the_rights_of_an_export_works_with_tls_and_is_audited() {
+    let cluster = secured();
+    write(&cluster, 0);
+    let node = cluster.replica();
+    for rules in ["~k* +@all", "~* +@all -@admin", "~* +@all -sync"] {
+        set_user(&cluster, &format!("other reset on >user-sesame {rules}"));
+        let reply = ask(&cluster, node, "AUTH other user-sesame;PSYNC ? -1");
+        assert!(reply.starts_with("-NOPERM"), "{rules}: {reply}");
+    }
+    set_user(&cluster, "follower on >user-sesame %R~* +psync +replconf +ping");
+    let [ca, cert, key] =
+        ["ca.crt", "peer-n1.crt", "peer-n1.key"].map(|name| cluster.tls_file(name));
+    let settings = format!(
+        "masteruser follower\nmasterauth user-sesame\ntls-replication yes\ntls-ca-cert-file {}\n\
+         tls-cert-file {}\ntls-key-file {}",
+        ca.display(),
+        cert.display(),
+        key.display()
+    );
+    let redis = start("redis-server", &cluster, node, &settings);
+    write(&cluster, 1);
+    assert_follows(&cluster, node, &redis);
+    eventually("the audit trail has the replica", || {
+        let is_event = |it: &str| ["psync", "follower", "=ok"].iter().all(|word| it.contains(word));
+        cluster.log(node).lines().any(is_event).then_some(())
+    });
+
+    set_user(&cluster, "follower -psync");
+    wait_for_log(&redis, "NOPERM", 1);
+    assert_eq!(report(&cluster, node).number("stream_replicas"), Some(0));
+}
