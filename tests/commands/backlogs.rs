@@ -53,6 +53,7 @@ impl Log {
                     count: 1,
                     remainder: None,
                     items,
+                    scripts: Vec::new(),
                     tracking_clients,
                     respond: Some(respond),
                 },

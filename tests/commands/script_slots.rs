@@ -5,6 +5,9 @@ use arakoon::command::logged_writes::writes_of;
 use arakoon::command::script_slots::{ScriptSlots, find_scripts};
 use arakoon::command::{Replies, batch};
 use arakoon::lua::name_of;
+use arakoon_state::command::batch::{encode_named_command, encode_named_transaction};
+use arakoon_state::command::script_names::NamedScripts;
+use arakoon_state::command::script_slots::find_named_scripts;
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
@@ -74,6 +77,37 @@ fn generated_scripts_stay_bounded_and_leave_a_busy_one_its_slot() {
     // One entry repeats more scripts than there are slots.
     leader.run(&(1..600).chain(1..600).collect::<Vec<_>>());
     assert!(leader.rows.count() < 256 + 10);
+}
+
+#[test]
+fn items_that_name_their_scripts_are_short_and_give_the_same_entries() {
+    let (mut of_texts, mut of_names) = (ScriptSlots::default(), ScriptSlots::default());
+    // The last entries repeat more scripts than there are slots.
+    let many = || (1..300).chain(1..300).collect();
+    for numbers in [vec![1, 2], vec![1, 5, 2, 5, 1], vec![2, 1], many(), many()] {
+        let call = |number: &u64| ["eval".into(), script(*number), "0".into()];
+        let calls: Vec<[Bytes; 3]> = numbers.iter().map(call).collect();
+        let (mut texts, mut names) = (BytesMut::new(), BytesMut::new());
+        batch::encode_command(&mut texts, 0, &calls[0]);
+        batch::encode_transaction(&mut texts, &[], calls[1..].iter().map(|it| (0, &it[..])));
+        // The cache lacks script 5.
+        let cached = |text: &Bytes| (*text != script(5)).then(|| (name_of(text), text.clone()));
+        let mut named = NamedScripts::default();
+        encode_named_command(&mut names, 0, &calls[0], named.name(&calls[0], cached));
+        let others = calls[1..].iter().map(|it| (0, &it[..], named.name(it, cached)));
+        encode_named_transaction(&mut names, &[], others);
+        let (texts, names) = (texts.freeze(), names.freeze());
+
+        let uncached = numbers.iter().filter(|number| **number == 5).count();
+        assert!(names.len() < 100 * calls.len() + uncached * PADDING_BYTES);
+        assert_eq!(named.expand(&names, 2), texts);
+        let (mut expected, mut pieces) = (Vec::new(), Vec::new());
+        of_texts.shorten(&texts, &find_scripts(&texts, 2), &mut expected);
+        of_texts.finish_entry(&mut expected);
+        of_names.shorten(&names, &find_named_scripts(&names, 2, &named), &mut pieces);
+        of_names.finish_entry(&mut pieces);
+        assert!(pieces.concat() == expected.concat(), "{numbers:?}");
+    }
 }
 
 #[test]

@@ -456,7 +456,8 @@ impl World {
         let Some(process) = self.process(node) else { return };
         let Sessions { shared, registry, ends, .. } = &mut process.sessions;
         let id = connection as u64 + 1;
-        let session = Session::new(shared.clone(), id, "client".into(), "node".into());
+        let session =
+            Session::new(shared.clone(), id, "client".into(), "node".into()).naming_scripts();
         let registration = registry
             .register(([10, 0, 1, 1], 1).into())
             .expect("the number of clients is unlimited");

@@ -7,6 +7,7 @@ use arakoon::node::Respond;
 use arakoon::server::ClientSubmission;
 use arakoon_replication::node::Input;
 use arakoon_service::server::{Log, QueuedSubmission};
+use arakoon_state::command::script_names::NamedScripts;
 use arakoon_state::store::Store;
 use parking_lot::Mutex;
 
@@ -31,7 +32,7 @@ impl Submissions {
 struct Inbox {
     store: Store,
     /// The writes that wait for nothing more.
-    writes: Mutex<Vec<(LogOfWrite, ClientSubmission, Respond)>>,
+    writes: Mutex<Vec<(LogOfWrite, ClientSubmission, NamedScripts, Respond)>>,
 }
 
 #[derive(Clone)]
@@ -42,9 +43,15 @@ struct LogOfWrite {
 }
 
 impl Log for LogOfWrite {
-    fn propose(&self, submission: ClientSubmission, _: bool, respond: Respond) {
+    fn propose(
+        &self,
+        submission: ClientSubmission,
+        named: &NamedScripts,
+        _: bool,
+        respond: Respond,
+    ) {
         if let Some(inbox) = self.inbox.upgrade() {
-            inbox.writes.lock().push((self.clone(), submission, respond));
+            inbox.writes.lock().push((self.clone(), submission, named.clone(), respond));
         }
     }
 
@@ -99,9 +106,12 @@ impl World {
             if writes.is_empty() {
                 return;
             }
-            for (log, submission, respond) in writes {
+            for (log, submission, named, respond) in writes {
                 log.responder.lock().submit(self.ticket_now(node, log.connection));
-                self.input(node, Input::Submission(submission.for_driver(now_us, respond)));
+                self.input(
+                    node,
+                    Input::Submission(submission.for_driver_with(&named, now_us, respond)),
+                );
             }
         }
     }

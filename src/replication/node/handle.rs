@@ -275,6 +275,12 @@ impl Handle {
         self.published.status.read().clone()
     }
 
+    /// Returns whether [`Handle::load_ahead`] may return anything.
+    #[doc(hidden)]
+    pub fn loads_ahead(&self) -> bool {
+        self.loader.as_ref().is_some_and(|loader| loader.is_on())
+    }
+
     /// Returns a client's writes if their rows should be loaded before they are submitted.
     #[doc(hidden)]
     pub fn load_ahead(&self, items: &Bytes, count: u32) -> Option<ColdBatch<'_>> {

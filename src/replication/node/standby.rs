@@ -39,6 +39,7 @@ impl Listed {
     /// Adds the clients to a sealed entry and to its waiters, and returns the new payload.
     pub(super) fn add_to(self, payload: &[u8], waiters: &mut Vec<Waiter>) -> Bytes {
         waiters.push(Waiter {
+            scripts: Vec::new(),
             count: self.standby.clients.len() as u32,
             remainder: None,
             items: Bytes::from_static(NO_ITEMS),

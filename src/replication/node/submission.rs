@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use super::refusal::Refusal;
 use super::tracking::TrackingClients;
 use crate::command::apply::ItemOutcome;
+use crate::command::script_names::NamedScripts;
 use crate::command::script_slots::ScriptUse;
 use crate::keyspace::Debts;
 
@@ -56,6 +57,14 @@ pub struct Submission {
     pub respond: Respond,
 }
 
+impl Submission {
+    /// Returns the size that the items can have in an entry, which includes the scripts that they name.
+    pub(super) fn bytes(&self) -> usize {
+        let named = self.scripts.iter().filter_map(ScriptUse::named);
+        self.items.len() + named.map(|(_, text)| text.len()).sum::<usize>()
+    }
+}
+
 impl std::fmt::Debug for Submission {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Submission({} items, {} bytes)", self.count, self.items.len())
@@ -69,6 +78,7 @@ pub struct Remainder {
     /// proposed.
     pub(super) items: Bytes,
     pub(super) count: u32,
+    pub(super) named: NamedScripts,
     pub(super) tracking_clients: TrackingClients,
     /// The replies collected so far. The callback for the client's batch appends those of the
     /// batch's last log entry.
@@ -88,11 +98,21 @@ pub struct Waiter {
     /// The encoded commands. They are kept so that they can be proposed again if their log entry
     /// reaches its work limit before they run.
     pub items: Bytes,
+    /// See [`Submission::scripts`].
+    pub scripts: Vec<ScriptUse>,
     /// Which of the commands come from clients with CLIENT TRACKING.
     pub tracking_clients: TrackingClients,
     /// The callback that receives the outcome of the submitted commands. `None` once it has been
     /// called.
     pub respond: Option<Respond>,
+}
+
+impl From<Submission> for Waiter {
+    fn from(submission: Submission) -> Waiter {
+        let Submission { count, remainder, items, scripts, tracking_clients, respond, .. } =
+            submission;
+        Waiter { count, remainder, items, scripts, tracking_clients, respond: Some(respond) }
+    }
 }
 
 impl Waiter {

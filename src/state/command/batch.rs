@@ -67,6 +67,7 @@ pub use self::standby::{Standby, StandbyClient, StandbyQueue};
 use super::scripting::questions::Answers;
 use crate::keyspace::subscribers::Update;
 use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, JobOrder, OnceId, Round, UserRow, Version};
+use crate::lua::Name;
 
 const VERSION: u8 = 1;
 const VERSION_IN_US: u8 = 2;
@@ -335,8 +336,13 @@ pub fn encode_once(out: &mut BytesMut, mark: &OnceMark) {
 
 /// Appends a command.
 pub fn encode_command(out: &mut BytesMut, db: u8, args: &[Bytes]) {
+    encode_named_command(out, db, args, None);
+}
+
+/// Appends a command, with `name` in place of its script; see `script_names.rs`.
+pub fn encode_named_command(out: &mut BytesMut, db: u8, args: &[Bytes], name: Option<Name>) {
     out.put_u8(COMMAND);
-    put_call(out, db, args);
+    put_call(out, db, args, name);
 }
 
 /// Appends a transaction.
@@ -344,6 +350,15 @@ pub fn encode_transaction<'a>(
     out: &mut BytesMut,
     watches: &[Watch],
     calls: impl ExactSizeIterator<Item = (u8, &'a [Bytes])>,
+) {
+    encode_named_transaction(out, watches, calls.map(|(db, args)| (db, args, None)));
+}
+
+/// Appends a transaction, whose commands are as in [`encode_named_command`].
+pub fn encode_named_transaction<'a>(
+    out: &mut BytesMut,
+    watches: &[Watch],
+    calls: impl ExactSizeIterator<Item = (u8, &'a [Bytes], Option<Name>)>,
 ) {
     out.put_u8(TRANSACTION);
     put_number(out, watches.len());
@@ -354,7 +369,7 @@ pub fn encode_transaction<'a>(
         out.put_u32(watch.version.position);
     }
     put_number(out, calls.len());
-    calls.for_each(|(db, args)| put_call(out, db, args));
+    calls.for_each(|(db, args, name)| put_call(out, db, args, name));
 }
 
 /// Appends an operation that advances the replicated clock and deletes at most `expired_keys_max`
@@ -467,12 +482,30 @@ pub fn range_of_argument(items: &[u8], argument: &[u8]) -> Range<usize> {
     start - length_bytes..start + argument.len()
 }
 
-fn put_call(out: &mut BytesMut, db: u8, args: &[Bytes]) {
-    let size: usize = args.iter().map(|arg| arg.len() + 5).sum();
-    out.reserve(size + 6);
+/// Works like [`range_of_argument`] for the name in a reference, and includes the whole reference.
+pub(super) fn range_of_reference(items: &[u8], name: &[u8]) -> Range<usize> {
+    let name = range_of_argument(items, name);
+    name.start - REFERENCE.len() - 1..name.end
+}
+
+/// Returns what precedes the bytes of a string.
+pub(super) fn length_of(string: &[u8]) -> Bytes {
+    let mut out = BytesMut::new();
+    put_number(&mut out, string.len());
+    out.freeze()
+}
+
+fn put_call(out: &mut BytesMut, db: u8, args: &[Bytes], name: Option<Name>) {
+    let rest = if name.is_some() { &args[2..] } else { args };
+    let size: usize = rest.iter().map(|arg| arg.len() + 5).sum();
+    out.reserve(size + 6 + name.map_or(0, |name| args[0].len() + name.len() + 5));
     out.put_u8(db);
     put_number(out, args.len());
-    args.iter().for_each(|arg| put_string(out, arg));
+    if let Some(name) = name {
+        put_string(out, &args[0]);
+        encode_reference(out, 0, &name);
+    }
+    rest.iter().for_each(|arg| put_string(out, arg));
 }
 
 fn put_string(out: &mut BytesMut, string: &[u8]) {
@@ -784,6 +817,11 @@ impl Items {
             other => return Err(BatchError::UnknownKind(other)),
         };
         Ok(Some(item))
+    }
+
+    /// Works like [`Batch::references`].
+    pub(super) fn references(&self) -> &[ScriptReference] {
+        &self.references
     }
 
     /// Skips `count` operations and returns the remaining ones, still encoded.

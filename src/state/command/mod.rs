@@ -45,6 +45,7 @@ pub mod outcome;
 pub mod parse;
 pub mod reply_builder;
 pub mod scopes;
+pub mod script_names;
 pub mod script_slots;
 pub mod scripting;
 pub mod search;

@@ -17,12 +17,15 @@ use bytes::{Bytes, BytesMut};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::admission::Resolved;
-use super::batch::{Items, encode_reference, encode_scripts, range_of_argument};
+use super::batch::{
+    Items, encode_reference, encode_scripts, length_of, range_of_argument, range_of_reference,
+};
+use super::script_names::NamedScripts;
 use super::spec::Behaviour;
-use crate::lua::name_of;
+use crate::lua::{Name, name_of};
 
 /// The lengths of the scripts that get a slot. A reference saves little on a shorter one.
-const TEXT_BYTES: RangeInclusive<usize> = 128..=256 << 10;
+pub(super) const TEXT_BYTES: RangeInclusive<usize> = 128..=256 << 10;
 const SLOTS: usize = 256;
 /// The scripts that were seen only once are forgotten when there are this many.
 const SEEN_MAX: usize = 4096;
@@ -36,12 +39,23 @@ pub enum ScriptUse {
     Flush,
 }
 
+impl ScriptUse {
+    /// Returns the name and the text of a script that the items only name.
+    #[doc(hidden)]
+    pub fn named(&self) -> Option<(Name, &Bytes)> {
+        let ScriptUse::Run(script) = self else { return None };
+        Some((script.name?, &script.text.0))
+    }
+}
+
 /// The text of a script among encoded items.
 #[derive(Clone, Debug)]
 pub struct ScriptText {
     /// The offsets of its encoding.
     range: Range<usize>,
     text: TextKey,
+    /// It is set if the encoding has only this name; see `script_names.rs`.
+    name: Option<Name>,
 }
 
 /// A script's text as the key of an ordered map. A search usually reads only the text that it finds,
@@ -75,9 +89,22 @@ impl Eq for TextKey {}
 
 /// Finds the commands that concern the slots in `count` items that a session has encoded.
 pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
+    find_named_scripts(items, count, &NamedScripts::default())
+}
+
+/// Works like [`find_scripts`] for items that name the scripts in `named`.
+pub fn find_named_scripts(items: &Bytes, count: u32, named: &NamedScripts) -> Vec<ScriptUse> {
     let (mut decoder, mut found) = (Items::new(items.clone(), count), Vec::new());
     while let Ok(Some(mut item)) = decoder.next_item() {
-        for call in item.calls_mut() {
+        let mut references = decoder.references().iter().peekable();
+        for (position, call) in item.calls_mut().iter().enumerate() {
+            if references.next_if(|reference| reference.call == position).is_some() {
+                let (range, (name, text)) =
+                    (range_of_reference(items, &call.args[1]), named.get(&call.args[1]));
+                let (text, name) = (TextKey(text), Some(name));
+                found.push(ScriptUse::Run(ScriptText { range, text, name }));
+                continue;
+            }
             let Some(spec) = Resolved::find(&call.args).map(|it| it.spec()) else { continue };
             if spec.does(Behaviour::FlushesScripts) {
                 found.push(ScriptUse::Flush);
@@ -85,11 +112,39 @@ pub fn find_scripts(items: &Bytes, count: u32) -> Vec<ScriptUse> {
                 && let Some(text) = call.args.get(1).filter(|text| TEXT_BYTES.contains(&text.len()))
             {
                 let (range, text) = (range_of_argument(items, text), TextKey(text.clone()));
-                found.push(ScriptUse::Run(ScriptText { range, text }));
+                found.push(ScriptUse::Run(ScriptText { range, text, name: None }));
             }
         }
     }
     found
+}
+
+/// Appends `items` to the pieces of an entry, with the texts of the `scripts` that they only name.
+pub fn with_texts(items: &Bytes, scripts: &[ScriptUse], pieces: &mut Vec<Bytes>) {
+    splice(items, scripts, pieces, |_| None);
+}
+
+/// Works like [`with_texts`], but prefers what `reference_to` returns to a text.
+fn splice(
+    items: &Bytes,
+    scripts: &[ScriptUse],
+    pieces: &mut Vec<Bytes>,
+    mut reference_to: impl FnMut(&ScriptText) -> Option<Bytes>,
+) {
+    let mut done = 0;
+    for script in scripts {
+        let ScriptUse::Run(script) = script else { continue };
+        let (before, text) = (|| items.slice(done..script.range.start), &script.text.0);
+        match reference_to(script) {
+            Some(reference) => pieces.extend([before(), reference]),
+            None if script.name.is_some() => {
+                pieces.extend([before(), length_of(text), text.clone()])
+            }
+            None => continue,
+        }
+        done = script.range.end;
+    }
+    pieces.push(items.slice(done..));
 }
 
 /// What one leader knows about the slots.
@@ -116,17 +171,8 @@ struct Slot {
 impl ScriptSlots {
     /// Appends `items` to the pieces of an entry, with references in place of repeated `scripts`.
     pub fn shorten(&mut self, items: &Bytes, scripts: &[ScriptUse], pieces: &mut Vec<Bytes>) {
-        let mut done = 0;
-        for script in scripts {
-            self.flushes |= matches!(script, ScriptUse::Flush);
-            if let ScriptUse::Run(script) = script
-                && let Some(reference) = self.reference_to(script)
-            {
-                pieces.extend([items.slice(done..script.range.start), reference]);
-                done = script.range.end;
-            }
-        }
-        pieces.push(items.slice(done..));
+        self.flushes |= scripts.iter().any(|script| matches!(script, ScriptUse::Flush));
+        splice(items, scripts, pieces, |script| self.reference_to(script));
     }
 
     /// Completes the pieces of an entry, which the caller must then propose.
@@ -173,9 +219,13 @@ impl ScriptSlots {
         if self.slots.get(position).is_some_and(|slot| slot.used_in_entry == self.entry) {
             return None;
         }
-        let (number, text) = (position as u8, Bytes::copy_from_slice(&script.text.0));
-        let mut reference = BytesMut::new();
-        encode_reference(&mut reference, number, &name_of(&text));
+        // Later calls share the memory of a named text, and so find the slot without reading it.
+        let (name, text) = match (script.name, &script.text.0) {
+            (Some(name), text) => (name, text.clone()),
+            (None, text) => (name_of(text), Bytes::copy_from_slice(text)),
+        };
+        let (number, mut reference) = (position as u8, BytesMut::new());
+        encode_reference(&mut reference, number, &name);
         self.new.push((number, text.clone()));
         let (text, reference) = (TextKey(text), reference.freeze());
         let slot = Slot { text: text.clone(), reference, used_in_entry: self.entry };

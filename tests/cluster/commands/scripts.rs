@@ -242,6 +242,27 @@ fn a_repeated_script_is_not_logged_again_and_survives_flushes_and_restarts() {
     assert!((1..20).contains(&copies), "the log has the script {copies} times");
 }
 
+/// The session passes only the script's name on, so the text must come back for the log and for SLOWLOG.
+#[test]
+fn a_cached_script_runs_by_name_in_pipelines_and_transactions_and_shows_its_text() {
+    let (mut cluster, master, mut client) = start();
+    let script = format!("return redis.call('incr', 'count') -- {}", "comment ".repeat(1000));
+    let name = arakoon::lua::name_of(script.as_bytes()).escape_ascii().to_string();
+    assert_eq!(ask(&mut client, &["EVAL", &script, "0"]), Reply::Integer(1));
+    assert_eq!(ask(&mut client, &["CONFIG", "SET", "slowlog-log-slower-than", "0"]), Reply::OK);
+    let (mut wire, call) = (Wire::to_master(&cluster), format!("EVALSHA {name} 0"));
+    // The texts exceed the size of one submission.
+    wire.send(&format!("{}MULTI; {call}; PING; {call}; EXEC", format!("{call}; ").repeat(300)));
+    (2..302).for_each(|count| assert_eq!(wire.reply(), Reply::Integer(count)));
+    let executed = (0..5).map(|_| wire.reply()).last().expect("five replies");
+    assert_eq!(test_support::text::of(&executed), "[:302, +PONG, :303]");
+    let slow = test_support::text::of(&ask(&mut client, &["SLOWLOG", "GET", "5"]));
+    assert!(slow.contains("comment comment") && !slow.contains(&name), "{slow}");
+    cluster.kill(master);
+    let count = ask(&mut connect(&cluster, cluster.master()), &["GET", "count"]);
+    assert_eq!(count, Reply::bulk("303"));
+}
+
 #[test]
 fn the_scan_cursor_of_a_script_goes_on_after_a_failover() {
     const STEP: &str = "EVAL \"local page = redis.call('scan', redis.call('get', 'cursor') or 0, \

@@ -12,6 +12,7 @@ use arakoon::server::blocking::queues::Respond;
 use arakoon::server::registry::{ClientRegistry, Registration};
 use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step, events};
 use arakoon_service::server::Log;
+use arakoon_state::command::script_names::NamedScripts;
 use bytes::BytesMut;
 use resp::{ReplyDecoder, Request, RequestDecoder, encode_request};
 use test_support::text;
@@ -27,7 +28,13 @@ type Outcome = Result<SubmissionReplies, ClientRefusal>;
 struct PendingLog(parking_lot::Mutex<Option<arakoon::node::Respond>>);
 
 impl Log for PendingLog {
-    fn propose(&self, _: ClientSubmission, _: bool, respond: arakoon::node::Respond) {
+    fn propose(
+        &self,
+        _: ClientSubmission,
+        _: &NamedScripts,
+        _: bool,
+        respond: arakoon::node::Respond,
+    ) {
         *self.0.lock() = Some(respond);
     }
 

@@ -21,7 +21,8 @@ use resp::Reply;
 use crate::command::apply::{Ending, ItemOutcome, NotRun, Retry};
 use crate::command::batch::{Guard, Items};
 use crate::command::limits::held_replies_too_large;
-use crate::command::script_slots::find_scripts;
+use crate::command::script_names::NamedScripts;
+use crate::command::script_slots::find_named_scripts;
 use crate::keyspace::Debts;
 use crate::node::refusal::Refusal;
 use crate::node::submission::{Outcome, Remainder, Respond, Submission, SubmissionReplies, Waiter};
@@ -78,7 +79,7 @@ fn return_rest(answers: &mut SubmissionReplies, all: usize) {
 /// Returns the next commands to propose for a client's batch that is split across log entries.
 /// `done` holds the outcomes from the previous entry, in which the batch had `all` items.
 fn next_piece(waiter: Waiter, done: SubmissionReplies, all: usize) -> Option<Submission> {
-    let Waiter { count, items, tracking_clients, remainder, respond } = waiter;
+    let Waiter { count, items, scripts, tracking_clients, remainder, respond } = waiter;
     let (mut rest, mut respond) = match remainder {
         Some(rest) => (rest, respond?),
         None => {
@@ -88,6 +89,7 @@ fn next_piece(waiter: Waiter, done: SubmissionReplies, all: usize) -> Option<Sub
                 Box::new(Remainder {
                     items,
                     count,
+                    named: NamedScripts::of(&scripts),
                     tracking_clients,
                     answers,
                     held_bytes: 0,
@@ -118,7 +120,7 @@ fn next_piece(waiter: Waiter, done: SubmissionReplies, all: usize) -> Option<Sub
     let (items, tracking_clients) =
         (rest.items.slice(..length), rest.tracking_clients.slice(0..count));
     Some(Submission {
-        scripts: find_scripts(&items, count),
+        scripts: find_named_scripts(&items, count, &rest.named),
         items,
         count,
         charge: 0,
@@ -177,8 +179,9 @@ mod tests {
     use bytes::BytesMut;
 
     use super::*;
-    use crate::command::batch::encode_command;
+    use crate::command::batch::{encode_command, encode_named_command};
     use crate::node::TrackingClients;
+    use arakoon_state::lua::name_of;
 
     /// Returns a pending batch of `count` dummy commands named `0`, `1` and so on, and the channel
     /// that receives the batch's outcome.
@@ -187,10 +190,8 @@ mod tests {
         (0..count).for_each(|number| encode_command(&mut items, 0, &[number.to_string().into()]));
         let respond: Respond = Box::new(move |it| sender.send(it).expect("the receiver is open"));
         let (items, tracking_clients) = (items.freeze(), TrackingClients::default());
-        (
-            Waiter { count, items, tracking_clients, remainder: None, respond: Some(respond) },
-            outcome,
-        )
+        let (scripts, respond) = (Vec::new(), Some(respond));
+        (Waiter { count, items, scripts, tracking_clients, remainder: None, respond }, outcome)
     }
 
     /// Applies only the first command of a proposed batch, and returns the next piece. The reply holds
@@ -204,10 +205,7 @@ mod tests {
                 waiter.answer(Ok(answers));
                 None
             }
-            Settled::Deferred(piece) => {
-                let Submission { count, items, tracking_clients, remainder, respond, .. } = piece?;
-                Some(Waiter { count, items, tracking_clients, remainder, respond: Some(respond) })
-            }
+            Settled::Deferred(piece) => Some(Waiter::from(piece?)),
         }
     }
 
@@ -227,6 +225,24 @@ mod tests {
         let replies = ItemOutcome::replies(&outcomes(&outcome));
         let bytes = |reply| if let Reply::Bulk(bytes) = reply { bytes } else { Bytes::new() };
         assert_eq!(replies.into_iter().flat_map(bytes).collect::<Vec<u8>>(), all);
+    }
+
+    #[test]
+    fn deferred_items_keep_the_scripts_that_they_name() {
+        let text = |number| Bytes::from(format!("return {number}{:200}", ""));
+        let (mut items, mut named) = (BytesMut::new(), NamedScripts::default());
+        for number in 0..5 {
+            let call = ["eval".into(), text(number), "0".into()];
+            let name = named.name(&call, |text| Some((name_of(text), text.clone())));
+            encode_named_command(&mut items, 0, &call, name);
+        }
+        let (items, (waiter, _outcome)) = (items.freeze(), waiter(5));
+        let scripts = find_named_scripts(&items, 5, &named);
+        let mut waiter = Waiter { items, scripts, ..waiter };
+        for number in 1..5 {
+            waiter = apply_first(waiter).expect("items are left");
+            assert_eq!(waiter.scripts[0].named().map(|it| it.1), Some(&text(number)));
+        }
     }
 
     #[test]

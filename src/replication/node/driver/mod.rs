@@ -569,7 +569,7 @@ impl Driver {
                 && (self.has_space_for_messages() && environment.has_room_for(items.len() as u64)
                     || !delete_only::has_messages(items.clone(), *count))
         };
-        let too_large = (!environment.has_room_for(submission.items.len() as u64)).then_some(
+        let too_large = (!environment.has_room_for(submission.bytes() as u64)).then_some(
             Refusal::Misconf("the disk has too little free space for a write of this size"),
         );
         match self.write_refusal_now().or(too_large) {

@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use crate::command::script_slots::ScriptSlots;
+use crate::command::script_slots::{ScriptSlots, with_texts};
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::refusal::Refusal;
 use crate::node::standby::Arrival;
@@ -116,7 +116,7 @@ impl Proposals {
     }
 
     pub fn enqueue(&mut self, submission: Submission) {
-        self.queue_bytes += submission.items.len();
+        self.queue_bytes += submission.bytes();
         self.queue.push_back(submission);
     }
 
@@ -134,29 +134,22 @@ impl Proposals {
         let (mut bytes, mut charge, mut count, mut deadline_us) = (0, 0, 0, u64::MAX);
         self.arrivals.clear();
         while let Some(submission) = self.queue.front() {
-            let full = bytes + submission.items.len() > BATCH_BYTES_MAX
+            let full = bytes + submission.bytes() > BATCH_BYTES_MAX
                 || charge + submission.charge > ENTRY_ESTIMATE_MAX;
             if bytes > 0 && full {
                 break;
             }
             let submission = self.queue.pop_front().expect("the queue is not empty");
             self.arrivals.push(Arrival { position: count, read_at_us: submission.read_at_us });
-            bytes += submission.items.len();
+            bytes += submission.bytes();
             charge += submission.charge;
             count += submission.count;
             deadline_us = deadline_us.min(self.deadline_us(&submission));
-            let Submission { tracking_clients, respond, remainder, .. } = submission;
-            waiters.push(Waiter {
-                count: submission.count,
-                remainder,
-                items: submission.items.clone(),
-                tracking_clients,
-                respond: Some(respond),
-            });
             match &mut self.script_slots {
                 Some(slots) => slots.shorten(&submission.items, &submission.scripts, &mut items),
-                None => items.push(submission.items),
+                None => with_texts(&submission.items, &submission.scripts, &mut items),
             }
+            waiters.push(Waiter::from(submission));
         }
         self.script_slots.iter_mut().for_each(|slots| slots.finish_entry(&mut items));
         self.queue_bytes -= bytes;
@@ -227,7 +220,7 @@ impl Proposals {
                 break;
             }
             let submission = self.queue.pop_front().expect("the queue is not empty");
-            self.queue_bytes -= submission.items.len();
+            self.queue_bytes -= submission.bytes();
             let reason = "the write timed out before it was proposed";
             (submission.respond)(Err(Refusal::TryAgain(reason)));
         }
@@ -342,8 +335,14 @@ mod tests {
         };
         let (items, tracking_clients, standby, commands) = Default::default();
         let write = Some(respond("write"));
-        let mut waiters =
-            vec![Waiter { count: 1, remainder: None, items, tracking_clients, respond: write }];
+        let mut waiters = vec![Waiter {
+            count: 1,
+            remainder: None,
+            items,
+            scripts: Vec::new(),
+            tracking_clients,
+            respond: write,
+        }];
         let tracking_clients = TrackingClients::default();
         Listed { standby, commands, tracking_clients, respond: respond("blocked") }
             .add_to(&crate::command::batch::seal::<Bytes>(0, 0, 1, &[]), &mut waiters);

@@ -9,7 +9,8 @@ use bytes::Bytes;
 
 use self::handover::{FailoverRefused, FailoverRequest};
 use super::ClientRefusal;
-use crate::command::script_slots::find_scripts;
+use crate::command::script_names::NamedScripts;
+use crate::command::script_slots::find_named_scripts;
 use crate::config::{Allowed, NodeConfig};
 use crate::keyspace::ScriptLimits;
 use crate::node::backup::Source;
@@ -264,8 +265,20 @@ impl ClientSubmission {
         read_at_us: u64,
         respond: Box<dyn FnOnce(Outcome) + Send>,
     ) -> crate::node::Submission {
+        self.for_driver_with(&NamedScripts::default(), read_at_us, respond)
+    }
+
+    /// Works like [`ClientSubmission::for_driver`] for items that name the scripts in `named`.
+    #[doc(hidden)]
+    pub fn for_driver_with(
+        self,
+        named: &NamedScripts,
+        read_at_us: u64,
+        respond: Box<dyn FnOnce(Outcome) + Send>,
+    ) -> crate::node::Submission {
         let ClientSubmission { items, count, charge, tracking_clients, has_scripts } = self;
-        let scripts = if has_scripts { find_scripts(&items, count) } else { Vec::new() };
+        let scripts =
+            if has_scripts { find_named_scripts(&items, count, named) } else { Vec::new() };
         let remainder = None;
         crate::node::Submission {
             items,

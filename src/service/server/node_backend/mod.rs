@@ -18,6 +18,7 @@ use self::frozen_views::FrozenViews;
 use self::outcomes::Outcomes;
 use self::replay::Replay;
 use super::backend::{Backend, ClientSubmission, Synced};
+use crate::command::script_names::NamedScripts;
 use crate::config::{Config, NodeConfig, ReplicaReads, joined_config};
 use crate::directory::ServerOptions;
 use crate::directory::disk_plan::DiskPlan;
@@ -155,11 +156,12 @@ impl NodeBackend {
     pub(in crate::server) fn submit(
         &self,
         submission: ClientSubmission,
+        named: &NamedScripts,
         thread: usize,
         is_urgent: bool,
         respond: node::Respond,
     ) {
-        let submission = submission.for_driver(self.handle.boot_us(), respond);
+        let submission = submission.for_driver_with(named, self.handle.boot_us(), respond);
         if is_urgent {
             return self.handle.submit(submission);
         }
@@ -176,8 +178,11 @@ impl NodeBackend {
     pub(in crate::server) fn load_ahead(
         &self,
         submission: &ClientSubmission,
+        named: &NamedScripts,
     ) -> Option<node::ColdBatch<'_>> {
-        self.handle.load_ahead(&submission.items, submission.count)
+        let ClientSubmission { items, count, .. } = submission;
+        let items = self.handle.loads_ahead().then(|| named.expand(items, *count))?;
+        self.handle.load_ahead(&items, *count)
     }
 
     /// Submits writes to the consensus loop. `respond` runs on the thread that determines the

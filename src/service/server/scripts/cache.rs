@@ -58,6 +58,13 @@ impl ScriptCache {
         self.name_and_hash(script).map(|(name, _)| name)
     }
 
+    /// Returns the name of a script that is in the cache, and the cache's copy of it.
+    pub fn share(&self, script: &Bytes) -> Option<(Name, Bytes)> {
+        let known = self.0.read();
+        let (text, (name, _)) = known.by_text.get_key_value(&TextKey(script.clone()))?;
+        Some((*name, text.0.clone()))
+    }
+
     /// Returns the [`hash`] of a script's text or name. It does not read a text that
     /// [`ScriptCache::find`] has returned.
     pub fn hash(&self, script: &Bytes) -> u64 {

@@ -19,6 +19,7 @@ use super::pipeline::Pending;
 use super::sampling::{SLOW_US, Sampler, add_to_slowlog, slowlog_us};
 use crate::command::admission::Resolved;
 use crate::command::apply::ItemOutcome;
+use crate::command::script_names::NamedScripts;
 use crate::command::spec::Flag;
 use crate::command::table;
 use crate::server::clients::state::ClientState;
@@ -249,7 +250,7 @@ impl Accounting {
         client: &ClientState,
         pending: &[Pending],
         outcome: Result<&[ItemOutcome], &str>,
-        submission: &ClientSubmission,
+        (submission, named): (&ClientSubmission, &NamedScripts),
     ) {
         let began_us = std::mem::take(&mut self.submission_us);
         let us = shared.clock.now_us().saturating_sub(began_us);
@@ -304,7 +305,7 @@ impl Accounting {
                 self.sampler.end_submission(
                     shared,
                     client,
-                    submission,
+                    (submission, named),
                     outcome.unwrap_or_default(),
                 );
             }

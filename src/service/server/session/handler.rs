@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Sleep, sleep};
 
 use crate::client_memory::{Buffer, Urgency};
+use crate::command::script_names::NamedScripts;
 use crate::command::spec::Flag;
 use crate::config::OutputLimit;
 use crate::config::is_unspecified;
@@ -39,8 +40,14 @@ struct LogOfThread {
 }
 
 impl Log for LogOfThread {
-    fn propose(&self, submission: ClientSubmission, is_urgent: bool, respond: node::Respond) {
-        self.backend.submit(submission, self.thread, is_urgent, respond);
+    fn propose(
+        &self,
+        submission: ClientSubmission,
+        named: &NamedScripts,
+        is_urgent: bool,
+        respond: node::Respond,
+    ) {
+        self.backend.submit(submission, named, self.thread, is_urgent, respond);
     }
 
     fn applied(&self) -> u64 {
@@ -75,6 +82,7 @@ impl SessionHandler {
         let local = reached.map_or_else(|| backend.own_address().to_owned(), ToString::to_string);
         let mut session =
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
+                .naming_scripts()
                 .connected(client.clone());
         session.open(None, &*backend);
         let log = Arc::new(LogOfThread { backend: backend.clone(), thread });
@@ -118,7 +126,7 @@ impl SessionHandler {
         let (to, outcome) = oneshot::channel();
         let (log, respond) = (self.log.clone(), self.backend.respond_on(self.thread, to));
         let mut queued = self.session.queue(submission);
-        match self.backend.load_ahead(queued.submission()) {
+        match self.backend.load_ahead(queued.submission(), queued.named_scripts()) {
             Some(cold) => {
                 queued.keep_place();
                 self.client.set_loading(cold.load(move || queued.send(log, respond)));

@@ -111,6 +111,14 @@ impl Session {
         self
     }
 
+    /// Lets the submissions name cached scripts instead of holding their texts. The caller must then pass
+    /// each submission through [`Session::queue`], which adds the texts.
+    #[doc(hidden)]
+    pub fn naming_scripts(mut self) -> Session {
+        self.state.pipeline.names_scripts = true;
+        self
+    }
+
     /// Decides the login of a new connection by the users as they are now, rather than at its first
     /// request. `certified` is the name in the client's verified certificate, if it has one.
     pub fn open(&mut self, certified: Option<&[u8]>, backend: &dyn Backend) {
@@ -199,7 +207,8 @@ impl Session {
         let tracked = self.state.tracking.is_on().then(|| self.client.id());
         let pipeline = &mut self.state.pipeline;
         let may_return = pipeline.rewind.has_checkpoints() || pipeline.has_inquiry();
-        pipeline.arrivals.queue(&self.shared, submission, may_return, tracked)
+        let named = pipeline.named_scripts().clone();
+        pipeline.arrivals.queue(&self.shared, submission, named, may_return, tracked)
     }
 
     /// Handles requests from the front of the queue and appends their replies to `out`. It returns

@@ -18,6 +18,7 @@ use super::transaction::layout::Layout;
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::batch::{self, OnceMark, Watch};
 use crate::command::parse::{command_bytes, is};
+use crate::command::script_names::NamedScripts;
 use crate::command::scripting::questions::Question;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::command::spec::Behaviour;
@@ -78,6 +79,10 @@ pub struct Pipeline {
     items: BytesMut,
     count: u32,
     has_scripts: bool,
+    /// Whether the items may name cached scripts instead of holding their texts.
+    pub names_scripts: bool,
+    /// The scripts that the batch names, until it is complete.
+    named: NamedScripts,
     /// The estimated total size of the batch's results, in bytes.
     estimate: usize,
     /// The size of the largest command or estimated result in the batch, in bytes.
@@ -138,7 +143,7 @@ impl Pipeline {
 
     /// Returns whether the batch is full and must be submitted before another request is handled.
     pub fn is_full(&self) -> bool {
-        self.items.len() >= SUBMISSION_BYTES_MAX
+        self.items.len() + self.named.bytes() >= SUBMISSION_BYTES_MAX
             || self.estimate >= ENTRY_ESTIMATE_MAX
             || self.pending.len() >= PENDING_MAX
             || self.inquiry.is_some()
@@ -190,6 +195,10 @@ impl Pipeline {
 
     pub fn in_flight(&self) -> Option<&ClientSubmission> {
         self.in_flight.as_ref()
+    }
+
+    pub fn named_scripts(&self) -> &NamedScripts {
+        &self.named
     }
 
     pub fn push_reply(&mut self, reply: Reply) {
@@ -299,7 +308,9 @@ impl Pipeline {
         self.begin_item(cx, asking, call.spec().level(call.args()), seed, estimate);
         self.mark_round(|| None);
         once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
-        batch::encode_command(&mut self.items, cx.client.db(), call.args());
+        let name = (self.names_scripts && seed.is_some())
+            .then(|| self.named.name(call.args(), |text| cx.shared.scripts.cache.share(text)));
+        batch::encode_named_command(&mut self.items, cx.client.db(), call.args(), name.flatten());
         self.largest = self.largest.max(estimate).max(command_bytes(call.args()));
         self.pending.push(Pending::Command(call.stats_index()));
     }
@@ -320,8 +331,13 @@ impl Pipeline {
         self.begin_item(cx, item.asking, item.level, item.seed, item.estimate);
         self.mark_round(|| Some(layout.describe(cx.client.db())));
         item.once.iter().for_each(|mark| batch::encode_once(&mut self.items, mark));
-        let calls = calls.inspect(|(_, args)| self.has_scripts |= is(&args[0], "SCRIPT"));
-        batch::encode_transaction(&mut self.items, item.watches, calls);
+        let calls = calls.map(|(db, args)| {
+            self.has_scripts |= is(&args[0], "SCRIPT");
+            let name = (self.names_scripts && item.seed.is_some())
+                .then(|| self.named.name(args, |text| cx.shared.scripts.cache.share(text)));
+            (db, args, name.flatten())
+        });
+        batch::encode_named_transaction(&mut self.items, item.watches, calls);
         self.pending.push(Pending::Transaction(layout, exec.stats_index()));
     }
 
@@ -418,13 +434,14 @@ impl Pipeline {
         }))
     }
 
-    /// Marks the in-flight batch as finished, and returns it with the replies that waited for it.
-    pub fn complete(&mut self) -> (ClientSubmission, Vec<Pending>) {
+    /// Marks the in-flight batch as finished, and returns it with the scripts that it names and the replies
+    /// that waited for it.
+    pub fn complete(&mut self) -> (ClientSubmission, NamedScripts, Vec<Pending>) {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
         (self.inquiry, self.function_load, self.waits) = (None, None, None);
         self.counts.end_submission();
         self.arrivals.end_batch();
-        (submission, std::mem::take(&mut self.pending))
+        (submission, std::mem::take(&mut self.named), std::mem::take(&mut self.pending))
     }
 
     /// Takes back the emptied vector from [`Pipeline::complete`], to reuse its allocation.

@@ -266,7 +266,7 @@ impl Responder<'_> {
                 Ok(Resolution::Reply { settled, round }) => (settled, Ok(round)),
                 Err(refusal) => (0, Err(refusal)),
             };
-        let (mut submission, mut pending) = self.state.pipeline.complete();
+        let (mut submission, named, mut pending) = self.state.pipeline.complete();
         self.state
             .pipeline
             .deletions
@@ -311,7 +311,13 @@ impl Responder<'_> {
                 assert_eq!(settled, submission.count as usize, "only tentative items are returned");
                 answers.outcomes.truncate(settled);
                 let outcomes = &answers.outcomes;
-                accounting.count_outcome(shared, client, &pending, Ok(outcomes), &submission);
+                accounting.count_outcome(
+                    shared,
+                    client,
+                    &pending,
+                    Ok(outcomes),
+                    (&submission, &named),
+                );
                 let add = |sum: (u64, u64), it: &ItemOutcome| {
                     (sum.0 + it.lookups.0, sum.1 + it.lookups.1)
                 };
@@ -328,7 +334,13 @@ impl Responder<'_> {
             }
             Err(refusal) => {
                 if let Reply::Error(text) = refusal.reply(None) {
-                    accounting.count_outcome(shared, client, &pending, Err(&text), &submission);
+                    accounting.count_outcome(
+                        shared,
+                        client,
+                        &pending,
+                        Err(&text),
+                        (&submission, &named),
+                    );
                 }
                 self.send_refusals(pending, &refusal, submission);
             }

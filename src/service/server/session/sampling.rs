@@ -13,6 +13,7 @@ use rustix::time::ClockId;
 use super::context::Context;
 use crate::command::apply::ItemOutcome;
 use crate::command::batch::{Item, Items};
+use crate::command::script_names::NamedScripts;
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table;
 use crate::server::clients::state::ClientState;
@@ -186,14 +187,15 @@ impl Sampler {
         &self,
         shared: &Shared,
         sender: &ClientState,
-        submission: &ClientSubmission,
+        (submission, named): (&ClientSubmission, &NamedScripts),
         outcomes: &[ItemOutcome],
     ) {
         let (client, slowlog_us) = (&sender.description(), slowlog_us(shared));
         let mut items = Items::new(submission.items.clone(), submission.count);
         let independent = self.independent_of(outcomes.len());
         for (position, ItemOutcome { execution, ending, .. }) in outcomes.iter().enumerate() {
-            let Ok(Some(item)) = items.next_item() else { break };
+            let Ok(Some(mut item)) = items.next_item() else { break };
+            named.restore(&items, &mut item);
             let (calls, replies) = match (&item, ending.reply()) {
                 (Item::Command(call), Some(reply)) => {
                     (std::slice::from_ref(call), std::slice::from_ref(reply))

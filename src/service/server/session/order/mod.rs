@@ -22,6 +22,7 @@ use super::context::{Context, Reason, Wait};
 use super::state::SessionState;
 use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::connection::Connection;
+use crate::command::script_names::NamedScripts;
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
 use crate::keyspace::V8;
@@ -207,6 +208,7 @@ impl Arrivals {
         &mut self,
         shared: &Arc<Shared>,
         submission: ClientSubmission,
+        named: NamedScripts,
         may_return: bool,
         tracked_client: Option<u64>,
     ) -> QueuedSubmission {
@@ -217,6 +219,7 @@ impl Arrivals {
         self.returned.lock().gives_way = false;
         QueuedSubmission {
             submission,
+            named,
             turn: Turn::new((names, no_op_keys), may_return, place, deadline_us),
             order: shared.order.clone(),
             blocked: shared.blocked.clone(),

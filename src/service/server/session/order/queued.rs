@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use crate::command::apply::{Ending, ItemOutcome, NotRun};
 use crate::command::batch::Guard;
 use crate::command::limits::limit_reply;
+use crate::command::script_names::NamedScripts;
 use crate::node::{Outcome, Refusal, Respond};
 use crate::server::blocking::names::Names;
 use crate::server::blocking::order::{Order, OrderTicket, Write};
@@ -20,9 +21,15 @@ use crate::server::{ClientSubmission, Shared};
 
 /// The log, as a [`QueuedSubmission`] needs it.
 pub trait Log: Send + Sync {
-    /// Queues a submission without blocking. `is_urgent` says that others wait for it, or that it may
-    /// come from another thread than its session's.
-    fn propose(&self, submission: ClientSubmission, is_urgent: bool, respond: Respond);
+    /// Queues a submission without blocking. `named` has the scripts that its items name. `is_urgent`
+    /// says that others wait for it, or that it may come from another thread than its session's.
+    fn propose(
+        &self,
+        submission: ClientSubmission,
+        named: &NamedScripts,
+        is_urgent: bool,
+        respond: Respond,
+    );
 
     /// Returns the index of the last applied entry.
     fn applied(&self) -> u64;
@@ -40,6 +47,7 @@ pub(super) struct Returned {
 /// A submission with its position in the order of arrival.
 pub struct QueuedSubmission {
     pub(super) submission: ClientSubmission,
+    pub(super) named: NamedScripts,
     pub(super) turn: Turn,
     pub(super) order: Arc<Order>,
     pub(super) blocked: Arc<Blocked>,
@@ -54,6 +62,11 @@ impl QueuedSubmission {
     /// Returns what is submitted.
     pub fn submission(&self) -> &ClientSubmission {
         &self.submission
+    }
+
+    /// Returns the scripts that the items name.
+    pub fn named_scripts(&self) -> &NamedScripts {
+        &self.named
     }
 
     /// Keeps later requests with the same names behind this submission. Call it before any delay.
@@ -100,14 +113,14 @@ impl Write for Sent {
 
     fn propose(self: Box<Self>, proposal: Proposal) {
         let (queued, log) = (&self.queued, self.log.clone());
-        let mut submission = queued.submission.clone();
+        let (mut submission, named) = (queued.submission.clone(), queued.named.clone());
         if let Some((slots, since)) = proposal.guard.filter(|_| queued.has_guards) {
             submission.items =
                 Guard::new(submission.count, since, &slots).before(&submission.items);
         }
         let demand = queued.blocked.expect(&queued.turn.names);
         let respond = move |outcome| self.complete(outcome, demand);
-        log.propose(submission, proposal.has_waited, Box::new(respond));
+        log.propose(submission, &named, proposal.has_waited, Box::new(respond));
     }
 
     fn refuse(mut self: Box<Self>) {
