@@ -26,7 +26,7 @@ DIAGNOSIS = "journalctl -n 20; docker ps -a; docker ps -aq | xargs -n 1 docker l
 
 def prepare(files: Path) -> None:
     shutil.copytree(DEPLOY, files / "project/docs/deploy")
-    for name in ["Dockerfile", ".dockerignore"]:
+    for name in ["Dockerfile", ".dockerignore", "NOTICE"]:
         shutil.copy(PROJECT / name, files / "project")
     tools = {
         "opt/arakoon": images.program(),
