@@ -37,7 +37,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, .ci/soak upgrade]
+        command: [.ci/run, .ci/soak upgrade, .ci/soak advisories]
     steps:
       - uses: actions/checkout@v5
         with:
