@@ -10,6 +10,7 @@ from pathlib import Path
 
 PROJECT = Path(__file__).resolve().parent.parent
 CLUSTER_ID = "compat"
+PORTS = range(10_000, 31_000)
 PICKED_PORTS: set[int] = set()
 # The UDP port with the same number keeps other suites from picking a port while no server is bound to it, as in
 # tests/support/machine.rs. Only the latest are held, so that a long run stays within its limit on open files.
@@ -42,7 +43,7 @@ def target_directory():
 def free_ports(count):
     """None is returned twice. All are below the ephemeral range, so no outgoing connection takes one."""
     ports = []
-    for port in random.Random().sample(range(10_000, 31_000), 1000):
+    for port in random.Random().sample(PORTS, 1000):
         if len(ports) < count and port not in PICKED_PORTS and claim_port(port):
             PICKED_PORTS.add(port)
             ports.append(port)
