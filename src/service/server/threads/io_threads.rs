@@ -25,7 +25,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Returns the default number of I/O threads, including the consensus (driver) thread.
 pub fn default_count() -> usize {
-    // One processor is left for the threads that write to disk.
+    // One processor is left for the threads that write to disk. On two processors, a second thread for
+    // clients serves more GETs, but SET and HSET then take more processor time.
     (thread::available_parallelism().map_or(1, usize::from) - 1).min(THREADS_MAX)
 }
 
