@@ -247,7 +247,7 @@ const APPLY_ENTRIES: [&str; 3] = ["command", "keyspace", "lua"];
 const COMPARE_VERSIONS: [&str; 4] = [
     "src/state/keyspace/rules.rs",
     "src/state/keyspace/cluster.rs",
-    "src/state/command/batch.rs",
+    "src/state/command/batch/decoding.rs",
     "src/state/command/admission/client.rs",
 ];
 
