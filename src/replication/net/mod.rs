@@ -28,7 +28,7 @@ pub use blocking::BlockingStream;
 pub use growing_timeout::GrowingTimeout;
 pub use keepalive::enable_keepalive;
 pub use log_limit::LogLimit;
-pub use pipe::Pipe;
+pub use pipe::{BeforeClose, Pipe};
 pub use resolver::resolve;
 pub use stream::{Detached, ReadHalf, Stream, WriteHalf};
 pub use tls::{ClientTls, ClientTlsOptions};

@@ -38,7 +38,11 @@ struct Direction {
 }
 
 /// See [`Pipe::ask_for_socket`].
-struct SocketRequest(Box<dyn FnOnce(BorrowedFd) + Send>);
+struct SocketRequest(Box<dyn FnOnce(BorrowedFd) -> BeforeClose + Send>);
+
+/// What the owner of a socket that it has shown must call before it closes the socket.
+#[doc(hidden)]
+pub type BeforeClose = Box<dyn FnOnce() + Send>;
 
 impl std::fmt::Debug for SocketRequest {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -65,7 +69,7 @@ impl Pipe {
 
     /// Wakes the other end, so that it calls `take` with the socket whose bytes it relays.
     #[doc(hidden)]
-    pub fn ask_for_socket(&self, take: impl FnOnce(BorrowedFd) + Send + 'static) {
+    pub fn ask_for_socket(&self, take: impl FnOnce(BorrowedFd) -> BeforeClose + Send + 'static) {
         let mut direction = self.outgoing.lock();
         direction.socket_request = Some(SocketRequest(Box::new(take)));
         direction.reader.take().into_iter().for_each(Waker::wake);
@@ -73,9 +77,9 @@ impl Pipe {
 
     /// Answers [`Pipe::ask_for_socket`], if the other end has called that.
     #[doc(hidden)]
-    pub fn show_socket(&self, socket: BorrowedFd) {
+    pub fn show_socket(&self, socket: BorrowedFd) -> Option<BeforeClose> {
         let request = self.incoming.lock().socket_request.take();
-        request.into_iter().for_each(|request| (request.0)(socket));
+        request.map(|request| (request.0)(socket))
     }
 
     /// Waits until the other end has closed its sending side, without consuming input. Cancel safe.

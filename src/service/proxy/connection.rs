@@ -135,16 +135,19 @@ pub async fn serve<S>(
         timer_us: None,
     };
     let mut timer = pin!(sleep(Duration::ZERO));
+    let mut before_close = None;
     let is_orderly = poll_fn(|context| {
         // The proxy's own node watches the sockets of blocked clients, so that a closed one takes no element.
         if let Upstream::Open(socket, _) = &connection.node
             && let Transport::Own(AnyStream::Memory(pipe)) = &socket.stream
+            && let Some(callback) = pipe.show_socket(connection.client.stream.as_fd())
         {
-            pipe.show_socket(connection.client.stream.as_fd());
+            before_close = Some(callback);
         }
         connection.poll(context, timer.as_mut())
     })
     .await;
+    before_close.into_iter().for_each(|callback| callback());
     connection.relay.abandon_round();
     connection.start_closer();
     let Connection { client, node, placement, relay, registration, login, .. } = connection;

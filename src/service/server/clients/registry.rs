@@ -20,6 +20,7 @@ use super::closes::Closes;
 use super::limits::{LARGE_REPLY_BYTES, UNSENT_BYTES_CLOSE, UNSENT_BYTES_MAX};
 use super::tally::{Event, Harm, Tally, UNANSWERED};
 use crate::client_memory::{Account, Budget, Limit, Signal};
+use crate::net::BeforeClose;
 use crate::node::Loading;
 use crate::server::clients::announced::AnnouncedBytes;
 
@@ -599,13 +600,19 @@ impl Registration {
     }
 
     /// Returns a function that takes the client's socket, and lets other threads see its close. Later calls
-    /// return `None`.
-    pub(in crate::server) fn watch_close(&mut self) -> Option<impl FnOnce(BorrowedFd) + use<>> {
+    /// return `None`. The kernel forgets the event of a socket that this process closes, so a proxy calls that
+    /// function's result first.
+    pub(in crate::server) fn watch_close(
+        &mut self,
+    ) -> Option<impl FnOnce(BorrowedFd) -> BeforeClose + use<>> {
         if std::mem::replace(&mut self.is_watched, true) {
             return None;
         }
         let (registry, id) = (self.registry.clone(), self.client.id);
-        Some(move |socket: BorrowedFd| registry.closes.watch(socket, id))
+        Some(move |socket: BorrowedFd| -> BeforeClose {
+            registry.closes.watch(socket, id);
+            Box::new(move || registry.note_closes())
+        })
     }
 
     /// Returns the node-wide memory budget for preallocating input buffers. Such a buffer is

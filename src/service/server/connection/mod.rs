@@ -410,7 +410,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 && let Some(watch) = self.state.registration.watch_close()
             {
                 match stream {
-                    AnyStream::Socket(socket) => watch(socket.as_fd()),
+                    AnyStream::Socket(socket) => drop(watch(socket.as_fd())),
                     AnyStream::Memory(pipe) => pipe.ask_for_socket(watch),
                 }
             }
