@@ -59,7 +59,7 @@ impl Collection<'_, '_> {
     /// Records a new entry.
     #[inline]
     pub(in crate::keyspace) fn replicate_entry(&mut self, id: StreamId, fields: &[Bytes]) {
-        self.replicate(|key| [&words!["XADD", key, id], fields].concat());
+        self.replicate(|key| [words!["XADD", key, id], fields.to_vec()].concat());
     }
 
     /// Records the creation of the stream without entries or groups.
