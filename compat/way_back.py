@@ -118,7 +118,7 @@ def main() -> None:
         paused = time.monotonic()
         before.stop(before.processes)
         stopped = time.monotonic()
-        index = int(info(cluster.address(), "replication")["master_repl_offset"])
+        index = int((ask(cluster.address(), "AK.TXID") or "").removeprefix(":"))
         wait_for("the replica has everything", lambda: has_everything(cluster.nodes[seat], index))
         redis.client.call("REPLICAOF", "NO", "ONE")
         promoted = time.monotonic()
