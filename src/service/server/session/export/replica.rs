@@ -22,6 +22,7 @@ pub struct Replica {
     link: Link,
     /// When the replica was last sent a keepalive. It is `None` once its reply has begun.
     keepalive_us: Option<u64>,
+    refusal_code: &'static str,
 }
 
 /// Implements PSYNC, and SYNC for a replica.
@@ -32,11 +33,15 @@ pub fn begin(
     args: &[Bytes],
 ) -> Handled {
     let refuse = |text: String| Ok(Reply::error(text).into());
+    // After ERR, Redis reconnects at once, thousands of times a second. Tools announce no port, and need ERR
+    // to give up or to scan instead.
+    let refusal_code =
+        if options.port.is_some() && args.len() > 1 { "NOMASTERLINK" } else { "ERR" };
     if cx.client.is_proxied() {
         let address = cx.addressed(cx.backend.topology()).address;
         return refuse(format!(
-            "ERR a proxy does not carry the replication stream; connect the replica to the client \
-             port of a node, such as {address}"
+            "{refusal_code} a proxy does not carry the replication stream; connect the replica to the \
+             client port of a node, such as {address}"
         ));
     }
     let Some(connection) = cx.client.connection() else {
@@ -72,11 +77,11 @@ pub fn begin(
     match shared.replicas.admit(connection, request, services, cx.backend.scratch_space()) {
         Ok(link) => {
             cx.client.set_replica();
-            *state = Some(Replica { link, keepalive_us: Some(cx.now_us()) });
+            *state = Some(Replica { link, keepalive_us: Some(cx.now_us()), refusal_code });
             Ok(Response::Raw(Bytes::new()))
         }
         // After another reply, Redis would fall back to SYNC, which cannot continue after a break.
-        Err(reason) => Ok(Response::Close(Some(Reply::error(format!("ERR {reason}"))))),
+        Err(reason) => Ok(Response::Close(Some(Reply::error(format!("{refusal_code} {reason}"))))),
     }
 }
 
@@ -107,7 +112,8 @@ impl Replica {
                 connection.notify();
             }
             (Some(Part::End(Err(reason))), Some(_)) => {
-                Reply::error(format!("ERR {reason}")).encode(Protocol::Resp2, out);
+                Reply::error(format!("{} {reason}", self.refusal_code))
+                    .encode(Protocol::Resp2, out);
                 connection.finish();
             }
             (Some(_), _) => connection.finish(),
