@@ -16,6 +16,7 @@ use test_support::{
 
 use super::{arakoon, secured, set_user};
 use crate::http;
+use crate::storage::full_disk::SmallDisk;
 
 /// Writes whose result changes if a replica gets them twice, not at all, or as they were sent. `#` stands
 /// for a number.
@@ -239,11 +240,42 @@ fn a_stalled_replica_delays_no_write_and_its_backlog_goes_to_disk_up_to_a_limit(
 }
 
 #[test]
+fn a_stalled_copy_gives_up_a_replaced_snapshot_when_the_disk_is_short() {
+    let Some(disk) = SmallDisk::mount(512) else { return };
+    let directory = tempfile::TempDir::new_in(disk.path()).expect("create a directory");
+    let cluster = Cluster::start_custom(directory, 1, "lease = \"5s\"", |_| "sled", "test");
+    let (mut client, mut random) =
+        (cluster.connect(0).expect("connect"), fastrand::Rng::with_seed(1));
+    client.set_timeout(WAIT_TIMEOUT);
+    for key in 0..40 {
+        let value = String::from_iter((0..1 << 20).map(|_| random.alphanumeric()));
+        assert_eq!(client.call(&["SET", &key.to_string(), &value]).expect("a reply"), Reply::OK);
+    }
+    let mut socket = TcpStream::connect(cluster.address(0)).expect("connect");
+    socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
+    socket.write_all(b"REPLCONF capa eof\r\nPSYNC ? -1\r\n").expect("send");
+    let mut lines = BufReader::new(&socket).lines().map_while(Result::ok);
+    assert!(lines.any(|line| line.starts_with("$EOF:")));
+    for command in [&["SET", "k", "v"][..], &["SAVE"]] {
+        assert_eq!(client.call(command).expect("a reply"), Reply::OK);
+    }
+    let reason = "its copy keeps disk space";
+    assert!(!cluster.log(0).contains(reason));
+
+    disk.leave_free(40);
+    cluster.wait_for_log(0, reason);
+    eventually("writes are accepted", || (ask(&cluster, 0, "SET k w") == "+OK").then_some(()));
+}
+
+#[test]
 fn data_that_the_target_cannot_hold_is_named_and_retries_cost_no_copy() {
     let cluster = Cluster::single_node();
     assert_eq!(ask(&cluster, 0, "SET k v;JSON.SET first $ 1"), "+OK");
     let redis = redis_7(&cluster, 0);
-    wait_for_log(&redis, "ERR redis-7.0 cannot hold 1 JSON document (\"first\")", 4);
+    wait_for_log(&redis, "redis-7.0 cannot hold 1 JSON document (\"first\")", 4);
+    // Redis pauses before each attempt only if it does not fall back to SYNC.
+    assert!(!redis.log().contains("Retrying with SYNC"), "{}", redis.log());
+    assert!(ask(&cluster, 0, "PSYNC ? -1").starts_with("-ERR redis-7.0 cannot hold"));
     assert_eq!(counts(&cluster, 0), [1, 0]);
     arakoon(&cluster, "status --strict --config cluster.toml").fails_with(&["refuses a Redis"]);
     assert!(!ask(&cluster, 0, "INFO").contains("first\\\""));

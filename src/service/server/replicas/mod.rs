@@ -170,7 +170,7 @@ impl Replicas {
         });
         let (name, continues) = (stream.id.clone(), join(stream, connection, &request)?);
         drop(state);
-        let place = Place { recorder: self.recorder.clone(), id };
+        let member = StreamMember { recorder: self.recorder.clone(), id };
         if is_new {
             let (recorder, files) = (self.recorder.clone(), spill::Files::new(scratch));
             let spill = move || spill::run(&recorder, &name, files);
@@ -191,7 +191,7 @@ impl Replicas {
             // This fails only if the replica is gone or stalled.
             let _ = queue.push(Part::End(Err(reason)));
         })?;
-        Ok(Link { place, parts })
+        Ok(Link { member, parts })
     }
 
     /// Ends what was decided for another target.
@@ -218,6 +218,31 @@ impl Replicas {
         stream.tick(now, parameters.output_limits.get().replica.hard_bytes);
         if stream.replicas.is_empty() {
             self.recorder.end(&mut state, "no replica is left");
+        }
+    }
+
+    /// Ends the copies that keep a replaced snapshot on the disk, if the node needs its space for the next one.
+    /// `scratch` returns the same as for [`Replicas::admit`].
+    pub fn free_snapshots(&self, scratch: impl FnOnce() -> (PathBuf, u64)) {
+        let Some(Source { node, snapshots }) = self.source.get() else { return };
+        let Some(newest) = snapshots.newest() else { return };
+        let holds_older = |it: &&Replica| {
+            it.phase == Phase::Copying && it.snapshot.is_some_and(|it| it < newest.name.index.0)
+        };
+        let has_holder = |stream: &Stream| stream.replicas.iter().any(|it| holds_older(&it));
+        if !self.recorder.state.lock().stream.as_ref().is_some_and(has_holder) {
+            return;
+        }
+        // The apply thread takes the recorder's lock, so that must not wait for the disk.
+        let (directory, reserve_bytes) = scratch();
+        let Ok(disk) = rustix::fs::statvfs(&directory) else { return };
+        let needed_bytes = reserve_bytes.saturating_add(newest.size.file_bytes);
+        if disk.f_bavail.saturating_mul(disk.f_frsize) < needed_bytes
+            || node.status().is_some_and(|status| status.disk.is_short())
+        {
+            let state = self.recorder.state.lock();
+            let holders = state.stream.iter().flat_map(|it| &it.replicas).filter(holds_older);
+            holders.for_each(|it| it.disconnect("its copy keeps disk space that this node needs"));
         }
     }
 
@@ -273,6 +298,7 @@ fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Res
         sent: offset.unwrap_or(backlog.end()),
         heard_at: Instant::now(),
         failed_copies,
+        snapshot: None,
     });
     Ok(offset.is_some())
 }
@@ -293,7 +319,7 @@ fn explained(cause: &str) -> String {
 
 /// A session's handle on the replica that it serves. Dropping it ends the sender.
 pub(super) struct Link {
-    place: Place,
+    member: StreamMember,
     parts: RunningExport,
 }
 
@@ -305,7 +331,7 @@ impl Link {
 
     /// Records that the replica has sent something, which may be the acknowledgement of an offset.
     pub fn heard(&self, acknowledged: Option<u64>) {
-        self.place.with_replica(|replica| {
+        self.member.with_replica(|replica| {
             if replica.phase == Phase::Copying {
                 return;
             }
@@ -315,18 +341,18 @@ impl Link {
             if replica.acknowledges {
                 replica.kept = offset.clamp(replica.kept, replica.sent);
             }
-            self.place.recorder.changed.notify_all();
+            self.member.recorder.changed.notify_all();
         });
     }
 }
 
 /// A replica's record in the stream, which is marked as disconnected when this is dropped.
-struct Place {
+struct StreamMember {
     recorder: Arc<Recorder>,
     id: u64,
 }
 
-impl Place {
+impl StreamMember {
     fn with_replica(&self, work: impl FnOnce(&mut Replica)) {
         let mut state = self.recorder.state.lock();
         if let Some(replica) = state.stream.as_mut().and_then(|stream| stream.replica(self.id)) {
@@ -335,7 +361,7 @@ impl Place {
     }
 }
 
-impl Drop for Place {
+impl Drop for StreamMember {
     fn drop(&mut self) {
         let mut state = self.recorder.state.lock();
         let Some(stream) = &mut state.stream else { return };

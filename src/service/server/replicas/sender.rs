@@ -161,7 +161,7 @@ impl Sender {
                 node.write_own_snapshot(Index(wanted.max(newest.map_or(0, |index| index + 1))));
                 return Ok(None);
             };
-            self.with_replica(|replica| (replica.kept, replica.sent) = (offset, offset))?;
+            self.with_replica(|it| (it.kept, it.sent, it.snapshot) = (offset, offset, newest))?;
             let rows = snapshots.open_state(index);
             let rows =
                 rows.map_err(|error| format!("cannot read this node's snapshot: {error}"))?;

@@ -59,6 +59,8 @@ pub struct Replica {
     pub heard_at: Instant,
     /// How many copies in a row it has not loaded.
     pub failed_copies: u32,
+    /// The index of the snapshot that its copy reads.
+    pub snapshot: Option<u64>,
 }
 
 impl Replica {
@@ -293,6 +295,7 @@ mod tests {
             sent: 1 + 2 * MIB,
             heard_at: now,
             failed_copies: 0,
+            snapshot: None,
         });
         (0..3).for_each(|_| write(&mut stream, MIB));
         stream.tick(now + BREAK_MAX / 2, 0);

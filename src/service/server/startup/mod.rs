@@ -383,6 +383,7 @@ fn start_ticker(links: &PeerLinks, backend: &Arc<NodeBackend>, master_events: Ar
     tasks::spawn(ticker::run(links.shared.clone(), move || {
         master_events.poll();
         counted.replicas.tick(&counted.parameters, || ticked.follows().is_ok());
+        counted.replicas.free_snapshots(|| ticked.scratch_space());
         if let Some(status) = own_node.status() {
             counted.pubsub.tick(&status, counted.clock.now_us());
             report_key_use(&own_node, &status, &peers);
