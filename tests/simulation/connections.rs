@@ -412,7 +412,7 @@ impl World {
             return;
         }
         let node = self.connections[connection].node;
-        if bytes.len() > 1 && self.rng.u8(..4) == 0 {
+        if bytes.len() > 1 && self.rng.u8(..4) == 0 && !self.sends_whole {
             let first = bytes.split_to(self.rng.usize(1..bytes.len()));
             let at_us = self.arrival_at_server(connection);
             self.at(at_us, Event::ToServer { node, connection, bytes: first });

@@ -190,6 +190,8 @@ pub struct World {
     pub outcomes: Outcomes,
     /// Makes the next write wait for its rows, or the next long step take, for this long.
     pub next_wait_us: Option<u64>,
+    /// Whether a client's bytes reach its node in one piece.
+    pub sends_whole: bool,
     /// The number of times that a node's event loop ran while a simulated write stall kept writes
     /// waiting.
     pub stalled_steps: u64,
@@ -278,6 +280,7 @@ impl World {
             history: History::default(),
             outcomes: Outcomes::default(),
             next_wait_us: None,
+            sends_whole: false,
             stalled_steps: 0,
             ending: false,
             healed: false,

@@ -157,7 +157,10 @@ pub fn push_behind_pipelined_pop(races: &mut Races, key: &str) -> Option<()> {
     ])?;
     let worker = races.add_direct_client()?;
     races.stall_replicas(60_000)?;
+    // A session reads a pop that arrives on its own only after the write before it has ended.
+    races.world.sends_whole = true;
     races.send(worker, &format!("INCR {key}:done;{blocking}"));
+    races.world.sends_whole = false;
     races.call(0, &writes)?;
     races.reply(worker, 1)?;
     expect_element(races, worker, "job")
