@@ -41,10 +41,7 @@ const NOT_PLANNED: &[(&str, &str)] = &[
 
 /// Commands that are implemented with restrictions.
 const LIMITS: &[(&str, &str)] = &[
-    (
-        "acl|load",
-        "reads the master's users file; see [users](../operate/security.md#keep-users-in-a-file)",
-    ),
+    ("acl|load", "reads the master's users file; see [users](access-control.md#loading-users)"),
     ("acl|save", "writes a file only under [`arakoon redis-server`](../replace-redis.md)"),
     ("bgrewriteaof", "requests a snapshot"),
     ("bgsave", "requests a snapshot"),

@@ -58,8 +58,9 @@ fn the_syntax_agrees_with_the_arity() {
     let agrees = |spec: &&Spec| {
         let shortest = calls(spec, 1).iter().map(Vec::len).min();
         let longest = calls(spec, 2).iter().map(Vec::len).max();
-        // QUIT ignores any arguments.
-        let has_length_right = (spec.arity < 0) == (longest > shortest) || spec.name == "quit";
+        // QUIT ignores any arguments. PSYNC has the arity that Redis gives it for FAILOVER, which it refuses.
+        let has_length_right =
+            (spec.arity < 0) == (longest > shortest) || ["quit", "psync"].contains(&spec.name);
         shortest == Some(spec.arity.unsigned_abs() as usize) && has_length_right
     };
     let wrong: Vec<&str> = commands().filter(|spec| !agrees(spec)).map(|spec| spec.name).collect();
