@@ -115,7 +115,8 @@ fn a_long_script() {
 fn leaked_patterns() {
     run_alone();
     let (cluster, mut wire) = single();
-    for batch in 0..40 {
+    // With a third of these, a fast processor matches them before any write has waited for long.
+    for batch in 0..120 {
         let patterns: String =
             (0..500).map(|number| format!(" *:object:{batch}:{number}:*")).collect();
         wire.send(&format!("PSUBSCRIBE{patterns}"));
