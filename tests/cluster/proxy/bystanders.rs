@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 use test_support::{Client, Cluster, Proxy, eventually, text};
 
 use super::clients::field;
@@ -168,4 +168,28 @@ fn a_large_reply_takes_few_round_trips_beside_stalled_subscribers() {
     network.delay_ms.store(ROUND_TRIP.as_millis() as u64 / 2, Relaxed);
     let fastest = (0..3).map(|_| read()).min().expect("there are reads");
     assert!(fastest < 10 * ROUND_TRIP, "{fastest:?}");
+}
+
+#[test]
+fn the_backlog_of_a_stalled_subscriber_stays_on_the_node() {
+    let cluster = Cluster::single_node();
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
+    let (mut direct, mut subscriber) = (connect(cluster.address(0)), connect(&proxy.address));
+    assert!(ask(&mut subscriber, "SUBSCRIBE news").contains("subscribe"));
+    let signal = |signal| kill_process(Pid::from_child(&proxy.process), signal).expect("a signal");
+    let message = |number: usize| number.to_string() + &"x".repeat(250_000);
+    signal(Signal::STOP);
+    for number in 0..100 {
+        direct.call(&["PUBLISH", "news", &message(number)]).expect("a reply");
+    }
+    signal(Signal::CONT);
+    for number in 0..100 {
+        let Ok(Reply::Array(parts)) = subscriber.receive() else { panic!("no message {number}") };
+        assert!(parts[2] == Reply::bulk(message(number)));
+        if number == 4 {
+            let list = ask(&mut direct, "CLIENT LIST TYPE pubsub");
+            let unsent = list.split(' ').find_map(|it| it.strip_prefix("omem=")?.parse().ok());
+            assert!(unsent > Some(1 << 20), "{list}");
+        }
+    }
 }

@@ -325,7 +325,9 @@ impl ConnectionHandler for SessionHandler {
             self.session.deliver(out);
             return Poll::Ready(false);
         };
-        let takes_all = !memory.is_short()
+        // A proxy keeps a whole frame for its client, while the mailboxes share their messages.
+        let takes_all = !self.session.client.is_proxied()
+            && !memory.is_short()
             && memory.reserve(Buffer::NextOutput, mailbox.bytes(), Urgency::Optional);
         let has_more = if takes_all {
             self.session.deliver(out);
