@@ -135,10 +135,11 @@ impl Ledger {
         let needed_bytes = after_bytes.saturating_add(spare_bytes);
         let is_urgent = matches!(urgency, Urgency::Urgent | Urgency::Immediate);
         let mut share_bytes = self.eighths(if is_urgent { 6 } else { 4 });
-        // The clients in the queue have probably stalled too, and would use up this memory, also
-        // by passing the overdraft on.
-        if !holder.is_waiting[buffer as usize].load(Relaxed) && !self.has_overdraft(holder) {
-            share_bytes += self.stalled.output_bytes.min(self.eighths(2));
+        // Most clients in the queue have probably stalled too. They must not use up this memory, also
+        // not by passing the overdraft on.
+        if !self.has_overdraft(holder) {
+            let eighths = if holder.is_waiting[buffer as usize].load(Relaxed) { 1 } else { 2 };
+            share_bytes += self.stalled.output_bytes.min(self.eighths(eighths));
         }
         if buffer == Buffer::Input {
             return needed_bytes.saturating_sub(stalled_input_bytes) <= share_bytes;
@@ -297,12 +298,6 @@ impl Ledger {
             return;
         }
         self.searched_at = Some(now);
-        // Small reservations pass a large one that is stuck at the front.
-        if !std::mem::take(&mut self.has_advanced) {
-            for waiter in self.queue.values().cloned().collect::<Vec<_>>() {
-                self.wake_if_granted(&waiter);
-            }
-        }
         for Entry { holder, progress, .. } in self.entries.values_mut() {
             let moved_bytes = holder.moved_bytes.load(Relaxed);
             let has_moved = |(_, bytes): (_, usize)| moved_bytes.wrapping_sub(bytes) >= PIECE_BYTES;
@@ -317,7 +312,15 @@ impl Ledger {
         let stalls_overdraft = stalled
             .iter()
             .any(|holder| self.has_overdraft(holder) && holder.bytes_of(Buffer::Output) == 0);
+        let stalled_bytes = self.stalled.output_bytes;
         self.discount(&stalled);
+        // Small reservations pass a large one that is stuck at the front. Clients tend to stall together, so
+        // the latest ones are the most likely to be healthy.
+        if !std::mem::take(&mut self.has_advanced) || self.stalled.output_bytes > stalled_bytes {
+            for waiter in self.queue.values().rev().cloned().collect::<Vec<_>>() {
+                self.wake_if_granted(&waiter);
+            }
+        }
         let request_bytes = |it: &Holder| it.bytes_of(Buffer::Input) / INPUT_COPIES;
         self.evict_over_limit(now, false, Holder::bytes);
         let requests_fit = self.evict_over_limit(now, true, request_bytes);
@@ -331,7 +334,6 @@ impl Ledger {
             self.end_overdraft();
         } else if requests_fit && stalls_overdraft {
             self.end_overdraft();
-            // Clients tend to stall together, so the latest one is the most likely to be healthy.
             let latest = self.queue.range(..key(0, Buffer::Output)).next_back();
             if let Some(waiter) = latest.map(|(_, waiter)| waiter.clone()) {
                 self.wake_if_granted(&waiter);

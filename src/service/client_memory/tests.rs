@@ -184,6 +184,18 @@ fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
     assert!(signals.try_iter().all(|(_, signal)| signal == Signal::Granted));
 }
 
+#[test]
+fn a_reply_that_has_begun_to_wait_passes_once_the_readers_count_as_stalled() {
+    let (budget, [readers @ .., healthy], signals) = open::<31>();
+    for reader in &readers {
+        reader.set_awaits_client(reader.reserve(Output, 4 * MIB, Urgency::Ordinary));
+    }
+    assert!(!healthy.reserve(Output, 4 * MIB, Urgency::Ordinary));
+    let start = Instant::now();
+    (0..2).for_each(|round| budget.evict_stalled(start + round * HOLD_UP_MAX));
+    assert_eq!(signals.try_recv(), Ok((30, Signal::Granted)));
+}
+
 /// Each client keeps its growing input while it waits for more, and then for its reply.
 #[test]
 fn clients_that_hold_memory_while_they_wait_all_finish_within_the_budget() {

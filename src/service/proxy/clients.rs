@@ -21,6 +21,8 @@ use crate::net::tasks;
 const UNIT_BYTES: usize = 16 << 10;
 /// How far the client with the budget's overdraft may exceed the limit: the largest request and its copy.
 const OVERDRAFT_BYTES_MAX: usize = 64 << 20;
+/// How often the proxy looks for stalled clients.
+const STALL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How often a proxy that stops checks whether its clients have left.
 const FINISH_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -101,9 +103,12 @@ impl Clients {
         Some(Registration { clients: self.clone(), number, client, memory })
     }
 
-    /// Closes stalled clients whose memory others are waiting for.
-    pub fn evict_stalled(&self) {
-        self.budget.evict_stalled(Instant::now());
+    /// Keeps stalled clients from holding up the others. They must be known before another client needs memory.
+    pub async fn watch_stalled(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(STALL_POLL_INTERVAL).await;
+            self.budget.evict_stalled(Instant::now());
+        }
     }
 
     pub fn stream_budget(&self) -> Arc<StreamBudget> {

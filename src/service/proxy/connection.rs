@@ -29,9 +29,9 @@ use crate::net::{AnyStream, tasks};
 const FLUSH_TIMEOUT_US: u64 = 60_000_000;
 /// How long a proxy that stops goes on taking requests that wait behind others.
 const WAITING_INPUT_US: u64 = 500_000;
-/// How often a connection that waits for memory looks for stalled clients. A blocked write is tried as
-/// often, because a socket signals only large progress, and a slow reader must not count as stalled.
-const MEMORY_POLL_US: u64 = 1_000_000;
+/// How often a blocked write is tried, and a read that lacks memory. A socket signals only large progress, and
+/// a slow reader must not count as stalled.
+const RETRY_US: u64 = 1_000_000;
 
 thread_local! {
     /// All connections of a thread read into this buffer, so that an idle one has none.
@@ -205,12 +205,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         self.relay.wake_when_released(context.waker());
         self.registration.set_awaits_reply(self.relay.awaits_reply());
         self.relay.record_wait(&self.registration.memory, self.awaits_memory);
-        let awaits_memory = self.awaits_memory || self.relay.awaits_frame_memory();
-        if awaits_memory {
-            self.services.clients.evict_stalled();
-        }
-        if awaits_memory || !self.relay.to_client().is_empty() {
-            let poll_us = self.services.now_us() + MEMORY_POLL_US;
+        if self.awaits_memory || !self.relay.to_client().is_empty() {
+            let poll_us = self.services.now_us() + RETRY_US;
             wake_us = Some(wake_us.map_or(poll_us, |us| us.min(poll_us)));
         }
         let Some(wake_us) = wake_us else { return Poll::Pending };

@@ -131,6 +131,7 @@ impl Proxy {
         let mut proxy = Proxy { services, accepting: Vec::new(), tasks: Vec::new(), _own_threads };
         let (_entered, tls) = (runtime.enter(), options.client_tls.map(Arc::new));
         proxy.tasks.push(tasks::spawn_on(&runtime, nodes.clone().run()));
+        proxy.tasks.push(tasks::spawn_on(&runtime, proxy.services.clients.clone().watch_stalled()));
         proxy
             .tasks
             .push(tasks::spawn_on(&runtime, async move { nodes.dialer.follow_tls_files().await }));
