@@ -245,13 +245,15 @@ pub fn while_parked(
             found = Meta::read(rows).and_then(check).ok();
         });
         *confirm_at_us = now_us + found.map_or(FIRST_CONFIRMATION_US, |(_, ttl_ms)| ttl_ms * 250);
+        // The rows show the pop of a listed command before the command has its result.
+        let is_in_flight = cx.shared.blocked.is_in_flight(waiter);
         match (viewed, found, cx.shared.blocked.status(waiter)) {
             (Ok(index), Some((true, _)), Found::Nothing) => {
                 round.since = round.since.max(index);
                 cx.shared.blocked.set_since(waiter, round.since);
                 attachment.notes.push(Note::Since(round.since));
             }
-            (Ok(_), Some((false, _)), Found::Nothing) => {
+            (Ok(_), Some((false, _)), Found::Nothing) if !is_in_flight => {
                 attachment.refuse(ClientRefusal::Uncertain);
                 return Some(Duration::ZERO);
             }
