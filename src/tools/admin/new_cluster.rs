@@ -30,7 +30,11 @@ pub fn next_steps(config: &Path, name: &str, members: &[String], stop: &str) -> 
         ]);
     }
     let lines = (1..).zip(steps).map(|(number, step): (u8, _)| format!("{number}. {step}\n"));
-    format!("Next:\n{}", lines.collect::<String>())
+    format!(
+        "Next:\n{}On the machines of the Debian package, `arakoon install` prepares the directories, and \
+         `systemctl start arakoon` starts a node.\n",
+        lines.collect::<String>()
+    )
 }
 
 /// Returns the warnings about a new cluster, each on a line. `is_importing` says whether an import is

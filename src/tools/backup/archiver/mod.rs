@@ -327,8 +327,8 @@ impl Archiver {
             id => format!(", with the id {id:?}"),
         };
         BackupError::Refused(format!(
-            "{} holds a backup of another cluster{id}; choose an empty {}. A \
-             cluster that was restored or recovered counts as a new one",
+            "{} holds a backup of another cluster{id}. If the nodes have lost their data, restore this \
+             backup. Otherwise choose an empty {}; a cluster that was restored or recovered counts as a new one",
             self.files.storage.location().display(),
             self.files.storage.medium().place()
         ))
