@@ -293,11 +293,8 @@ impl Ledger {
         }
     }
 
-    pub fn evict_stalled(&mut self, now: Instant) {
-        if self.searched_at.is_some_and(|at| now < at + SEARCH_INTERVAL) {
-            return;
-        }
-        self.searched_at = Some(now);
+    /// Keeps the memory of stalled clients from counting against the others. Returns those clients.
+    pub fn find_stalled(&mut self, now: Instant) -> Vec<Arc<Holder>> {
         for Entry { holder, progress, .. } in self.entries.values_mut() {
             let moved_bytes = holder.moved_bytes.load(Relaxed);
             let has_moved = |(_, bytes): (_, usize)| moved_bytes.wrapping_sub(bytes) >= PIECE_BYTES;
@@ -309,9 +306,6 @@ impl Ledger {
             }
         }
         let stalled = self.motionless(now, HOLD_UP_MAX, false);
-        let stalls_overdraft = stalled
-            .iter()
-            .any(|holder| self.has_overdraft(holder) && holder.bytes_of(Buffer::Output) == 0);
         let stalled_bytes = self.stalled.output_bytes;
         self.discount(&stalled);
         // Small reservations pass a large one that is stuck at the front. Clients tend to stall together, so
@@ -321,6 +315,18 @@ impl Ledger {
                 self.wake_if_granted(&waiter);
             }
         }
+        stalled
+    }
+
+    pub fn evict_stalled(&mut self, now: Instant) {
+        if self.searched_at.is_some_and(|at| now < at + SEARCH_INTERVAL) {
+            return;
+        }
+        self.searched_at = Some(now);
+        let stalls_overdraft = self
+            .find_stalled(now)
+            .iter()
+            .any(|holder| self.has_overdraft(holder) && holder.bytes_of(Buffer::Output) == 0);
         let request_bytes = |it: &Holder| it.bytes_of(Buffer::Input) / INPUT_COPIES;
         self.evict_over_limit(now, false, Holder::bytes);
         let requests_fit = self.evict_over_limit(now, true, request_bytes);

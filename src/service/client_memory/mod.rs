@@ -160,6 +160,14 @@ impl Budget {
         self.change(|ledger| ledger.evict_stalled(now));
     }
 
+    /// Like [`Budget::evict_stalled`], but closes clients only while another one waits.
+    pub(crate) fn evict_stalled_for_waiters(&self, now: Instant) {
+        self.change(|ledger| match ledger.waiting() {
+            0 => drop(ledger.find_stalled(now)),
+            _ => ledger.evict_stalled(now),
+        });
+    }
+
     fn change<T>(&self, change: impl FnOnce(&mut Ledger) -> T) -> T {
         let mut ledger = self.ledger.lock();
         let result = change(&mut ledger);

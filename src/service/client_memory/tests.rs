@@ -59,6 +59,7 @@ fn a_strict_limit_closes_a_single_stalled_client() {
     client.set_awaits_client(true);
     let start = Instant::now();
     budget.evict_stalled(start);
+    budget.evict_stalled_for_waiters(start + STALL_MAX);
     budget.evict_stalled(start + STALL_OVER_LIMIT_MAX - Duration::from_secs(1));
     assert!(signals.try_recv().is_err());
     budget.evict_stalled(start + STALL_OVER_LIMIT_MAX);

@@ -107,7 +107,7 @@ impl Clients {
     pub async fn watch_stalled(self: Arc<Self>) {
         loop {
             tokio::time::sleep(STALL_POLL_INTERVAL).await;
-            self.budget.evict_stalled(Instant::now());
+            self.budget.evict_stalled_for_waiters(Instant::now());
         }
     }
 
