@@ -171,25 +171,41 @@ fn a_large_reply_takes_few_round_trips_beside_stalled_subscribers() {
 }
 
 #[test]
-fn the_backlog_of_a_stalled_subscriber_stays_on_the_node() {
+fn the_backlog_of_a_stalled_subscriber_stays_on_the_node_while_a_failover_would_keep_it() {
+    assert!(backlog_left_on_node(0) > 1 << 20);
+    // These push the backlog out of the history.
+    assert_eq!(backlog_left_on_node(140), 0);
+}
+
+/// Returns the bytes that the node still has for a subscriber that has read 5 of 100 messages. `others` is the
+/// number of later messages on another channel.
+fn backlog_left_on_node(others: usize) -> usize {
     let cluster = Cluster::single_node();
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
     let (mut direct, mut subscriber) = (connect(cluster.address(0)), connect(&proxy.address));
     assert!(ask(&mut subscriber, "SUBSCRIBE news").contains("subscribe"));
+    // A node's history drops what was published before its first tick.
+    eventually("the node has run for a while", || {
+        (!ask(&mut direct, "INFO server").contains("uptime_in_seconds:0")).then_some(())
+    });
     let signal = |signal| kill_process(Pid::from_child(&proxy.process), signal).expect("a signal");
     let message = |number: usize| number.to_string() + &"x".repeat(250_000);
     signal(Signal::STOP);
     for number in 0..100 {
         direct.call(&["PUBLISH", "news", &message(number)]).expect("a reply");
     }
+    for number in 0..others {
+        direct.call(&["PUBLISH", "other", &message(number)]).expect("a reply");
+    }
     signal(Signal::CONT);
+    let mut unsent = None;
     for number in 0..100 {
         let Ok(Reply::Array(parts)) = subscriber.receive() else { panic!("no message {number}") };
         assert!(parts[2] == Reply::bulk(message(number)));
         if number == 4 {
             let list = ask(&mut direct, "CLIENT LIST TYPE pubsub");
-            let unsent = list.split(' ').find_map(|it| it.strip_prefix("omem=")?.parse().ok());
-            assert!(unsent > Some(1 << 20), "{list}");
+            unsent = list.split(' ').find_map(|it| it.strip_prefix("omem=")?.parse().ok());
         }
     }
+    unsent.expect("CLIENT LIST has the subscriber")
 }

@@ -325,8 +325,13 @@ impl ConnectionHandler for SessionHandler {
             self.session.deliver(out);
             return Poll::Ready(false);
         };
-        // A proxy keeps a whole frame for its client, while the mailboxes share their messages.
-        let takes_all = !self.session.client.is_proxied()
+        // A proxy keeps a whole frame for its client, while the mailboxes share their messages. So a backlog
+        // stays here, unless a failover would lose it.
+        let stays = self.session.client.is_proxied()
+            && mailbox
+                .piece_position()
+                .is_some_and(|it| self.shared.pubsub.sequence().has_history_after(it));
+        let takes_all = !stays
             && !memory.is_short()
             && memory.reserve(Buffer::NextOutput, mailbox.bytes(), Urgency::Optional);
         let has_more = if takes_all {

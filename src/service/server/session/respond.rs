@@ -129,6 +129,8 @@ impl Responder<'_> {
     /// must wait for a reply, which delivers them.
     pub fn deliver_piece(&mut self) -> bool {
         if self.holds_output() || !self.may_push() {
+            // This takes no message, but tells a proxy if the held ones are incomplete.
+            self.deliver();
             return false;
         }
         let (messages, position) = self.client.mailbox().take_piece();
