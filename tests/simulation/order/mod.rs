@@ -52,7 +52,7 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 22] = [
+        let all: [(&'static str, Race); 23] = [
             ("writes", writes),
             ("new client", new_client),
             ("script that reads for long", script_that_reads_for_long),
@@ -75,6 +75,7 @@ impl World {
             ("short timeout", queues::short_timeout),
             ("push behind a pipelined pop", queues::push_behind_pipelined_pop),
             ("entry behind a new consumer", queues::entry_behind_new_consumer),
+            ("push behind a vain attempt", queues::push_behind_vain_attempt),
         ];
         let (brokers, links, sent) = Default::default();
         let mut races = Races { world: self, brokers, links, sent };

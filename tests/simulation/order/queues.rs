@@ -177,3 +177,28 @@ pub fn entry_behind_new_consumer(races: &mut Races, key: &str) -> Option<()> {
     races.call(0, &format!("XADD {key} * field job;{thief}"))?;
     expect_element(races, worker, "job")
 }
+
+/// An earlier request takes the element that the worker sees, and the next push arrives before that is applied.
+pub fn push_behind_vain_attempt(races: &mut Races, key: &str) -> Option<()> {
+    let read = format!("STREAMS {key} >");
+    let [push, take, blocking] = races.world.rng.choice([
+        [format!("RPUSH {key}"), format!("LPOP {key}"), format!("BLPOP {key}:other {key} 0")],
+        [format!("RPUSH {key}"), format!("BLPOP {key} 0.2"), format!("BLPOP {key} 0")],
+        [format!("ZADD {key} 1"), format!("ZPOPMIN {key}"), format!("BZPOPMIN {key} 0")],
+        [
+            format!("XADD {key} * field"),
+            format!("XREADGROUP GROUP group thief {read}"),
+            format!("XREADGROUP GROUP group worker BLOCK 0 {read}"),
+        ],
+    ])?;
+    if push.starts_with("XADD") {
+        races.call(0, &format!("XGROUP CREATE {key} group $ MKSTREAM"))?;
+    }
+    races.call(0, &format!("{push} seen"))?;
+    races.stall_replicas(100_000)?;
+    races.send(1, &take);
+    races.send(2, &blocking);
+    races.call(0, &format!("{push} job;{take}"))?;
+    expect_element(races, 1, "seen")?;
+    expect_element(races, 2, "job")
+}

@@ -2,7 +2,8 @@
 //! example.
 //!
 //! The queues exist only in the master's memory. From cluster version 9 on, an entry lists the oldest
-//! waiters of its keys, and serves them right behind the item that fills one (`listing`).
+//! waiters of its keys, and serves them right behind the item that fills one (`listing`). A new waiter that
+//! sees an element gets it in the same way.
 //!
 //! Elements that an entry leaves take a second round: the commands of the longest-waiting clients are
 //! proposed, and the pusher gets its reply once they are applied. Such a command takes an element like any
@@ -100,7 +101,9 @@ struct Waiter {
     since_us: u64,
     /// The number of entries in flight that list it, or that register its consumer.
     listed: u32,
-    /// Whether its session waits for those entries, in order to end the command.
+    /// Whether it has seen an element, and the entry that offers it that element is in flight.
+    is_attempting: bool,
+    /// Whether its session waits for the entries that list it, in order to end or propose the command.
     is_leaving: bool,
     /// Whether an entry has not reached it although it was passed over. It is then proposed once no entry
     /// lists it.
@@ -151,11 +154,19 @@ impl Waiter {
         }
     }
 
-    /// Returns its status, in which an entry that lists it counts as a proposal.
-    fn outlook(&self) -> Found {
+    /// Returns its status, in which an attempt counts as a proposal.
+    fn status(&self) -> Found {
         match &self.found {
-            Found::Nothing if self.listed > 0 => Found::Proposed,
+            Found::Nothing if self.is_attempting => Found::Proposed,
             found => found.clone(),
+        }
+    }
+
+    /// Returns its status, in which any entry that lists it counts as a proposal.
+    fn outlook(&self) -> Found {
+        match self.status() {
+            Found::Nothing if self.listed > 0 => Found::Proposed,
+            found => found,
         }
     }
 
@@ -292,6 +303,7 @@ impl Blocked {
             follows_write: false,
             since_us: self.clock.get().map_or(0, |clock| clock()),
             listed: 0,
+            is_attempting: false,
             is_leaving: false,
             is_due: false,
             is_expired: false,
@@ -359,7 +371,7 @@ impl Blocked {
     /// Returns the status of a waiter. It is [`Found::Nothing`] while entries only list it.
     pub(in crate::server) fn status(&self, number: WaiterId) -> Found {
         let queues = self.queues.lock();
-        queues.waiters.get(&number).map_or(Found::Nothing, |waiter| waiter.found.clone())
+        queues.waiters.get(&number).map_or(Found::Nothing, Waiter::status)
     }
 
     /// Returns whether a waiter is proposed or listed, and has no result yet.
@@ -398,9 +410,13 @@ impl Blocked {
     /// other client's command can do. A consumer therefore yields to a longer-waiting one at most
     /// once, and only while a write to a key with blocked clients is in flight.
     pub(in crate::server) fn serve(self: &Arc<Self>, number: WaiterId, rounds: u32, is_over: bool) {
-        let queues = self.queues.lock();
+        let mut queues = self.queues.lock();
         let is_contended = rounds == 0 && queues.listing.has_demand();
-        let Some(waiter) = queues.waiters.get(&number) else { return };
+        let Some(waiter) = queues.waiters.get_mut(&number) else { return };
+        // Its session is woken once those entries have ended, and looks at the keys again.
+        if waiter.listed > 0 && !waiter.found_nothing {
+            return waiter.is_leaving = true;
+        }
         let client = waiter.client.clone();
         let oldest_first = waiter.sharing == Sharing::Queue || is_contended;
         let (own, filled) = match (oldest_first || plants(Bug::IdleWaiterProposed)) && !is_over {
@@ -476,11 +492,12 @@ impl Blocked {
         served.retain(|(number, _)| {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
             let Some(waiter) = waiter else { return false };
-            match waiter.listed {
-                0 => waiter.found = Found::Proposed,
-                _ => waiter.passed_over = true,
+            let is_free = waiter.outlook() == Found::Nothing;
+            match is_free {
+                true => waiter.found = Found::Proposed,
+                false => waiter.passed_over = true,
             }
-            waiter.listed == 0
+            is_free
         });
         for ReadyKey { db, key, kind, elements } in filled {
             let key = (*db, key.clone());
@@ -502,6 +519,10 @@ impl Blocked {
                         waiter.wake();
                         continue;
                     }
+                    // Its session looks at the keys again after the attempt.
+                    if waiter.is_attempting {
+                        continue;
+                    }
                     let mut is_served =
                         waiter.found != Found::Nothing || waiter.listed > 0 || waiter.passed_over;
                     clear_if_planted(Bug::ServedTwice, &mut is_served);
@@ -509,7 +530,7 @@ impl Blocked {
                         waiter.passed_over = true;
                         continue;
                     }
-                    if waiter.is_idle() && listing.is_in_demand(&key.1) {
+                    if waiter.is_idle() && listing.has_writes(&key.1, waiter) {
                         waiter.passed_over = true;
                         left_to_list.push((*number, key.clone(), waiter.kind));
                     } else {

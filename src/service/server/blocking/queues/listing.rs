@@ -65,9 +65,9 @@ impl Listing {
         !self.demands.is_empty()
     }
 
-    /// Returns whether the next entries list the waiters of a key.
-    pub fn is_in_demand(&self, key: &[u8]) -> bool {
-        self.is_used && self.demands.contains_key(&order_hash(key))
+    /// Returns whether entries list waiters, and a write in flight may take what a key has for `waiter`.
+    pub fn has_writes(&self, key: &[u8], waiter: &Waiter) -> bool {
+        self.is_used && (waiter.follows_write || self.demands.contains_key(&order_hash(key)))
     }
 
     /// Counts a demand for so many elements of the keys with these hashes.
@@ -134,8 +134,7 @@ impl Waiter {
     /// Returns whether an entry may list it. Otherwise it is about to be proposed, or to leave.
     pub(super) fn is_idle(&self) -> bool {
         self.found == Found::Nothing
-            && self.found_nothing
-            && !(self.is_over() || self.awaits_entries() || self.is_due)
+            && (self.is_attempting || !(self.is_over() || self.awaits_entries() || self.is_due))
     }
 }
 
@@ -263,6 +262,37 @@ impl Blocked {
         propose(items.into_submission(1), Box::new(respond));
     }
 
+    /// Makes an entry list a new waiter that has seen an element, and then wakes it. An earlier request may take
+    /// that element. Unlike a proposal of the waiter's command, this lets later entries serve it in that case.
+    /// Returns false if entries list no waiters.
+    pub(in crate::server) fn attempt(self: &Arc<Self>, number: WaiterId) -> bool {
+        let mut queues = self.queues.lock();
+        let Queues { waiters, listing, .. } = &mut *queues;
+        let waiter = waiters.get_mut(&number).filter(|it| listing.is_used && it.is_idle());
+        let (Some(waiter), Some(propose)) = (waiter, self.propose.get()) else { return false };
+        waiter.is_attempting = true;
+        let elements = waiter.keys.iter().map(|key| (order_hash(key), 1)).collect();
+        let (blocked, demand) = (self.clone(), listing.demand(self, elements, false));
+        drop(queues);
+        let respond = move |outcome: Result<SubmissionReplies, ClientRefusal>| {
+            drop(demand);
+            let mut queues = blocked.queues.lock();
+            let Some(waiter) = queues.waiters.get_mut(&number) else { return };
+            if let (Err(refusal), Found::Nothing) = (outcome, &waiter.found) {
+                let is_listed = waiter.listed > 0;
+                waiter.found =
+                    Found::Refused(if is_listed { ClientRefusal::Uncertain } else { refusal });
+            }
+            waiter.is_attempting = false;
+            waiter.wake();
+        };
+        // An entry needs an item, and this one costs the least.
+        let mut items = EncodedCommands::default();
+        batch::encode_transaction(&mut items.bytes, &[], std::iter::empty());
+        propose(items.into_submission(1), Box::new(respond));
+        true
+    }
+
     /// Makes entries list `waiters`, each of which is due an element of its key. Returns what must be called
     /// after one such entry. That proposes those which it has left out, and then calls `then`.
     pub(super) fn after_listing(
@@ -296,9 +326,9 @@ impl Blocked {
     /// outcomes.
     #[doc(hidden)]
     pub fn list(self: &Arc<Self>, arrivals: &[Arrival], since: u64) -> Option<Listed> {
-        let mut queues = (self.count() > 0).then(|| self.queues.lock())?;
+        let mut queues = self.queues.lock();
         queues.listing.is_used = true;
-        if !queues.listing.has_demand() {
+        if self.count() == 0 || !queues.listing.has_demand() {
             return None;
         }
         // The submissions of different threads are only nearly in the order of their arrival.
@@ -392,6 +422,8 @@ impl Blocked {
                     .cloned()
                     .map_or(Found::Nothing, Found::Answer),
             };
+            // The session of an attempt looks at the keys again.
+            waiter.passed_over &= !waiter.is_attempting;
             waiter.is_due =
                 waiter.found == Found::Nothing && waiter.passed_over && !waiter.is_expired;
             if waiter.is_due && waiter.listed == 0 {

@@ -369,3 +369,31 @@ fn a_waiter_is_listed_during_its_registration_and_proposed_if_that_fails() {
         assert_eq!(proposed.lock().len(), usize::from(fails));
     }
 }
+
+#[test]
+fn a_waiter_behind_earlier_writes_is_listed_during_its_second_round() {
+    let (blocked, _) = blocked();
+    let waiter = idle(&blocked, 1)[0];
+    blocked.note_earlier_write(waiter);
+    assert!(list(&blocked).is_none(), "those writes have no demand");
+    fill(&blocked, "a", 1);
+    let _push = push(&blocked);
+    assert!(list(&blocked).is_some(), "one of them may take the element");
+}
+
+#[test]
+fn an_attempt_outlasts_its_timeout_and_fails_with_its_entry() {
+    let refusal = ClientRefusal::Loading;
+    for (is_listed, expected) in [(false, refusal.clone()), (true, ClientRefusal::Uncertain)] {
+        let (blocked, proposed) = blocked();
+        let waiter = enter(&blocked, "a");
+        assert!(!blocked.attempt(waiter), "the cluster version may be below 9");
+        assert!(list(&blocked).is_none() && blocked.attempt(waiter));
+        blocked.expire(waiter);
+        assert_eq!(blocked.status(waiter), Found::Proposed);
+        assert!(!is_listed || list(&blocked).is_some());
+        let (_, respond) = proposed.lock().remove(0);
+        respond(Err(refusal.clone()));
+        assert_eq!(blocked.status(waiter), Found::Refused(expected));
+    }
+}

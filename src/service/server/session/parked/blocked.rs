@@ -168,6 +168,9 @@ impl BlockedCall {
         if is_due || !cx.shared.blocked.found_nothing(self.id) {
             let mut registration = None;
             let tried = try_on_view(data, call, &mut registration);
+            // Entries serve a queue only until a command finds nothing, so all must want the same.
+            let wants_new = call.spec().group != Group::Stream
+                || registration.is_none() && call.args().last().is_some_and(|id| id == ">");
             clear_if_planted(Bug::NewConsumerOvertaken, &mut registration);
             clear_if_planted(Bug::IdleWaiterProposed, &mut registration);
             if is_due && tried.is_ok() {
@@ -187,9 +190,11 @@ impl BlockedCall {
                         return Err(Reason::Elements.wait_us(left_us));
                     }
                     let is_over = self.time_left(cx) == Some(Duration::ZERO);
+                    let may_be_listed = wants_new && self.rounds == 0 && !is_over;
                     self.rounds += 1;
                     match registration.filter(|_| !is_over) {
                         Some(args) => cx.shared.blocked.register(self.id, &args),
+                        None if may_be_listed && cx.shared.blocked.attempt(self.id) => (),
                         None => cx.shared.blocked.serve(self.id, self.rounds - 1, is_over),
                     }
                     return Err(Wait::Park(Reason::Elements, self.time_left(cx)));
