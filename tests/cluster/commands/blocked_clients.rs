@@ -5,7 +5,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use resp::Reply;
-use test_support::{Cluster, free_ports};
+use test_support::{Cluster, eventually, free_ports};
 
 use crate::wire::Wire;
 
@@ -215,5 +215,32 @@ fn a_waiter_that_closes_just_before_a_push_leaves_the_element() {
             is_over.store(true, Ordering::SeqCst);
             assert_eq!(lost.expect("the trials end"), 0, "{address}");
         });
+    }
+}
+
+#[test]
+fn a_waiter_learns_from_the_next_master_what_an_uncertain_write_has_done() {
+    let fills = ("RPUSH jobs job", "job");
+    let leaves = ("EVAL \"redis.call('incr', KEYS[2])\" 2 jobs count", "UNBLOCKED");
+    for (write, expected) in [fills, leaves] {
+        let cluster = Cluster::start_with("lease = '2500ms'");
+        let master = cluster.master();
+        let mut wire = Wire::connect(&cluster, master);
+        let mut worker = block(&cluster, &mut wire, "BLPOP jobs 0", 1);
+        let replicas = || (0..3).filter(|member| *member != master);
+        replicas().for_each(|member| cluster.stall(member));
+        let mut writer = wire.another(&cluster);
+        writer.send(write);
+        wire.await_info("queue", 1);
+        cluster.stall(master);
+        replicas().for_each(|member| cluster.resume(member));
+        let is_master = |member| Wire::connect(&cluster, member).ask("SET probe 1") == Reply::OK;
+        let next =
+            eventually("a replica is the master", || replicas().find(|member| is_master(*member)));
+        cluster.resume(master);
+        let reply = format!("{:?}", worker.reply());
+        // The next master may lack the write.
+        assert!(reply.contains(expected) || reply.contains("UNBLOCKED"), "{write}: {reply}");
+        assert_eq!(Wire::connect(&cluster, next).ask("EXISTS jobs"), Reply::Integer(0));
     }
 }

@@ -753,7 +753,7 @@ impl Driver {
                 self.eviction.set_leading(false);
                 self.publish(environment);
                 let refusal = self.refusal();
-                self.proposals.fail(&refusal);
+                self.proposals.fail(&refusal, self.now_us);
                 self.abandon_member_request();
                 environment.close_clients();
             }

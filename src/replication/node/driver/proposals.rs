@@ -6,11 +6,15 @@
 //! but is not known to be chosen, the error is UNCERTAIN. The deadline counts from the queue's last
 //! progress, so under overload submissions wait instead of failing. The queue needs no limit,
 //! because a connection has one submission at a time.
+//!
+//! Most entries leave the blocked clients that they list waiting, so those do not fail with the writes. They
+//! wait for the entry's fate, even for one more timeout after the end of the leadership.
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 
+use crate::command::apply::NotRun;
 use crate::command::script_slots::{ScriptSlots, with_texts};
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::node::refusal::Refusal;
@@ -30,19 +34,32 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 /// The only voter's writes begin to time out once its log has synced nothing for this long.
 const LONE_DISK_WAIT_US: u64 = 10_000_000;
 
-/// The blocked clients of an entry wait this much longer than its writes. Most entries leave them waiting, so
-/// a stall should not give them an error.
-const STANDBY_WAIT_US: u64 = 10_000_000;
-
 /// An entry that this node has proposed and not yet handed to the applier.
 struct Proposed {
     position: Position,
     waiters: Vec<Waiter>,
-    /// The earliest deadline of the client writes in this log entry, then that of its blocked clients, and
-    /// `u64::MAX` once all have timed out.
+    /// The earliest deadline of the client writes in this log entry, and `u64::MAX` once they have timed
+    /// out. After the leadership, it is the deadline of its blocked clients.
     deadline_us: u64,
     proposed_us: u64,
     bytes: usize,
+}
+
+impl Proposed {
+    fn fail_writes(&mut self, refusal: &Refusal) {
+        let writes = self.waiters.iter_mut().filter(|waiter| !waiter.is_standby());
+        writes.for_each(|waiter| waiter.answer(Err(refusal.clone())));
+    }
+
+    fn fail_all(mut self) {
+        self.waiters.iter_mut().for_each(|waiter| waiter.answer(Err(Refusal::Uncertain)));
+    }
+
+    /// Tells its blocked clients that the entry will never be chosen.
+    fn discard(mut self) {
+        let standby = self.waiters.last_mut().expect("the entry lists blocked clients");
+        standby.answer(Ok((0..standby.count).map(|_| NotRun::EntryFull).collect()));
+    }
 }
 
 /// The submissions that are queued or proposed.
@@ -50,6 +67,8 @@ pub(super) struct Proposals {
     queue: VecDeque<Submission>,
     queue_bytes: usize,
     proposed: VecDeque<Proposed>,
+    /// The entries of ended leaderships whose blocked clients still wait.
+    orphans: Vec<Proposed>,
     write_timeout_us: u64,
     /// The boot clock time of the current iteration of the driver's loop.
     now_us: u64,
@@ -80,6 +99,7 @@ impl Proposals {
             queue: VecDeque::new(),
             queue_bytes: 0,
             proposed: VecDeque::new(),
+            orphans: Vec::new(),
             write_timeout_us: write_timeout_us(lease_us),
             now_us: 0,
             progress_us: 0,
@@ -203,12 +223,23 @@ impl Proposals {
     pub fn take(&mut self, position: Position) -> Vec<Waiter> {
         // An earlier proposal was never handed to the applier, because a snapshot covered its
         // index. Its outcome is unknown.
-        while let Some(mut skipped) =
+        while let Some(skipped) =
             self.proposed.pop_front_if(|proposed| proposed.position.index < position.index)
         {
-            skipped.waiters.iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
+            skipped.fail_all();
         }
-        let here = self.proposed.pop_front_if(|proposed| proposed.position == position);
+        let mut here = self.proposed.pop_front_if(|proposed| proposed.position == position);
+        // The ballots of a log never fall, so no entry of a lower one can follow this entry.
+        let is_decided = |it: &mut Proposed| {
+            it.position.index <= position.index || it.position.ballot < position.ballot
+        };
+        for orphan in self.orphans.extract_if(.., is_decided) {
+            match orphan.position {
+                own if own == position => here = Some(orphan),
+                own if own.index < position.index => orphan.fail_all(),
+                _ => orphan.discard(),
+            }
+        }
         here.map_or_else(Vec::new, |proposed| proposed.waiters)
     }
 
@@ -228,27 +259,26 @@ impl Proposals {
             if now_us >= proposed.deadline_us {
                 // All submissions in an entry time out together, since they arrived at about the
                 // same time.
-                let spares_standby = matches!(
-                    &proposed.waiters[..],
-                    [first, .., last] if first.respond.is_some() && last.is_standby()
-                );
-                proposed.deadline_us =
-                    if spares_standby { now_us + STANDBY_WAIT_US } else { u64::MAX };
-                let due = proposed.waiters.len() - usize::from(spares_standby);
-                proposed.waiters[..due].iter_mut().for_each(|w| w.answer(Err(Refusal::Uncertain)));
+                proposed.deadline_us = u64::MAX;
+                proposed.fail_writes(&Refusal::Uncertain);
             }
         }
+        self.orphans.extract_if(.., |it| now_us >= it.deadline_us).for_each(Proposed::fail_all);
     }
 
     /// Fails all submissions when leadership ends: proposed ones with UNCERTAIN, queued ones with
     /// `refusal`.
-    pub fn fail(&mut self, refusal: &Refusal) {
+    pub fn fail(&mut self, refusal: &Refusal, now_us: u64) {
         let unknown = match plants(Bug::ProposedWriteReportedRefused) {
             true => refusal.clone(),
             false => Refusal::Uncertain,
         };
         for mut proposed in self.proposed.drain(..) {
-            proposed.waiters.iter_mut().for_each(|w| w.answer(Err(unknown.clone())));
+            proposed.fail_writes(&unknown);
+            if proposed.waiters.last().is_some_and(Waiter::is_standby) {
+                self.orphans
+                    .push(Proposed { deadline_us: now_us + self.write_timeout_us, ..proposed });
+            }
         }
         self.refuse_queued(refusal);
     }
@@ -326,33 +356,46 @@ mod tests {
     }
 
     #[test]
-    fn the_blocked_clients_of_an_entry_outlast_the_timeout_of_its_writes() {
+    fn the_blocked_clients_of_an_entry_learn_its_fate_after_the_leadership() {
         use crate::node::standby::Listed;
-        let (sender, answers) = std::sync::mpsc::channel();
-        let respond = |name: &'static str| -> crate::node::Respond {
-            let sender = sender.clone();
-            Box::new(move |_| sender.send(name).expect("the receiver is open"))
+        use crate::paxos::Ballot;
+        let at = |index, round| Position {
+            index: Index(index),
+            ballot: Ballot { round, ..Ballot::ZERO },
         };
-        let (items, tracking_clients, standby, commands) = Default::default();
-        let write = Some(respond("write"));
-        let mut waiters = vec![Waiter {
-            count: 1,
-            remainder: None,
-            items,
-            scripts: Vec::new(),
-            tracking_clients,
-            respond: write,
-        }];
-        let tracking_clients = TrackingClients::default();
-        Listed { standby, commands, tracking_clients, respond: respond("blocked") }
-            .add_to(&crate::command::batch::seal::<Bytes>(0, 0, 1, &[]), &mut waiters);
-        let mut proposals = Proposals::new(500_000);
-        proposals.proposed(Position::default(), waiters, 1);
-        for (now_us, expected) in
-            [(1, "write"), (STANDBY_WAIT_US, ""), (STANDBY_WAIT_US + 1, "blocked")]
-        {
-            proposals.expire(now_us);
-            assert_eq!(answers.try_iter().collect::<String>(), expected);
+        for (chosen, expected) in [
+            (Some(at(5, 1)), "applied"),
+            (Some(at(5, 2)), "discarded"),
+            (Some(at(4, 2)), "discarded"),
+            // An earlier entry decides nothing, and a snapshot may have covered the entry.
+            (Some(at(4, 1)), "uncertain at the deadline"),
+            (Some(at(6, 2)), "uncertain"),
+            (None, "uncertain at the deadline"),
+        ] {
+            let (sender, answers) = std::sync::mpsc::channel();
+            let respond: crate::node::Respond = Box::new(move |outcome| {
+                sender.send(outcome.is_ok()).expect("the receiver is open")
+            });
+            let (tracking_clients, standby, commands, mut waiters) = Default::default();
+            Listed { standby, commands, tracking_clients, respond }
+                .add_to(&crate::command::batch::seal::<Bytes>(0, 0, 1, &[]), &mut waiters);
+            let mut proposals = Proposals::new(500_000);
+            proposals.proposed(at(5, 1), waiters, 1);
+            [1, 60_000_000].into_iter().for_each(|now_us| proposals.expire(now_us));
+            proposals.fail(&Refusal::TryAgain("deposed"), 60_000_000);
+            proposals.expire(60_999_999);
+            assert!(answers.try_recv().is_err() && proposals.is_empty());
+            let taken = chosen.map_or_else(Vec::new, |position| proposals.take(position));
+            let early = answers.try_recv().ok();
+            proposals.expire(61_000_000);
+            let fate = match (taken.len(), early, answers.try_recv().ok()) {
+                (1, None, None) => "applied",
+                (0, Some(true), None) => "discarded",
+                (0, Some(false), None) => "uncertain",
+                (0, None, Some(false)) => "uncertain at the deadline",
+                other => panic!("{other:?}"),
+            };
+            assert_eq!(fate, expected, "{chosen:?}");
         }
     }
 

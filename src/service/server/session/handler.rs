@@ -18,8 +18,8 @@ use crate::command::spec::Flag;
 use crate::config::OutputLimit;
 use crate::config::is_unspecified;
 use crate::node::{self, Outcome};
-use crate::server::backend::ClientSubmission;
 use crate::server::backend::refusal::ClientRefusal;
+use crate::server::backend::{Backend, ClientSubmission};
 use crate::server::clients::registry::Client;
 use crate::server::connection::{self, ConnectionHandler, SpooledOutput};
 use crate::server::node_backend::NodeBackend;
@@ -239,7 +239,10 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn awaits_outcome(&self) -> bool {
-        self.session.has_pop_in_flight() && !self.client.is_killed()
+        // A proxy learns from the next master what the entries that list its client have done.
+        let is_left_to_proxy =
+            || self.session.is_blocked_through_proxy() && self.backend.lease(u64::MAX).is_err();
+        self.session.has_pop_in_flight() && !self.client.is_killed() && !is_left_to_proxy()
     }
 
     fn needs_outcome(&self) -> bool {

@@ -178,6 +178,11 @@ impl Session {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Nothing)
     }
 
+    /// Works like [`Session::is_blocked_and_unserved`], but only for the client of a proxy.
+    fn is_blocked_through_proxy(&self) -> bool {
+        self.client.is_proxied() && self.is_blocked_and_unserved()
+    }
+
     /// Returns whether the client's blocking command has been proposed to the log and has no result
     /// yet.
     pub fn has_pop_in_flight(&self) -> bool {

@@ -4,7 +4,7 @@
 //! lists one waiter more than all those demands add up to. So it has enough even if the entries before it
 //! serve some, and the first waiter that finds nothing shows that no second round is needed.
 //!
-//! A listed waiter shares the uncertainty of its entry. So a write that adds nothing, whose demand is 0, has
+//! A listed waiter cannot leave until its entry has ended. So a write that adds nothing, whose demand is 0, has
 //! the waiters listed only if it could remove elements that no demand counts.
 
 use std::collections::{BTreeMap, BTreeSet};

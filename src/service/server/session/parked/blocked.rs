@@ -7,6 +7,7 @@
 //! A change of the user's rules wakes the client, which gets NOPERM if it has lost its right. The
 //! proposed command names the user too, so it pops nothing even if the element arrives first.
 
+use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +39,8 @@ use crate::store::StoreError;
 const RETURN_GRACE_US: u64 = 50_000;
 /// How often a blocked XREADGROUP with CLAIM looks for entries that have become idle, as in Redis.
 const CLAIM_INTERVAL_US: u64 = 100_000;
+/// How long a command that must end, at its timeout for example, waits for the entries that list it.
+const LEAVING_US: u64 = 10_000_000;
 
 /// A blocked command, such as BLPOP, that is registered in the wait queues of its keys.
 pub(super) struct BlockedCall {
@@ -45,6 +48,8 @@ pub(super) struct BlockedCall {
     pub(super) id: WaiterId,
     /// When the command times out, by the monotonic clock; `None` if it never does.
     until_us: Option<u64>,
+    /// When its wait for the entries that list it ends with UNCERTAIN, once it has tried to leave.
+    leaves_at_us: Cell<Option<u64>>,
     /// The command does not ask to be served before this time on the monotonic clock.
     yields_until_us: u64,
     /// Whether an earlier write to its keys was unapplied at its arrival.
@@ -151,6 +156,7 @@ impl BlockedCall {
         Ok(BlockedCall {
             id,
             until_us,
+            leaves_at_us: Cell::new(None),
             yields_until_us,
             follows_write,
             retry_at_us,
@@ -197,7 +203,10 @@ impl BlockedCall {
                         None if may_be_listed && cx.shared.blocked.attempt(self.id) => (),
                         None => cx.shared.blocked.serve(self.id, self.rounds - 1, is_over),
                     }
-                    return Err(Wait::Park(Reason::Elements, self.time_left(cx)));
+                    return match is_over {
+                        true => self.await_entries(cx, key),
+                        false => Err(Wait::Park(Reason::Elements, self.time_left(cx))),
+                    };
                 }
                 Ok(Some(error @ Reply::Error(_))) => return self.give_up(cx, error, key),
                 Ok(Some(_)) => (),
@@ -209,7 +218,7 @@ impl BlockedCall {
             && data.pipeline.arrivals.earlier(cx) != Earlier::None
         {
             cx.shared.blocked.serve(self.id, self.rounds, true);
-            return Err(Reason::Elements.wait());
+            return self.await_entries(cx, key);
         }
         self.keep_waiting(cx, call)
     }
@@ -268,7 +277,20 @@ impl BlockedCall {
     /// command has just been proposed or applied, its real result is used instead.
     fn give_up(&self, cx: Context, reply: Reply, key: Option<&[u8]>) -> Handled {
         let found = cx.shared.blocked.give_up(self.id);
-        self.if_served(cx, found, key).unwrap_or_else(|| Ok(reply.into()))
+        match self.if_served(cx, found, key) {
+            Some(Err(_)) => self.await_entries(cx, key),
+            handled => handled.unwrap_or_else(|| Ok(reply.into())),
+        }
+    }
+
+    /// Makes a command that must end wait for the entries that may still serve it.
+    fn await_entries(&self, cx: Context, key: Option<&[u8]>) -> Handled {
+        let until_us = self.leaves_at_us.get().unwrap_or(cx.now_us() + LEAVING_US);
+        self.leaves_at_us.set(Some(until_us));
+        match until_us.saturating_sub(cx.now_us()) {
+            0 => Ok(cx.refuse(&ClientRefusal::Uncertain, key).into()),
+            left_us => Err(Reason::Elements.wait_us(left_us)),
+        }
     }
 
     /// Returns the time until the timeout; `None` if there is none.
@@ -284,6 +306,7 @@ impl BlockedCall {
         let unblock = cx.client.block();
         if time_left != Some(Duration::ZERO) && unblock.is_none() {
             cx.shared.blocked.note_idle(self.id);
+            self.leaves_at_us.set(None);
             let retry =
                 self.retry_at_us.map(|at| Duration::from_micros(at.saturating_sub(cx.now_us())));
             return Err(Wait::Park(Reason::Elements, time_left.into_iter().chain(retry).min()));
