@@ -24,7 +24,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent))
 from cluster import build, target_directory
 from launcher import DEFAULT_ENGINE, ENGINES
 from speed import (by_keys, cliffs, cold_writes, compared_calls, documents, entries, experiments, instructions,
-                   plot, real_programs, report, resources, through_proxy, transfer)
+                   job_latency, plot, real_programs, report, resources, through_proxy, transfer)
 from speed.compare import main as compare
 from speed.fixed_rate import main as fixed_rate
 from speed.load import syncs_per_second
@@ -60,6 +60,7 @@ def parse():
          help=f"this much data within limited memory, as root [{resources.DATA_MB}]")
     mode("--instructions", action="store_true", help="instructions for each command on all threads, by callgrind")
     mode("--entries", action="store_true", help="log entries for the operations of concurrent clients")
+    mode("--job-latency", action="store_true", help="the time until a job reaches an idle worker, with slow syncs")
     mode("--programs", action="store_true", help="the master's processor time and log bytes for real programs' work")
     mode("--cliffs", action="store_true", help="commands that take over ten times Redis' processor time")
     mode("--cold-writes", type=float, nargs="?", const=1.0, metavar="SCALE",
@@ -73,7 +74,7 @@ def parse():
         help="for --instructions and --entries: fail if a count has grown beyond the recorded one")
     add("--profiles", type=Path, metavar="DIRECTORY", help="for --instructions: keep callgrind's output of each load")
     add("--baseline", type=Path, metavar="PROGRAM",
-        help="an earlier program, for --transfer, --instructions, --programs and --cliffs")
+        help="an earlier program, for --transfer, --instructions, --job-latency, --programs and --cliffs")
     add("--only", default="", metavar="TEXT",
         help='for --instructions, --entries, --programs and --cold-writes, only loads with this in their names, '
              'such as "HSET"; for --cliffs, a command or a shape, as in "GETBIT on string of 4 MiB"; '
@@ -186,6 +187,8 @@ def tables(setting, arguments):
         return documents.measure(setting, arguments.documents, arguments.only)
     if arguments.confined:
         return [resources.within_memory(setting, arguments.group, arguments.confined)]
+    if arguments.job_latency:
+        return [job_latency.measure(setting)]
     if arguments.programs:
         return real_programs.measure(setting, arguments.only, arguments.short)
     if arguments.cold_writes:
