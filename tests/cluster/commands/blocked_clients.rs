@@ -92,6 +92,19 @@ fn a_waiter_is_served_before_the_write_that_follows_a_push() {
 }
 
 #[test]
+fn scripts_without_keys_overtake_no_waiter_beside_dozens_of_older_ones() {
+    let cluster = Cluster::start();
+    let mut wire = Wire::to_master(&cluster);
+    let _older =
+        Vec::from_iter((1..64).map(|it| block(&cluster, &mut wire, &format!("BLPOP {it} 0"), it)));
+    for thief in ["EVAL \"return redis.call('lpop', 'jobs')\" 0", "FLUSHDB"] {
+        let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 5", 64);
+        wire.ask(&format!("EVAL \"redis.call('rpush', 'jobs', 'job')\" 0; {thief}"));
+        assert_eq!(waiter.reply(), popped("jobs", "job"), "{thief}");
+    }
+}
+
+#[test]
 fn a_waiter_gets_its_element_in_the_entry_of_the_push() {
     let cluster = Cluster::start();
     let mut wire = Wire::to_master(&cluster);

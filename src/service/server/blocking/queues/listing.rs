@@ -30,7 +30,9 @@ use crate::server::blocking::names::{KeyName, Names};
 /// The most waiters that are considered for one entry, and the most bytes of their commands and keys.
 const WAITERS_MAX: usize = 4096;
 const BYTES_MAX: usize = 256 << 10;
-/// A write that names no keys has a demand for the keys of so many of the oldest waiters.
+/// A write that names no keys has a demand for all awaited keys, up to this number.
+const UNNAMED_KEYS_MAX: usize = 64;
+/// Beyond that, it has one for the keys of so many of the oldest waiters.
 const UNNAMED_WAITERS_MAX: usize = 16;
 
 /// What the queues keep for the choice.
@@ -226,7 +228,10 @@ impl Blocked {
         if let Some(unnamed) = names.unnamed_elements() {
             let oldest = waiters.values().take(UNNAMED_WAITERS_MAX);
             let keys = oldest.flat_map(|waiter| waiter.keys.iter().take(UNNAMED_WAITERS_MAX));
-            let hashes: BTreeSet<u64> = keys.map(|key| order_hash(key)).collect();
+            let hashes: BTreeSet<u64> = match listing.keys.len() <= UNNAMED_KEYS_MAX {
+                true => listing.keys.iter().map(|(hash, _)| *hash).collect(),
+                false => keys.map(|key| order_hash(key)).collect(),
+            };
             elements.extend(hashes.into_iter().map(|hash| (hash, unnamed)));
         }
         listing.demand(self, elements, names.can_fill_unnamed())
