@@ -171,41 +171,31 @@ fn a_large_reply_takes_few_round_trips_beside_stalled_subscribers() {
 }
 
 #[test]
-fn the_backlog_of_a_stalled_subscriber_stays_on_the_node_while_a_failover_would_keep_it() {
-    assert!(backlog_left_on_node(0) > 1 << 20);
-    // These push the backlog out of the history.
-    assert_eq!(backlog_left_on_node(140), 0);
+fn only_a_small_backlog_of_a_subscriber_stays_on_the_node() {
+    assert!(backlog_left_on_node(48) > 0);
+    assert_eq!(backlog_left_on_node(500), 0);
 }
 
-/// Returns the bytes that the node still has for a subscriber that has read 5 of 100 messages. `others` is the
-/// number of later messages on another channel.
-fn backlog_left_on_node(others: usize) -> usize {
+/// Returns the bytes that the node still has for a subscriber that has read five of so many messages.
+fn backlog_left_on_node(count: usize) -> usize {
     let cluster = Cluster::single_node();
-    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
-    let (mut direct, mut subscriber) = (connect(cluster.address(0)), connect(&proxy.address));
-    assert!(ask(&mut subscriber, "SUBSCRIBE news").contains("subscribe"));
-    // A node's history drops what was published before its first tick.
-    eventually("the node has run for a while", || {
-        (!ask(&mut direct, "INFO server").contains("uptime_in_seconds:0")).then_some(())
-    });
+    // A TCP socket could buffer the whole backlog.
+    let path = cluster.file().with_file_name("redis.sock").display().to_string();
+    let proxy =
+        Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m", "--listen", &path]);
+    let mut direct = connect(cluster.address(0));
+    let mut subscriber = eventually("the proxy listens", || UnixStream::connect(&path).ok());
+    subscriber.write_all(b"SUBSCRIBE news\r\n").expect("send");
+    assert!(subscriber.read(&mut [0; 64]).expect("a confirmation") > 0);
     let signal = |signal| kill_process(Pid::from_child(&proxy.process), signal).expect("a signal");
-    let message = |number: usize| number.to_string() + &"x".repeat(250_000);
+    let message = "x".repeat(20_000);
     signal(Signal::STOP);
-    for number in 0..100 {
-        direct.call(&["PUBLISH", "news", &message(number)]).expect("a reply");
-    }
-    for number in 0..others {
-        direct.call(&["PUBLISH", "other", &message(number)]).expect("a reply");
+    for _ in 0..count {
+        direct.call(&["PUBLISH", "news", &message]).expect("a reply");
     }
     signal(Signal::CONT);
-    let mut unsent = None;
-    for number in 0..100 {
-        let Ok(Reply::Array(parts)) = subscriber.receive() else { panic!("no message {number}") };
-        assert!(parts[2] == Reply::bulk(message(number)));
-        if number == 4 {
-            let list = ask(&mut direct, "CLIENT LIST TYPE pubsub");
-            unsent = list.split(' ').find_map(|it| it.strip_prefix("omem=")?.parse().ok());
-        }
-    }
+    subscriber.read_exact(&mut vec![0; 5 * message.len()]).expect("five messages");
+    let list = ask(&mut direct, "CLIENT LIST TYPE pubsub");
+    let unsent = list.split(' ').find_map(|it| it.strip_prefix("omem=")?.parse().ok());
     unsent.expect("CLIENT LIST has the subscriber")
 }

@@ -409,11 +409,6 @@ impl Mailbox {
         self.waiting.lock().pieces.front().map(|piece| piece.bytes)
     }
 
-    /// Returns the position that a resumable subscriber reaches with that piece.
-    pub(in crate::server) fn piece_position(&self) -> Option<Position> {
-        self.waiting.lock().pieces.front()?.position
-    }
-
     /// Like [`Mailbox::take`], but takes only the oldest piece. The rest causes no further wake-up.
     pub fn take_piece(&self) -> (VecDeque<Arc<Push>>, Option<Position>) {
         let mut waiting = self.waiting.lock();

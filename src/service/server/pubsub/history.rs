@@ -175,12 +175,6 @@ impl History {
         true
     }
 
-    /// Returns whether all items that follow `position` are kept.
-    pub fn is_complete_after(&self, position: Position) -> bool {
-        Place::of_entry(position.entry) >= self.logged.complete_after
-            && position.direct >= self.direct.complete_after
-    }
-
     /// Returns the items that follow `position` and match a subscription, in order and with their places.
     /// Returns `None` if any may be missing.
     pub fn after(

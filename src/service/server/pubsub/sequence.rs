@@ -118,11 +118,6 @@ impl Sequence {
         Some(messages_in(self.recent.lock().history.of_entry(index)?).cloned().collect())
     }
 
-    /// Returns whether a subscriber could still continue from `position`.
-    pub(in crate::server) fn has_history_after(&self, position: Position) -> bool {
-        self.recent.lock().history.is_complete_after(position)
-    }
-
     /// Delivers messages that this master has taken without the log. Returns the deliveries of each.
     pub(super) fn add_direct(&self, messages: &[ChannelMessage]) -> Vec<u64> {
         let recent = &mut *self.recent.lock();

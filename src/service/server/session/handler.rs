@@ -32,6 +32,9 @@ pub(in crate::server) const LOCAL: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
 const PROTECTED: &str = "-DENIED this server is running in protected mode and has no password, so it \
     serves only local clients; set requirepass, or `protected-mode no` in a trusted network\r\n";
+/// The largest backlog of a proxy's subscriber that is sent in pieces. The proxy must keep a whole frame, while the
+/// mailboxes share their messages. But a failover could lose a larger backlog that stayed on this node.
+const STAYING_BYTES_MAX: usize = 1 << 20;
 
 /// The node's log, for the sessions of one I/O thread.
 struct LogOfThread {
@@ -328,12 +331,7 @@ impl ConnectionHandler for SessionHandler {
             self.session.deliver(out);
             return Poll::Ready(false);
         };
-        // A proxy keeps a whole frame for its client, while the mailboxes share their messages. So a backlog
-        // stays here, unless a failover would lose it.
-        let stays = self.session.client.is_proxied()
-            && mailbox
-                .piece_position()
-                .is_some_and(|it| self.shared.pubsub.sequence().has_history_after(it));
+        let stays = self.session.client.is_proxied() && mailbox.bytes() <= STAYING_BYTES_MAX;
         let takes_all = !stays
             && !memory.is_short()
             && memory.reserve(Buffer::NextOutput, mailbox.bytes(), Urgency::Optional);
