@@ -211,12 +211,15 @@ fn a_waiter_that_closes_just_before_a_push_leaves_the_element() {
                     }
                 });
             }
+            let mut probes = [(); 3].map(|()| Wire::to(address));
             let trial = |number: usize| {
                 let mut waiter = Wire::to(address);
                 // A proxy shows a socket to its node just after the client's first wait has begun.
                 assert_eq!(waiter.ask("BLPOP empty 0.05"), Reply::NullArray);
                 waiter.send(&format!("BLPOP jobs:{number} 0"));
                 wire.await_info("blocked_clients", 1);
+                // INFO counts the waiter before its thread has looked at the key. That thread then answers these.
+                probes.iter_mut().for_each(|it| drop(it.ask("PING")));
                 // A child that another test is starting may have a copy of the descriptor.
                 waiter.client().socket().shutdown(std::net::Shutdown::Both).expect("it is open");
                 wire.ask(&format!("RPUSH jobs:{number} job"));

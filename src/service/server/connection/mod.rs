@@ -571,6 +571,8 @@ impl<H: ConnectionHandler> Connection<H> {
     /// Closes the socket, and then lets the handler finish what it has started.
     async fn close_at_once(self) {
         let Connection { stream, mut state } = self;
+        // Other threads cannot learn of the client's close from a closed socket, and would still serve its pop.
+        state.registration.client().set_closed();
         stream.close();
         if state.has_unsent_output() || state.input.missing_bytes() > 0 {
             state.registration.client().note_unanswered();
