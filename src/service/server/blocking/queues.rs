@@ -101,6 +101,8 @@ struct Waiter {
     since_us: u64,
     /// The number of entries in flight that list it, or that register its consumer.
     listed: u32,
+    /// How many of those must still end before the client gets its pending push messages.
+    pushes_held_for: Option<u32>,
     /// Whether it has seen an element, and the entry that offers it that element is in flight.
     is_attempting: bool,
     /// Whether its session waits for the entries that list it, in order to end or propose the command.
@@ -303,6 +305,7 @@ impl Blocked {
             follows_write: false,
             since_us: self.clock.get().map_or(0, |clock| clock()),
             listed: 0,
+            pushes_held_for: None,
             is_attempting: false,
             is_leaving: false,
             is_due: false,
@@ -372,6 +375,16 @@ impl Blocked {
     pub(in crate::server) fn status(&self, number: WaiterId) -> Found {
         let queues = self.queues.lock();
         queues.waiters.get(&number).map_or(Found::Nothing, Waiter::status)
+    }
+
+    /// Returns whether the pending push messages of a waiter must wait, because an entry that lists it may have
+    /// caused them. They wait only for the entries that list it at the first call, and it is then woken.
+    pub(in crate::server) fn holds_pushes(&self, number: WaiterId) -> bool {
+        let mut queues = self.queues.lock();
+        let Some(waiter) = queues.waiters.get_mut(&number) else { return false };
+        waiter.pushes_held_for =
+            waiter.pushes_held_for.or(Some(waiter.listed)).filter(|it| *it > 0);
+        waiter.pushes_held_for.is_some()
     }
 
     /// Returns whether a waiter is proposed or listed, and has no result yet.

@@ -150,7 +150,8 @@ impl Responder<'_> {
     }
 
     fn may_push(&self) -> bool {
-        self.state.publisher.is_idle() && !self.state.parking.owes_reply(&self.shared.blocked)
+        self.state.publisher.is_idle()
+            && !self.state.parking.owes_reply(&self.shared.blocked, self.client)
     }
 
     fn is_resumable(&self) -> bool {

@@ -413,6 +413,10 @@ impl Blocked {
             // The client may have disconnected.
             let Some(waiter) = waiters.get_mut(number) else { continue };
             waiter.listed -= 1;
+            if waiter.pushes_held_for == Some(1) {
+                waiter.wake();
+            }
+            waiter.pushes_held_for = waiter.pushes_held_for.map(|it| it.saturating_sub(1));
             waiter.follows_write &= !reply_of(number).is_some_and(is_null);
             if waiter.found != Found::Nothing {
                 continue;

@@ -251,6 +251,21 @@ fn a_listed_waiter_leaves_once_its_entries_have_ended() {
 }
 
 #[test]
+fn push_messages_wait_only_for_the_entries_that_may_have_caused_them() {
+    let (blocked, _) = blocked();
+    let waiter = idle(&blocked, 1)[0];
+    assert!(!blocked.holds_pushes(waiter));
+    let _push = push(&blocked);
+    let earlier = [(); 2].map(|()| list(&blocked).expect("it is idle"));
+    for listed in earlier {
+        assert!(blocked.holds_pushes(waiter));
+        let _later = list(&blocked).expect("it keeps its place");
+        (listed.respond)(Ok([Ending::RolledBack(Reply::NullArray)].into_iter().collect()));
+    }
+    assert!(!blocked.holds_pushes(waiter) && blocked.is_in_flight(waiter));
+}
+
+#[test]
 fn an_unblocked_waiter_takes_nothing_although_its_session_has_not_run() {
     let (blocked, proposed) = blocked();
     let (waiters, client) = (idle(&blocked, 2), ClientState::default());

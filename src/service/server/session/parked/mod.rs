@@ -101,8 +101,13 @@ impl Parking {
 
     /// Returns whether the client awaits the reply to a command that is already proposed or
     /// applied. Push messages must wait for that reply, because they may invalidate values in it.
-    pub fn owes_reply(&self, blocked: &Blocked) -> bool {
+    pub fn owes_reply(&self, blocked: &Blocked, client: &ClientState) -> bool {
+        // The status is read last, because an entry may end in between.
+        let is_listed = |call: &BlockedCall| {
+            client.mailbox().count_pending() > 0 && blocked.holds_pushes(call.id)
+        };
         self.awaits_counts()
+            || matches!(&self.parked, Some(Parked::Blocked(call)) if is_listed(call))
             || self.blocked_status(blocked).is_some_and(|status| status != Found::Nothing)
     }
 
