@@ -89,10 +89,8 @@ fn a_store_rebuild_resumes_after_a_stop() {
     }
     cluster.call(0, &["SAVE"]).expect("reply to SAVE");
     cluster.stop(0);
-    let stopped = "shutting down after saving the progress";
-    // On a fast machine the rebuild may finish before the signal arrives, or on a busy one not have
-    // begun, so retry.
-    eventually("a stop while the store is rebuilt", || {
+    // The signal may arrive before the rebuild has begun, in its last step, or after its end, so retry.
+    eventually("a rebuild resumes after a stop", || {
         std::fs::remove_dir_all(cluster.dir(0).join("store")).expect("the path exists");
         let before = cluster.log(0).matches("rebuilding the store").count();
         cluster.start_node(0);
@@ -100,18 +98,15 @@ fn a_store_rebuild_resumes_after_a_stop() {
             (cluster.log(0).matches("rebuilding the store").count() > before).then_some(())
         });
         assert!(cluster.stop(0).success(), "{}", cluster.log(0));
-        if cluster.log(0).contains(stopped) {
-            return Some(());
-        }
-        // A stop before the rebuild leaves a store that has synced nothing, whose loss needs no rebuild.
         cluster.start_node(0);
         cluster.wait_until_healthy();
+        if cluster.log(0).contains("resuming the interrupted rebuild") {
+            return Some(());
+        }
         cluster.stop(0);
         None
     });
-    cluster.start_node(0);
-    cluster.wait_until_healthy();
-    cluster.wait_for_log(0, "resuming the interrupted rebuild");
+    assert!(cluster.log(0).contains("shutting down after saving the progress"));
     assert_eq!(cluster.call(0, &["DBSIZE"]).expect("a reply"), Reply::Integer(100_000));
     for key in ["0:0", "50:500", "99:999"] {
         assert_eq!(cluster.call(0, &["GET", key]).expect("a reply"), Reply::bulk(value.clone()));
