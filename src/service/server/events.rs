@@ -107,7 +107,10 @@ pub fn report_positions(shared: &Arc<Shared>) {
 /// never blocks.
 pub fn invalidate_caches(shared: &Arc<Shared>) {
     let for_relay = shared.clone();
-    shared.relay.run(move || for_relay.tracking.invalidate_all());
+    shared.relay.run(move || {
+        for_relay.blocked.release_pushes();
+        for_relay.tracking.invalidate_all();
+    });
 }
 
 /// Records that the cluster has users, which this node may not have applied yet.

@@ -34,6 +34,7 @@ impl Isolation {
             return;
         }
         let lost_at = self.lost_at.get_or_insert_with(|| {
+            shared.blocked.release_pushes();
             shared.tracking.invalidate_all();
             Instant::now()
         });

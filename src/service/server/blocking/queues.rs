@@ -103,6 +103,8 @@ struct Waiter {
     listed: u32,
     /// How many of those must still end before the client gets its pending push messages.
     pushes_held_for: Option<u32>,
+    /// Whether the node has lost its master since the waiter began. Its push messages then wait for no entry.
+    has_lost_master: bool,
     /// Whether it has seen an element, and the entry that offers it that element is in flight.
     is_attempting: bool,
     /// Whether its session waits for the entries that list it, in order to end or propose the command.
@@ -306,6 +308,7 @@ impl Blocked {
             since_us: self.clock.get().map_or(0, |clock| clock()),
             listed: 0,
             pushes_held_for: None,
+            has_lost_master: false,
             is_attempting: false,
             is_leaving: false,
             is_due: false,
@@ -384,7 +387,18 @@ impl Blocked {
         let Some(waiter) = queues.waiters.get_mut(&number) else { return false };
         waiter.pushes_held_for =
             waiter.pushes_held_for.or(Some(waiter.listed)).filter(|it| *it > 0);
-        waiter.pushes_held_for.is_some()
+        waiter.pushes_held_for.is_some() && !waiter.has_lost_master
+    }
+
+    /// Lets the waiters get their push messages at once. Without a master, their entries may end only after
+    /// another master has acknowledged writes that their caches must not miss.
+    pub(in crate::server) fn release_pushes(&self) {
+        for waiter in self.queues.lock().waiters.values_mut() {
+            waiter.has_lost_master = true;
+            if waiter.pushes_held_for.is_some() {
+                waiter.wake();
+            }
+        }
     }
 
     /// Returns whether a waiter is proposed or listed, and has no result yet.

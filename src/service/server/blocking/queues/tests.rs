@@ -266,6 +266,17 @@ fn push_messages_wait_only_for_the_entries_that_may_have_caused_them() {
 }
 
 #[test]
+fn push_messages_wait_for_no_entry_once_the_master_is_lost() {
+    let (blocked, _) = blocked();
+    let waiter = idle(&blocked, 1)[0];
+    let _push = push(&blocked);
+    let _undecided = list(&blocked).expect("it is idle");
+    assert!(blocked.holds_pushes(waiter));
+    blocked.release_pushes();
+    assert!(!blocked.holds_pushes(waiter) && blocked.is_in_flight(waiter));
+}
+
+#[test]
 fn an_unblocked_waiter_takes_nothing_although_its_session_has_not_run() {
     let (blocked, proposed) = blocked();
     let (waiters, client) = (idle(&blocked, 2), ClientState::default());
