@@ -27,9 +27,10 @@ use crate::planted::{Bug, plants};
 use crate::server::ClientRefusal;
 use crate::server::blocking::names::{KeyName, Names};
 
-/// The most waiters that are considered for one entry, and the most bytes of their commands and keys.
-const WAITERS_MAX: usize = 4096;
-const BYTES_MAX: usize = 256 << 10;
+/// The most waiters that are considered for one entry, and the most bytes of their commands and keys. A waiter
+/// that is left out can be overtaken, so these suffice for the default `maxclients` with two keys each.
+const WAITERS_MAX: usize = 32_768;
+const BYTES_MAX: usize = 4 << 20;
 /// A write that names no keys has a demand for all awaited keys, up to this number.
 const UNNAMED_KEYS_MAX: usize = 64;
 /// Beyond that, it has one for the keys of so many of the oldest waiters.
@@ -153,6 +154,7 @@ impl Queues {
             listing.demands.iter().flat_map(keys_of).take(WAITERS_MAX).collect();
         let (mut pending, mut chosen) = (Vec::from_iter(wanted.keys().cloned()), BTreeMap::new());
         let (mut waiters_left, mut bytes_left) = (WAITERS_MAX, BYTES_MAX);
+        let mut counted = BTreeSet::new();
         let mut is_limited = wanted.len() == WAITERS_MAX;
         while let Some(key) = pending.pop().filter(|_| waiters_left > 0) {
             let queues = by_key.get(&key).into_iter().flatten();
@@ -172,7 +174,11 @@ impl Queues {
                     if is_ready && listed.is_empty() && !may_have_elements {
                         break;
                     }
-                    let bytes = command_bytes(waiter.call.get().args()) + key.1.len();
+                    // The entry holds a command once, however many queues list its waiter.
+                    let mut bytes = key.1.len();
+                    if !counted.contains(number) {
+                        bytes += command_bytes(waiter.call.get().args());
+                    }
                     is_limited |= bytes > bytes_left;
                     let has_enough = listed.len() > wanted[&key].max(1);
                     *has_more = is_ready && (has_enough || bytes > bytes_left);
@@ -183,6 +189,7 @@ impl Queues {
                     waiters_left -= 1;
                     if is_ready {
                         listed.push(*number);
+                        counted.insert(*number);
                         bytes_left -= bytes;
                         if let Some(next) = waiter.destination().filter(|it| *it != key) {
                             *wanted.entry(next.clone()).or_default() += 1;

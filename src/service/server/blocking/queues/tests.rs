@@ -239,6 +239,21 @@ fn an_entry_lists_one_waiter_more_than_the_writes_in_flight_may_serve() {
 }
 
 #[test]
+fn an_entry_lists_a_waiter_for_each_of_thousands_of_filled_keys() {
+    let keys = Vec::from_iter((0..16_000).map(|it| format!("reply:{it:064}")));
+    for keys_of_waiter in [1, 1_000] {
+        let (blocked, _) = blocked();
+        for keys in keys.chunks(keys_of_waiter) {
+            blocked.note_idle(enter(&blocked, &keys.join(" ")));
+        }
+        let push = |key: &String| write(&blocked, 0, &format!("rpush {key} job"));
+        let _pushes = Vec::from_iter(keys.iter().map(push));
+        let queues = list(&blocked).expect("they are idle").standby.queues;
+        assert_eq!(queues.len(), keys.len(), "with {keys_of_waiter} keys for each waiter");
+    }
+}
+
+#[test]
 fn a_listed_waiter_leaves_once_its_entries_have_ended() {
     let (blocked, _) = blocked();
     let waiter = idle(&blocked, 1)[0];
