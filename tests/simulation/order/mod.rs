@@ -52,7 +52,7 @@ type Race = fn(&mut Races, &str) -> Option<()>;
 
 impl World {
     pub fn run_races(&mut self) {
-        let all: [(&'static str, Race); 23] = [
+        let all: [(&'static str, Race); 24] = [
             ("writes", writes),
             ("new client", new_client),
             ("script that reads for long", script_that_reads_for_long),
@@ -72,6 +72,7 @@ impl World {
             ("pop behind a push", queues::pop_behind_push),
             ("pushes in several entries", queues::pushes_in_several_entries),
             ("more waiters than listed", queues::more_waiters_than_listed),
+            ("workers with several keys", queues::workers_with_several_keys),
             ("short timeout", queues::short_timeout),
             ("push behind a pipelined pop", queues::push_behind_pipelined_pop),
             ("entry behind a new consumer", queues::entry_behind_new_consumer),
@@ -268,6 +269,8 @@ fn script_that_reads_for_long(races: &mut Races, key: &str) -> Option<()> {
 
 /// The first write waits for its rows for longer than it may hold the second one back.
 fn write_that_loses_its_place(races: &mut Races, key: &str) -> Option<()> {
+    // A write that the proxy sends for its earlier clients would take the wait instead.
+    races.pass(1_000_000);
     races.world.next_wait_us = Some(17_000_000);
     races.send(0, &format!("SET {key} old"));
     races.send(1, &format!("SET {key} new"));

@@ -139,6 +139,26 @@ pub fn more_waiters_than_listed(races: &mut Races, key: &str) -> Option<()> {
     workers.try_for_each(|(job, worker)| expect_element(races, worker?, &job.to_string()))
 }
 
+/// Workers wait for the same keys, so a job of one key also shortens the queues of the others.
+pub fn workers_with_several_keys(races: &mut Races, key: &str) -> Option<()> {
+    const WORKERS: usize = 10;
+    let keys = ["high", "middle", "low"].map(|it| format!("{key}:{it}"));
+    let all = keys.join(" ");
+    let workers: Vec<_> = (0..WORKERS).map(|_| block(races, &format!("BLPOP {all} 0"))).collect();
+    // The master cannot foresee the jobs that a RENAME brings.
+    let renamed = races.world.rng.usize(..WORKERS);
+    let mut writes =
+        Vec::from_iter((renamed..WORKERS).map(|it| format!("RPUSH {} job", keys[it % 3])));
+    if renamed > 0 {
+        races.call(0, &format!("RPUSH {key}{}", " job".repeat(renamed)))?;
+        let position = races.world.rng.usize(..=writes.len());
+        writes.insert(position, format!("RENAME {key} {}", keys[position % 3]));
+    }
+    let deleted = races.call(0, &format!("{};DEL {all}", writes.join(";")))?;
+    races.expect(deleted == Reply::Integer(0), &format!("that no job is left, not {deleted:?}"))?;
+    workers.into_iter().try_for_each(|worker| expect_element(races, worker?, "job"))
+}
+
 /// The timeout of a pop ends while the push before it is in the log.
 pub fn short_timeout(races: &mut Races, key: &str) -> Option<()> {
     races.stall_replicas(60_000)?;

@@ -115,16 +115,27 @@ struct Waiter {
     /// Whether the timeout passed while the command was in flight. The command is then not proposed
     /// again.
     is_expired: bool,
-    /// Whether one of the awaited keys received elements while the blocked command was in flight.
-    /// The push may come after the command in the log, so the command is proposed again if it finds
-    /// nothing.
-    passed_over: bool,
+    /// The awaited keys that received elements while the blocked command was in flight. The push may come
+    /// after the command in the log, so the command is proposed again if it finds nothing.
+    passed_over: BTreeSet<Bytes>,
 }
 
 impl Waiter {
     fn wake(&self) {
         if let Some(client) = &self.client {
             client.notify();
+        }
+    }
+
+    fn is_passed_over(&self) -> bool {
+        !self.passed_over.is_empty()
+    }
+
+    /// Records that `key` may have an element for it, or any of its keys if that is `None`.
+    fn pass_over(&mut self, key: Option<&Key>) {
+        match key {
+            Some((_, key)) => self.passed_over.extend([key.clone()]),
+            None => self.passed_over.extend(self.keys.iter().cloned()),
         }
     }
 
@@ -197,6 +208,27 @@ impl EncodedCommands {
         let (items, tracking_clients) = (self.bytes.freeze(), self.tracking_clients);
         ClientSubmission { has_scripts: false, items, count, charge: 0, tracking_clients }
     }
+}
+
+/// Returns each awaited key of `filled` once for each type, with the sum of its elements, in the order of their
+/// first appearance. A queue is then scanned once, however many pushes have filled its key.
+fn merge_awaited(
+    filled: &[ReadyKey],
+    is_awaited: impl Fn(&Key) -> bool,
+) -> Vec<(Key, Option<Type>, u64)> {
+    let (mut merged, mut positions) = (Vec::new(), HashMap::new());
+    for ReadyKey { db, key, kind, elements } in filled {
+        let key = (*db, key.clone());
+        if is_awaited(&key) {
+            let position = positions.entry((key.clone(), kind.map(|it| it as u8)));
+            let position = *position.or_insert_with(|| {
+                merged.push((key, *kind, 0));
+                merged.len() - 1
+            });
+            merged[position].2 = elements.saturating_add(merged[position].2);
+        }
+    }
+    merged
 }
 
 #[derive(Default)]
@@ -313,7 +345,7 @@ impl Blocked {
             is_leaving: false,
             is_due: false,
             is_expired: false,
-            passed_over: false,
+            passed_over: BTreeSet::new(),
         };
         queues.waiters.insert(number, waiter);
         self.count.store(queues.waiters.len(), Ordering::SeqCst);
@@ -516,24 +548,23 @@ impl Blocked {
         let Queues { waiters, by_key, listing, .. } = &mut *queues;
         // A proposal would stand behind the queued writes to its key, so their entries serve these instead.
         let mut left_to_list: Vec<(WaiterId, Key, Type)> = Vec::new();
-        served.retain(|(number, _)| {
+        served.retain(|(number, meant)| {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
             let Some(waiter) = waiter else { return false };
             let is_free = waiter.outlook() == Found::Nothing;
             match is_free {
                 true => waiter.found = Found::Proposed,
-                false => waiter.passed_over = true,
+                false => waiter.pass_over(meant.as_ref()),
             }
             is_free
         });
-        for ReadyKey { db, key, kind, elements } in filled {
-            let key = (*db, key.clone());
-            let Some(of_key) = by_key.get(&key) else { continue };
+        for (key, kind, elements) in merge_awaited(filled, |key| by_key.contains_key(key)) {
+            let of_key = &by_key[&key];
             for (sharing, queue) in of_key {
                 if drained.contains(&(key.clone(), sharing.clone())) {
                     continue;
                 }
-                let mut left = *elements;
+                let mut left = elements;
                 for number in queue {
                     if left == 0 {
                         break;
@@ -550,15 +581,16 @@ impl Blocked {
                     if waiter.is_attempting {
                         continue;
                     }
-                    let mut is_served =
-                        waiter.found != Found::Nothing || waiter.listed > 0 || waiter.passed_over;
+                    let mut is_served = waiter.found != Found::Nothing
+                        || waiter.listed > 0
+                        || waiter.is_passed_over();
                     clear_if_planted(Bug::ServedTwice, &mut is_served);
                     if is_served {
-                        waiter.passed_over = true;
+                        waiter.pass_over(Some(&key));
                         continue;
                     }
                     if waiter.is_idle() && listing.has_writes(&key.1, waiter) {
-                        waiter.passed_over = true;
+                        waiter.pass_over(Some(&key));
                         left_to_list.push((*number, key.clone(), waiter.kind));
                     } else {
                         waiter.found = Found::Proposed;
@@ -581,7 +613,7 @@ impl Blocked {
         let mut items = EncodedCommands::default();
         for (position, (number, _)) in served.iter().enumerate() {
             let waiter = waiters.get_mut(number).expect("the lock has been held since the lookup");
-            (waiter.passed_over, waiter.is_due) = (false, false);
+            (waiter.passed_over, waiter.is_due) = (BTreeSet::new(), false);
             waiter.encode(self.names_users.load(Ordering::SeqCst), position, &mut items);
         }
         if served.is_empty() {
@@ -646,7 +678,9 @@ impl Blocked {
             let Some(waiter) = waiter else { continue };
             // The replies to other clients used up the batch's memory budget, so this command was
             // not run and must be proposed again.
-            waiter.passed_over |= was_left_out;
+            if was_left_out {
+                waiter.pass_over(None);
+            }
             let reply = reply.filter(|_| !was_left_out);
             waiter.found = match (reply, &outcome) {
                 _ if is_unknown && waiter.round.is_some() => {
@@ -657,7 +691,7 @@ impl Blocked {
                 (None, Err(refusal)) => Found::Refused(refusal.clone()),
             };
             waiter.found_nothing = waiter.found == Found::Nothing;
-            if waiter.passed_over && waiter.found_nothing && !waiter.is_expired {
+            if waiter.is_passed_over() && waiter.found_nothing && !waiter.is_expired {
                 again.push((number, meant));
             }
             // Wake the session even if the command found no element, because only the session knows

@@ -2,7 +2,8 @@
 //!
 //! Each write in flight has a *demand*: the number of elements that it may add to each awaited key. An entry
 //! lists one waiter more than all those demands add up to. So it has enough even if the entries before it
-//! serve some, and the first waiter that finds nothing shows that no second round is needed.
+//! serve some, and the first waiter that finds nothing shows that no second round is needed. A waiter with
+//! several keys may be served from another one, so its queues also count the demands for other keys.
 //!
 //! A listed waiter cannot leave until its entry has ended. So a write that adds nothing, whose demand is 0, has
 //! the waiters listed only if it could remove elements that no demand counts.
@@ -31,6 +32,8 @@ use crate::server::blocking::names::{KeyName, Names};
 /// that is left out can be overtaken, so these suffice for the default `maxclients` with two keys each.
 const WAITERS_MAX: usize = 32_768;
 const BYTES_MAX: usize = 4 << 20;
+/// The most waiters that the queues of one entry add together for the demands of other keys.
+const SPARE_WAITERS_MAX: usize = WAITERS_MAX / 4;
 /// A write that names no keys has a demand for all awaited keys, up to this number.
 const UNNAMED_KEYS_MAX: usize = 64;
 /// Beyond that, it has one for the keys of so many of the oldest waiters.
@@ -155,12 +158,14 @@ impl Queues {
         let (mut pending, mut chosen) = (Vec::from_iter(wanted.keys().cloned()), BTreeMap::new());
         let (mut waiters_left, mut bytes_left) = (WAITERS_MAX, BYTES_MAX);
         let mut counted = BTreeSet::new();
+        let mut all_wanted: usize = wanted.values().sum();
+        let spare_max = SPARE_WAITERS_MAX / wanted.len().max(1);
         let mut is_limited = wanted.len() == WAITERS_MAX;
         while let Some(key) = pending.pop().filter(|_| waiters_left > 0) {
             let queues = by_key.get(&key).into_iter().flatten();
             for (sharing, queue) in queues.filter(|(sharing, _)| **sharing != Sharing::Readers) {
-                let new = || (Vec::<WaiterId>::new(), false);
-                let (listed, has_more) =
+                let new = || (Vec::<WaiterId>::new(), false, false);
+                let (listed, has_more, shares_waiters) =
                     chosen.entry((key.clone(), sharing.clone())).or_insert_with(new);
                 let after = listed.last().copied().map_or(Unbounded, Excluded);
                 *has_more = false;
@@ -170,7 +175,7 @@ impl Queues {
                     let may_have_elements = wanted[&key] > 0
                         || listing.open_demands > 0
                         || waiter.follows_write
-                        || waiter.passed_over;
+                        || waiter.is_passed_over();
                     if is_ready && listed.is_empty() && !may_have_elements {
                         break;
                     }
@@ -180,7 +185,9 @@ impl Queues {
                         bytes += command_bytes(waiter.call.get().args());
                     }
                     is_limited |= bytes > bytes_left;
-                    let has_enough = listed.len() > wanted[&key].max(1);
+                    let own = wanted[&key];
+                    let spare = if *shares_waiters { spare_max.min(all_wanted - own) } else { 0 };
+                    let has_enough = listed.len() > (own + spare).max(1);
                     *has_more = is_ready && (has_enough || bytes > bytes_left);
                     if *has_more || waiters_left == 0 {
                         *has_more = true;
@@ -190,9 +197,11 @@ impl Queues {
                     if is_ready {
                         listed.push(*number);
                         counted.insert(*number);
+                        *shares_waiters |= waiter.keys.len() > 1;
                         bytes_left -= bytes;
                         if let Some(next) = waiter.destination().filter(|it| *it != key) {
                             *wanted.entry(next.clone()).or_default() += 1;
+                            all_wanted += 1;
                             pending.push(next);
                         }
                     }
@@ -200,9 +209,9 @@ impl Queues {
             }
         }
         listing.limited_entries += u64::from(is_limited || waiters_left == 0);
-        let listed = chosen.into_iter().filter(|(_, (waiters, _))| !waiters.is_empty());
+        let listed = chosen.into_iter().filter(|(_, (waiters, ..))| !waiters.is_empty());
         listed
-            .map(|((key, sharing), (listed, has_more))| {
+            .map(|((key, sharing), (listed, has_more, _))| {
                 let kinds = listed.iter().map(|number| waiters[number].kind).collect();
                 Chosen { key, sharing, waiters: listed, kinds, has_more }
             })
@@ -265,8 +274,10 @@ impl Blocked {
         let respond = move |outcome: Result<SubmissionReplies, ClientRefusal>| {
             let reply = outcome.as_ref().ok().and_then(|it| it.outcomes.first()?.ending.reply());
             // After a failure the waiter's own command is proposed, and gets the error.
-            if let Some(waiter) = blocked.queues.lock().waiters.get_mut(&number) {
-                waiter.passed_over |= !matches!(reply, Some(Reply::Keyed(_)));
+            if !matches!(reply, Some(Reply::Keyed(_)))
+                && let Some(waiter) = blocked.queues.lock().waiters.get_mut(&number)
+            {
+                waiter.pass_over(None);
             }
             blocked.settle(&[number], Vec::new(), Ok([NotRun::EntryFull].into_iter().collect()));
             client.iter().for_each(|client| client.notify());
@@ -322,7 +333,9 @@ impl Blocked {
             let (queues, mut again, mut left) = (blocked.queues.lock(), Vec::new(), Vec::new());
             for (number, (db, key), kind) in waiters {
                 match queues.waiters.get(&number).filter(|it| !it.is_expired) {
-                    Some(waiter) if waiter.passed_over => again.push((number, Some((db, key)))),
+                    Some(waiter) if waiter.is_passed_over() => {
+                        again.push((number, Some((db, key))))
+                    }
                     None if queues.listing.limited_entries != limited_entries => {
                         left.push(ReadyKey { db, key, kind: Some(kind), elements: 1 });
                     }
@@ -401,11 +414,16 @@ impl Blocked {
         let Queues { waiters, listing, .. } = &mut *guard;
         for Chosen { key, sharing, waiters: listed, kinds, has_more } in chosen {
             let replies = || listed.iter().filter_map(reply_of);
-            if replies().any(is_null) {
-                for number in &listed {
-                    let Some(waiter) = waiters.get_mut(number) else { continue };
-                    waiter.passed_over &=
-                        waiter.keys.len() > 1 && !reply_of(number).is_some_and(is_null);
+            if let Some(unserved) = listed.iter().find(|it| reply_of(it).is_some_and(is_null)) {
+                // Its null shows that none of its keys has an element of an earlier entry.
+                let is_passed_over = |it| waiters.get(it).is_some_and(Waiter::is_passed_over);
+                let passed_over = Vec::from_iter(listed.iter().filter(|it| is_passed_over(*it)));
+                let others = waiters.get(unserved).filter(|_| !passed_over.is_empty());
+                let mut empty = BTreeSet::from_iter(others.iter().flat_map(|it| it.keys.clone()));
+                empty.insert(key.1.clone());
+                for number in passed_over {
+                    let waiter = waiters.get_mut(number).expect("it was just found");
+                    waiter.passed_over.retain(|key| !empty.contains(key));
                 }
                 listing.drained.insert((key, sharing));
             } else if let (true, elements @ 1..) = (has_more, replies().count() as u64) {
@@ -424,7 +442,9 @@ impl Blocked {
                 waiter.wake();
             }
             waiter.pushes_held_for = waiter.pushes_held_for.map(|it| it.saturating_sub(1));
-            waiter.follows_write &= !reply_of(number).is_some_and(is_null);
+            if reply_of(number).is_some_and(is_null) {
+                (waiter.follows_write, waiter.passed_over) = (false, BTreeSet::new());
+            }
             if waiter.found != Found::Nothing {
                 continue;
             }
@@ -439,9 +459,11 @@ impl Blocked {
                     .map_or(Found::Nothing, Found::Answer),
             };
             // The session of an attempt looks at the keys again.
-            waiter.passed_over &= !waiter.is_attempting;
+            if waiter.is_attempting {
+                waiter.passed_over.clear();
+            }
             waiter.is_due =
-                waiter.found == Found::Nothing && waiter.passed_over && !waiter.is_expired;
+                waiter.found == Found::Nothing && waiter.is_passed_over() && !waiter.is_expired;
             if waiter.is_due && waiter.listed == 0 {
                 again.push((*number, None));
             }

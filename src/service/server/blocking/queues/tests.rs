@@ -254,6 +254,19 @@ fn an_entry_lists_a_waiter_for_each_of_thousands_of_filled_keys() {
 }
 
 #[test]
+fn the_pushes_of_an_entry_to_one_key_scan_its_queue_once() {
+    let ready = |key: &'static str| ReadyKey {
+        db: 0,
+        key: key.into(),
+        kind: Some(Type::List),
+        elements: 2,
+    };
+    let merged = merge_awaited(&["b", "other", "a", "b"].map(ready), |key| key.1 != "other");
+    let sums = Vec::from_iter(merged.iter().map(|((_, key), _, sum)| (&key[..], *sum)));
+    assert_eq!(sums, [(&b"b"[..], 4), (b"a", 2)]);
+}
+
+#[test]
 fn a_listed_waiter_leaves_once_its_entries_have_ended() {
     let (blocked, _) = blocked();
     let waiter = idle(&blocked, 1)[0];
