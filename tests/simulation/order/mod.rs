@@ -7,6 +7,7 @@ mod waits;
 
 use arakoon_state::planted::Bug;
 use resp::Reply;
+use test_support::selected_seeds;
 
 use crate::brokers::Brokers;
 use crate::features::Feature;
@@ -409,9 +410,10 @@ fn own_subscription(races: &mut Races, channel: &str) -> Option<()> {
 #[test]
 fn no_request_is_overtaken_by_a_later_one() {
     let Some(counts) = run_seeds(8, plan) else { return };
+    let runs = selected_seeds(8).count() as u64;
     assert!(counts["cold write"] > 100 && counts["transaction"] >= 80, "{counts:?}");
-    assert!(counts["long step"] > 80 && counts["write that loses its place"] == 8, "{counts:?}");
-    assert!(counts["stuck client"] >= 80 && counts["uncertain write"] == 8, "{counts:?}");
+    assert!(counts["long step"] > 80 && counts["write that loses its place"] == runs, "{counts:?}");
+    assert!(counts["stuck client"] >= 80 && counts["uncertain write"] == runs, "{counts:?}");
 }
 
 #[test]
