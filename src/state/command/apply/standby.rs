@@ -182,10 +182,17 @@ impl Applying<'_> {
             serving.offer(queue, 0, false);
         }
         serving.offer_ready_keys(self.keyspace.effects());
+        // The client of the latest attempt, if that has found nothing. Its null holds for its other queues too.
+        let mut unserved = None;
         while !self.is_entry_full()
             && let Some(Attempt { client, queue, offset, is_filled }) = serving.due.pop_first()
         {
-            if serving.is_done[client] || self.attempt(serving, client, queue)? {
+            if unserved == Some(client) {
+                continue;
+            }
+            let goes_on = serving.is_done[client] || self.attempt(serving, client, queue)?;
+            unserved = (!goes_on).then_some(client);
+            if goes_on {
                 serving.offer(queue, offset + 1, is_filled || serving.is_done[client]);
             }
             serving.offer_ready_keys(self.keyspace.effects());

@@ -71,6 +71,22 @@ fn a_client_is_served_right_behind_the_item_that_fills_its_key() {
 }
 
 #[test]
+fn a_client_with_many_keys_leaves_the_budget_to_the_others() {
+    let keys = Vec::from_iter((0..1_500).map(|it| format!("k{it}")));
+    let (mut standby, mut commands) = (Standby::default(), BytesMut::new());
+    for (number, keys) in [&keys[..], &["q".to_owned()]].into_iter().enumerate() {
+        encode_command(&mut commands, 0, &args(&format!("blpop {} 0", keys.join(" "))));
+        standby.clients.push(StandbyClient { id: number as u64, from: 0 });
+        for key in keys {
+            let (key, clients) = (key.clone().into(), vec![number]);
+            standby.queues.push(StandbyQueue { db: 0, key, clients, has_more: false });
+        }
+    }
+    let entry = standby.add_to(&batch(1, &["rpush q a", "del q"]), &commands);
+    assert_eq!(run(1, &entry, &mut new_rows()), "1 0 null a");
+}
+
+#[test]
 fn a_later_entry_skips_the_clients_that_an_earlier_one_has_served() {
     let (rows, clients) = (&mut new_rows(), [("blpop q 0", 0); 2]);
     assert_eq!(run(1, &entry(&["rpush q a"], &clients, 0, false), rows), "1 a null");
