@@ -33,7 +33,7 @@ use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
 use crate::command::apply::{Ending, NotRun, awaited_type};
 use crate::command::batch::{self, RoundMark};
-use crate::command::parse::WRONG_TYPE;
+use crate::command::parse::{WRONG_TYPE, command_bytes};
 use crate::command::spec::Sharing;
 use crate::keyspace::{ReadyKey, Type, order_hash, order_slot};
 use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
@@ -88,7 +88,10 @@ struct Waiter {
     round: Option<RoundMark>,
     db: u8,
     call: OwnedCall,
+    command_bytes: usize,
     keys: Vec<Bytes>,
+    /// The key that follows those that the command waits for, if it has one.
+    destination: Option<Key>,
     sharing: Sharing,
     /// The type of key that the command waits for.
     kind: Type,
@@ -115,8 +118,8 @@ struct Waiter {
     /// Whether the timeout passed while the command was in flight. The command is then not proposed
     /// again.
     is_expired: bool,
-    /// The awaited keys that received elements while the blocked command was in flight. The push may come
-    /// after the command in the log, so the command is proposed again if it finds nothing.
+    /// The awaited keys that may have received elements while it could not be proposed. The push may come
+    /// after its command in the log, so the command is proposed again if it finds nothing.
     passed_over: BTreeSet<Bytes>,
 }
 
@@ -185,15 +188,10 @@ impl Waiter {
         }
     }
 
-    /// Returns the key that follows those that the command waits for, if it has one.
-    fn destination(&self) -> Option<Key> {
-        self.call.get().keys().nth(self.keys.len()).map(|key| (self.db, key.clone()))
-    }
-
     /// Returns whether the blocked command pops elements, as BLPOP does, and waits on exactly one
     /// key.
     fn has_one_key(&self) -> bool {
-        self.sharing == Sharing::Queue && self.call.get().keys().count() == 1
+        self.sharing == Sharing::Queue && self.keys.len() == 1 && self.destination.is_none()
     }
 }
 
@@ -330,6 +328,8 @@ impl Blocked {
             user,
             round,
             db,
+            command_bytes: command_bytes(call.args()),
+            destination: call.keys().nth(keys.len()).map(|key| (db, key.clone())),
             call: OwnedCall::new(call),
             keys,
             sharing,
@@ -621,8 +621,8 @@ impl Blocked {
             batch::encode_clock(&mut items.bytes, 1);
         }
         let submission = items.into_submission(served.len().max(1) as u32);
-        let moved = served.iter().filter_map(|(number, _)| waiters[number].destination());
-        let moved = moved.filter(|key| by_key.contains_key(key)).map(|it| (order_hash(&it.1), 1));
+        let moved = served.iter().filter_map(|(number, _)| waiters[number].destination.as_ref());
+        let moved = moved.filter(|key| by_key.contains_key(*key)).map(|it| (order_hash(&it.1), 1));
         let demand = listing.demand(self, moved.collect(), false);
         let then = self.after_listing(listing, left_to_list, then);
         let blocked = Arc::clone(self);

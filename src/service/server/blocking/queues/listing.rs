@@ -19,7 +19,6 @@ use resp::Reply;
 use super::{Blocked, EncodedCommands, Found, Key, Queues, Waiter, WaiterId};
 use crate::command::apply::{Ending, NotRun};
 use crate::command::batch::{self, Standby, StandbyClient, StandbyQueue};
-use crate::command::parse::command_bytes;
 use crate::command::spec::Sharing;
 use crate::keyspace::{ReadyKey, Type, order_hash};
 use crate::node::standby::{Arrival, Listed};
@@ -32,8 +31,6 @@ use crate::server::blocking::names::{KeyName, Names};
 /// that is left out can be overtaken, so these suffice for the default `maxclients` with two keys each.
 const WAITERS_MAX: usize = 32_768;
 const BYTES_MAX: usize = 4 << 20;
-/// The most waiters that the queues of one entry add together for the demands of other keys.
-const SPARE_WAITERS_MAX: usize = WAITERS_MAX / 4;
 /// A write that names no keys has a demand for all awaited keys, up to this number.
 const UNNAMED_KEYS_MAX: usize = 64;
 /// Beyond that, it has one for the keys of so many of the oldest waiters.
@@ -144,78 +141,142 @@ impl Waiter {
     }
 }
 
-impl Queues {
-    /// Chooses the oldest waiters of the keys in demand, and of those to which they move their elements.
-    /// `last_us` is the arrival of the entry's latest write.
-    fn choose(&mut self, last_us: u64) -> Vec<Chosen> {
-        let Queues { listing, by_key, waiters, .. } = self;
-        let keys_of = |(hash, (_, sum)): (&u64, &(usize, usize))| {
-            let sum = *sum;
-            listing.keys_with(*hash).map(move |key| (key.clone(), sum))
-        };
-        let mut wanted: BTreeMap<Key, usize> =
-            listing.demands.iter().flat_map(keys_of).take(WAITERS_MAX).collect();
-        let (mut pending, mut chosen) = (Vec::from_iter(wanted.keys().cloned()), BTreeMap::new());
-        let (mut waiters_left, mut bytes_left) = (WAITERS_MAX, BYTES_MAX);
-        let mut counted = BTreeSet::new();
-        let mut all_wanted: usize = wanted.values().sum();
-        let spare_max = SPARE_WAITERS_MAX / wanted.len().max(1);
-        let mut is_limited = wanted.len() == WAITERS_MAX;
-        while let Some(key) = pending.pop().filter(|_| waiters_left > 0) {
+/// The waiters that have been chosen from one queue so far.
+#[derive(Default)]
+struct Part {
+    listed: Vec<WaiterId>,
+    has_more: bool,
+    /// Whether one of them may be served from another key.
+    shares_waiters: bool,
+}
+
+/// The choice for one entry, while it is made.
+struct Choice<'a> {
+    queues: &'a Queues,
+    /// The arrival of the entry's latest write.
+    last_us: u64,
+    /// The number of elements that each key may get, from a write or from a waiter that moves one.
+    wanted: BTreeMap<Key, usize>,
+    /// The sum of all demands. A move adds nothing to it, because it passes on an element.
+    demanded: usize,
+    parts: BTreeMap<(Key, Sharing), Part>,
+    /// The waiters whose commands have been taken from `bytes_left`.
+    counted: BTreeSet<WaiterId>,
+    waiters_left: usize,
+    bytes_left: usize,
+    is_limited: bool,
+}
+
+impl Choice<'_> {
+    /// Adds the oldest waiters of the keys in `pending`, and of those to which they move their elements. A queue
+    /// that shares waiters gets up to `spare` further ones for the demands of other keys.
+    fn extend(&mut self, mut pending: Vec<Key>, spare: usize) {
+        let Queues { listing, by_key, waiters, .. } = self.queues;
+        while let Some(key) = pending.pop().filter(|_| self.waiters_left > 0) {
             let queues = by_key.get(&key).into_iter().flatten();
             for (sharing, queue) in queues.filter(|(sharing, _)| **sharing != Sharing::Readers) {
-                let new = || (Vec::<WaiterId>::new(), false, false);
-                let (listed, has_more, shares_waiters) =
-                    chosen.entry((key.clone(), sharing.clone())).or_insert_with(new);
-                let after = listed.last().copied().map_or(Unbounded, Excluded);
-                *has_more = false;
+                let part = self.parts.entry((key.clone(), sharing.clone())).or_default();
+                let after = part.listed.last().copied().map_or(Unbounded, Excluded);
+                let own = self.wanted[&key];
+                part.has_more = false;
                 for number in queue.range((after, Unbounded)) {
                     let waiter = &waiters[number];
-                    let is_ready = waiter.is_idle() && waiter.since_us <= last_us;
-                    let may_have_elements = wanted[&key] > 0
+                    let is_ready = waiter.is_idle() && waiter.since_us <= self.last_us;
+                    let may_have_elements = own > 0
                         || listing.open_demands > 0
                         || waiter.follows_write
                         || waiter.is_passed_over();
-                    if is_ready && listed.is_empty() && !may_have_elements {
+                    if is_ready && part.listed.is_empty() && !may_have_elements {
                         break;
                     }
                     // The entry holds a command once, however many queues list its waiter.
-                    let mut bytes = key.1.len();
-                    if !counted.contains(number) {
-                        bytes += command_bytes(waiter.call.get().args());
-                    }
-                    is_limited |= bytes > bytes_left;
-                    let own = wanted[&key];
-                    let spare = if *shares_waiters { spare_max.min(all_wanted - own) } else { 0 };
-                    let has_enough = listed.len() > (own + spare).max(1);
-                    *has_more = is_ready && (has_enough || bytes > bytes_left);
-                    if *has_more || waiters_left == 0 {
-                        *has_more = true;
+                    let is_counted = self.counted.contains(number);
+                    let bytes = key.1.len() + if is_counted { 0 } else { waiter.command_bytes };
+                    self.is_limited |= bytes > self.bytes_left;
+                    let spare = if part.shares_waiters { spare } else { 0 };
+                    let elements = self.demanded.clamp(own, own + spare);
+                    let has_enough = part.listed.len() > elements.max(1);
+                    if is_ready && (has_enough || bytes > self.bytes_left) || self.waiters_left == 0
+                    {
+                        part.has_more = true;
                         break;
                     }
-                    waiters_left -= 1;
+                    self.waiters_left -= 1;
                     if is_ready {
-                        listed.push(*number);
-                        counted.insert(*number);
-                        *shares_waiters |= waiter.keys.len() > 1;
-                        bytes_left -= bytes;
-                        if let Some(next) = waiter.destination().filter(|it| *it != key) {
-                            *wanted.entry(next.clone()).or_default() += 1;
-                            all_wanted += 1;
+                        part.listed.push(*number);
+                        part.shares_waiters |= waiter.keys.len() > 1;
+                        self.counted.insert(*number);
+                        self.bytes_left -= bytes;
+                        if let Some(next) = waiter.destination.clone().filter(|it| *it != key) {
+                            *self.wanted.entry(next.clone()).or_default() += 1;
                             pending.push(next);
                         }
                     }
                 }
             }
         }
-        listing.limited_entries += u64::from(is_limited || waiters_left == 0);
-        let listed = chosen.into_iter().filter(|(_, (waiters, ..))| !waiters.is_empty());
-        listed
-            .map(|((key, sharing), (listed, has_more, _))| {
-                let kinds = listed.iter().map(|number| waiters[number].kind).collect();
+    }
+}
+
+impl Queues {
+    /// Chooses the waiters of an entry whose latest write has arrived at `last_us`.
+    fn choose(&mut self, last_us: u64) -> Vec<Chosen> {
+        let keys_of = |(hash, (_, sum)): (&u64, &(usize, usize))| {
+            let sum = *sum;
+            self.listing.keys_with(*hash).map(move |key| (key.clone(), sum))
+        };
+        let wanted: BTreeMap<Key, usize> =
+            self.listing.demands.iter().flat_map(keys_of).take(WAITERS_MAX).collect();
+        let keys = Vec::from_iter(wanted.keys().cloned());
+        let mut choice = Choice {
+            queues: self,
+            last_us,
+            demanded: wanted.values().sum(),
+            wanted,
+            parts: BTreeMap::new(),
+            counted: BTreeSet::new(),
+            waiters_left: WAITERS_MAX,
+            bytes_left: BYTES_MAX,
+            is_limited: keys.len() == WAITERS_MAX,
+        };
+        choice.extend(keys, 0);
+        // The spare waiters come last and share the room that is left, so they displace nobody.
+        let short = choice.parts.iter().filter(|(_, part)| part.has_more && part.shares_waiters);
+        let mut keys = Vec::from_iter(short.map(|((key, _), _)| key.clone()));
+        let spare = choice.waiters_left / keys.len().max(1);
+        keys.dedup();
+        choice.extend(keys, spare);
+        let Choice { parts, is_limited, waiters_left, .. } = choice;
+        self.listing.limited_entries += u64::from(is_limited || waiters_left == 0);
+        let parts = parts.into_iter().filter(|(_, part)| !part.listed.is_empty());
+        parts
+            .map(|((key, sharing), Part { listed, has_more, .. })| {
+                let kinds = listed.iter().map(|number| self.waiters[number].kind).collect();
                 Chosen { key, sharing, waiters: listed, kinds, has_more }
             })
             .collect()
+    }
+
+    /// Forgets the elements for which the waiters `numbers` were passed over, where those are gone. The null of a
+    /// waiter shows that none of its keys has an element of an earlier entry.
+    fn forget_gone_elements(&mut self, numbers: &[WaiterId], has_null: impl Fn(&WaiterId) -> bool) {
+        let is_passed_over = |it| self.waiters.get(it).is_some_and(Waiter::is_passed_over);
+        let passed_over = Vec::from_iter(numbers.iter().filter(|it| is_passed_over(*it)));
+        if passed_over.is_empty() {
+            return;
+        }
+        let mut empty = BTreeMap::<_, BTreeSet<Bytes>>::new();
+        for waiter in numbers.iter().filter(|it| has_null(it)).filter_map(|it| self.waiters.get(it))
+        {
+            let keys = empty.entry((waiter.db, waiter.sharing.clone())).or_default();
+            keys.extend(waiter.keys.iter().cloned());
+        }
+        for number in passed_over {
+            let waiter = self.waiters.get_mut(number).expect("it was just found");
+            if let Some(empty) = empty.get(&(waiter.db, waiter.sharing.clone())) {
+                waiter.passed_over.retain(|key| !empty.contains(key));
+            }
+        }
     }
 }
 
@@ -411,20 +472,11 @@ impl Blocked {
         let is_null = |reply: &Reply| matches!(reply, Reply::Null | Reply::NullArray);
         let mut again = Vec::new();
         let mut guard = self.queues.lock();
+        guard.forget_gone_elements(numbers, |number| reply_of(number).is_some_and(is_null));
         let Queues { waiters, listing, .. } = &mut *guard;
         for Chosen { key, sharing, waiters: listed, kinds, has_more } in chosen {
             let replies = || listed.iter().filter_map(reply_of);
-            if let Some(unserved) = listed.iter().find(|it| reply_of(it).is_some_and(is_null)) {
-                // Its null shows that none of its keys has an element of an earlier entry.
-                let is_passed_over = |it| waiters.get(it).is_some_and(Waiter::is_passed_over);
-                let passed_over = Vec::from_iter(listed.iter().filter(|it| is_passed_over(*it)));
-                let others = waiters.get(unserved).filter(|_| !passed_over.is_empty());
-                let mut empty = BTreeSet::from_iter(others.iter().flat_map(|it| it.keys.clone()));
-                empty.insert(key.1.clone());
-                for number in passed_over {
-                    let waiter = waiters.get_mut(number).expect("it was just found");
-                    waiter.passed_over.retain(|key| !empty.contains(key));
-                }
+            if replies().any(is_null) {
                 listing.drained.insert((key, sharing));
             } else if let (true, elements @ 1..) = (has_more, replies().count() as u64) {
                 // The elements may be those of an earlier entry, so this one need not report the key.

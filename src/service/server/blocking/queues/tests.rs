@@ -17,16 +17,20 @@ fn blocked() -> (Arc<Blocked>, Proposed) {
 }
 
 fn enter(blocked: &Blocked, keys: &str) -> WaiterId {
-    let args: Vec<Bytes> =
-        format!("blpop {keys} 0").split(' ').map(|it| it.to_owned().into()).collect();
-    let Ok(call) = admit(&args, Origin::Log) else { panic!("BLPOP is not admitted") };
+    enter_call(blocked, &format!("blpop {keys} 0"), keys.split(' ').count())
+}
+
+/// Blocks a command that waits for its first `keys` arguments.
+fn enter_call(blocked: &Blocked, line: &str, keys: usize) -> WaiterId {
+    let args: Vec<Bytes> = line.split(' ').map(|it| it.to_owned().into()).collect();
+    let Ok(call) = admit(&args, Origin::Log) else { panic!("{line} is not admitted") };
     blocked.enter(
         (None, None, UnblockSignal::default()),
         (DEFAULT_USER.into(), None),
         (0, None),
         0,
         call,
-        (&args[1..args.len() - 1], Sharing::Queue),
+        (&args[1..=keys], Sharing::Queue),
     )
 }
 
@@ -251,6 +255,26 @@ fn an_entry_lists_a_waiter_for_each_of_thousands_of_filled_keys() {
         let queues = list(&blocked).expect("they are idle").standby.queues;
         assert_eq!(queues.len(), keys.len(), "with {keys_of_waiter} keys for each waiter");
     }
+}
+
+#[test]
+fn workers_that_share_their_keys_are_listed_for_the_jobs_of_all_keys() {
+    let (blocked, _) = blocked();
+    let keys = Vec::from_iter((0..100).map(|it| format!("k{it}")));
+    (0..400).for_each(|_| blocked.note_idle(enter(&blocked, &keys.join(" "))));
+    let push = |key: &String| write(&blocked, 0, &format!("rpush {key} a b c"));
+    let _pushes = Vec::from_iter(keys.iter().map(push));
+    let queues = list(&blocked).expect("they are idle").standby.queues;
+    assert_eq!(Vec::from_iter(queues.iter().map(|it| it.clients.len())), [301; 100]);
+}
+
+#[test]
+fn the_moves_of_listed_workers_make_no_demand_for_further_ones() {
+    let (blocked, _) = blocked();
+    blocked.note_idle(enter(&blocked, "a b"));
+    (0..1_000).for_each(|_| blocked.note_idle(enter_call(&blocked, "brpoplpush a taken 0", 1)));
+    let _push = push(&blocked);
+    assert_eq!(list(&blocked).expect("they are idle").standby.clients.len(), 2);
 }
 
 #[test]
