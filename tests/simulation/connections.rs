@@ -573,7 +573,7 @@ impl World {
             false => end.session.handle(&mut end.requests, &mut out, &turn),
         };
         if step == Step::Long {
-            if let Some(wait_us) = self.next_wait_us.take() {
+            if let Some((_, wait_us)) = self.next_wait_us.take() {
                 (end.serving, end.is_in_long_step) = (true, true);
                 end.requests.append(&mut later);
                 self.send_to_client(connection, out.freeze());

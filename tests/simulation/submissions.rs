@@ -62,7 +62,9 @@ impl Log for LogOfWrite {
 
 impl World {
     pub fn pass_on(&mut self, node: usize, connection: usize, mut write: QueuedSubmission) {
-        let wait_us = self.next_wait_us.take();
+        let items = &write.submission().items;
+        let names = |key: &str| items.windows(key.len()).any(|it| it == key.as_bytes());
+        let wait_us = self.next_wait_us.take_if(|(key, _)| names(key)).map(|(_, us)| us);
         if wait_us.is_none() && !(self.plan.cold_writes > 0.0 && self.chance(self.plan.cold_writes))
         {
             return self.send_to_log(node, connection, write);

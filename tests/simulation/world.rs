@@ -188,8 +188,8 @@ pub struct World {
     pub connections: Vec<Connection>,
     pub history: History,
     pub outcomes: Outcomes,
-    /// Makes the next write wait for its rows, or the next long step take, for this long.
-    pub next_wait_us: Option<u64>,
+    /// Makes the next write of this key wait for its rows, or the next long step take, for this long.
+    pub next_wait_us: Option<(String, u64)>,
     /// Whether a client's bytes reach its node in one piece.
     pub sends_whole: bool,
     /// The number of times that a node's event loop ran while a simulated write stall kept writes

@@ -259,7 +259,7 @@ fn new_client(races: &mut Races, key: &str) -> Option<()> {
 /// The script writes only after a read that leaves the I/O thread. Its text is new, so it is tried on a view.
 fn script_that_reads_for_long(races: &mut Races, key: &str) -> Option<()> {
     let script = format!("{LONG_LOOP}\tredis.call('append',KEYS[1],0)");
-    races.world.next_wait_us = Some(100_000);
+    races.world.next_wait_us = Some((key.to_owned(), 100_000));
     races.send(0, &format!("EVAL {script}--{key} 1 {key}"));
     let count = races.send_in_any_form(1, &format!("APPEND {key} 1"));
     races.reply(1, count)?;
@@ -270,9 +270,7 @@ fn script_that_reads_for_long(races: &mut Races, key: &str) -> Option<()> {
 
 /// The first write waits for its rows for longer than it may hold the second one back.
 fn write_that_loses_its_place(races: &mut Races, key: &str) -> Option<()> {
-    // A write that the proxy sends for its earlier clients would take the wait instead.
-    races.pass(1_000_000);
-    races.world.next_wait_us = Some(17_000_000);
+    races.world.next_wait_us = Some((key.to_owned(), 17_000_000));
     races.send(0, &format!("SET {key} old"));
     races.send(1, &format!("SET {key} new"));
     races.pass(14_000_000);
@@ -380,7 +378,7 @@ fn transaction(races: &mut Races, key: &str) -> Option<()> {
     if races.world.rng.u8(..3) == 0 {
         // The write arrives during a long read.
         let read = format!("EVAL_RO {LONG_LOOP}\treturn(redis.call('get',KEYS[1])) 1 {key}");
-        races.world.next_wait_us = Some(100_000);
+        races.world.next_wait_us = Some((key.to_owned(), 100_000));
         races.send(0, &format!("MULTI;{read};SUBSCRIBE {key};EXEC"));
         races.pass(50_000);
         races.send(1, &write);

@@ -31,7 +31,7 @@ pub fn stuck_reader(races: &mut Races, key: &str) -> Option<()> {
 /// A write waits for its rows, and neither a flush of another database nor the writes behind that wait for it.
 pub fn flush_of_another_database(races: &mut Races, key: &str) -> Option<()> {
     races.call(1, "SELECT 1")?;
-    races.world.next_wait_us = Some(WAIT_US);
+    races.world.next_wait_us = Some((key.to_owned(), WAIT_US));
     races.send(0, &format!("SET {key} 1"));
     races.send(1, "FLUSHDB");
     expect_prompt_reply(races, 2, &format!("SET {key}:other 1"), "no wait for another database")?;
