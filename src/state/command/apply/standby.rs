@@ -23,7 +23,7 @@ use resp::Reply;
 
 use super::decoding::{Next, NextItem};
 use super::{ApplyError, Applying, Ending, ItemOutcome, NotRun, spec_of};
-use crate::command::batch::{Batch, BatchError, Item, Standby, StandbyQueue};
+use crate::command::batch::{Batch, BatchError, Item, Standby};
 use crate::command::spec::{Group, Spec};
 use crate::keyspace::{EntryEffects, ReadError, Type, order_hash, order_slot};
 use crate::planted::{Bug, clear_if_planted, plants};
@@ -75,6 +75,17 @@ struct Attempt {
     offset: usize,
     /// Whether the key has just got elements, or has had one for the client before.
     is_filled: bool,
+}
+
+/// The result of an attempt.
+#[derive(Clone, Copy, PartialEq)]
+enum Found {
+    /// A null, so the next client of the queue would find nothing either.
+    Nothing,
+    /// An error that does not end the client's wait.
+    Error,
+    /// A reply that ends it.
+    Answer,
 }
 
 impl Serving<'_> {
@@ -182,17 +193,20 @@ impl Applying<'_> {
             serving.offer(queue, 0, false);
         }
         serving.offer_ready_keys(self.keyspace.effects());
-        // The client of the latest attempt, if that has found nothing. Its null holds for its other queues too.
-        let mut unserved = None;
+        // A client's attempts follow each other, so the result of the first also holds for its other queues.
+        let mut latest = None;
         while !self.is_entry_full()
             && let Some(Attempt { client, queue, offset, is_filled }) = serving.due.pop_first()
         {
-            if unserved == Some(client) {
-                continue;
-            }
-            let goes_on = serving.is_done[client] || self.attempt(serving, client, queue)?;
-            unserved = (!goes_on).then_some(client);
-            if goes_on {
+            let known = latest.filter(|(other, _)| *other == client).map(|(_, found)| found);
+            let found = match known {
+                _ if serving.is_done[client] => Found::Answer,
+                Some(Found::Nothing) => Found::Nothing,
+                Some(Found::Error) if !self.has_type_for(serving, client, queue)? => Found::Error,
+                _ => self.attempt(serving, client, queue)?,
+            };
+            latest = Some((client, found));
+            if found != Found::Nothing {
                 serving.offer(queue, offset + 1, is_filled || serving.is_done[client]);
             }
             serving.offer_ready_keys(self.keyspace.effects());
@@ -200,36 +214,45 @@ impl Applying<'_> {
         Ok(())
     }
 
-    /// Runs the command of a client. Returns whether the next client of its queue may find something.
+    /// Runs the command of a client.
     fn attempt(
         &mut self,
         serving: &mut Serving,
         client: usize,
         queue: usize,
-    ) -> Result<bool, ApplyError> {
+    ) -> Result<Found, ApplyError> {
         self.keyspace.next_item();
         (self.position, self.is_serving) = (serving.first_position + client, true);
         let mut outcome = self.with_replies(|this| this.apply_item(&serving.commands[client]))?;
         self.is_serving = false;
         self.keyspace.next_item();
-        let reply = outcome.ending.reply();
-        let is_empty = matches!(reply, Some(Reply::Null | Reply::NullArray));
-        // An error such as OOM must not end the wait of a client whose key has nothing for it.
-        let (command, queue) = (&serving.commands[client].item, &serving.list.queues[queue]);
-        if matches!(reply, Some(Reply::Error(_))) && !self.has_type_for(command, queue)? {
-            outcome = NotRun::EntryFull.into();
-        } else if !is_empty {
-            serving.is_done[client] = true;
-            serving.served.push(serving.list.clients[client].id);
-        }
+        let found = match outcome.ending.reply() {
+            Some(Reply::Null | Reply::NullArray) => Found::Nothing,
+            // An error such as OOM must not end the wait of a client whose key has nothing for it.
+            Some(Reply::Error(_)) if !self.has_type_for(serving, client, queue)? => {
+                outcome = NotRun::EntryFull.into();
+                Found::Error
+            }
+            _ => {
+                serving.is_done[client] = true;
+                serving.served.push(serving.list.clients[client].id);
+                Found::Answer
+            }
+        };
         outcome.ending = self.drop_unwanted(outcome.ending);
         serving.outcomes[client] = outcome;
-        Ok(!is_empty)
+        Ok(found)
     }
 
     /// Returns whether the key of `queue` has the type that a client's command waits for.
-    fn has_type_for(&self, command: &Item, queue: &StandbyQueue) -> Result<bool, StoreError> {
-        let Item::Command(call) = command else { return Ok(false) };
+    fn has_type_for(
+        &self,
+        serving: &Serving,
+        client: usize,
+        queue: usize,
+    ) -> Result<bool, StoreError> {
+        let Item::Command(call) = &serving.commands[client].item else { return Ok(false) };
+        let queue = &serving.list.queues[queue];
         if usize::from(queue.db) >= self.keyspace.databases() {
             return Ok(false);
         }

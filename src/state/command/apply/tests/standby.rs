@@ -84,6 +84,11 @@ fn a_client_with_many_keys_leaves_the_budget_to_the_others() {
     }
     let entry = standby.add_to(&batch(1, &["rpush q a", "del q"]), &commands);
     assert_eq!(run(1, &entry, &mut new_rows()), "1 0 null a");
+    // The client's attempts now end in an error.
+    let rows = &mut new_rows();
+    run(1, &batch(1, &["set k1499 text"]), rows);
+    let outcomes = run(2, &entry, rows);
+    assert!(outcomes.starts_with("1 0 ") && outcomes.ends_with(" a"), "{outcomes}");
 }
 
 #[test]
