@@ -90,6 +90,8 @@ struct Waiter {
     call: OwnedCall,
     command_bytes: usize,
     keys: Vec<Bytes>,
+    /// Equal for waiters with the same database and keys, in any order.
+    keys_hash: u64,
     /// The key that follows those that the command waits for, if it has one.
     destination: Option<Key>,
     sharing: Sharing,
@@ -329,6 +331,7 @@ impl Blocked {
             round,
             db,
             command_bytes: command_bytes(call.args()),
+            keys_hash: keys.iter().map(|key| order_hash(key)).fold(db.into(), u64::wrapping_add),
             destination: call.keys().nth(keys.len()).map(|key| (db, key.clone())),
             call: OwnedCall::new(call),
             keys,

@@ -3,7 +3,7 @@
 //! Each write in flight has a *demand*: the number of elements that it may add to each awaited key. An entry
 //! lists one waiter more than all those demands add up to. So it has enough even if the entries before it
 //! serve some, and the first waiter that finds nothing shows that no second round is needed. A waiter with
-//! several keys may be served from another one, so its queues also count the demands for other keys.
+//! several keys may be served from another one, so its queues also count the demands for its other keys.
 //!
 //! A listed waiter cannot leave until its entry has ended. So a write that adds nothing, whose demand is 0, has
 //! the waiters listed only if it could remove elements that no demand counts.
@@ -146,8 +146,10 @@ impl Waiter {
 struct Part {
     listed: Vec<WaiterId>,
     has_more: bool,
-    /// Whether one of them may be served from another key.
-    shares_waiters: bool,
+    /// The [`Waiter::keys_hash`] of those that may be served from another key.
+    key_sets: BTreeSet<u64>,
+    /// The sum of the demands for those sets of keys.
+    demanded: usize,
 }
 
 /// The choice for one entry, while it is made.
@@ -159,6 +161,10 @@ struct Choice<'a> {
     wanted: BTreeMap<Key, usize>,
     /// The sum of all demands. A move adds nothing to it, because it passes on an element.
     demanded: usize,
+    /// The sum for each set of keys that a listed waiter has. It can miss the later ones of `moves`.
+    demanded_by_set: BTreeMap<u64, usize>,
+    /// The number of listed waiters that move an element to another key.
+    moves: usize,
     parts: BTreeMap<(Key, Sharing), Part>,
     /// The waiters whose commands have been taken from `bytes_left`.
     counted: BTreeSet<WaiterId>,
@@ -193,8 +199,9 @@ impl Choice<'_> {
                     let is_counted = self.counted.contains(number);
                     let bytes = key.1.len() + if is_counted { 0 } else { waiter.command_bytes };
                     self.is_limited |= bytes > self.bytes_left;
-                    let spare = if part.shares_waiters { spare } else { 0 };
-                    let elements = self.demanded.clamp(own, own + spare);
+                    let spare = if part.key_sets.is_empty() { 0 } else { spare };
+                    let shared = self.demanded.min(part.demanded + self.moves);
+                    let elements = shared.clamp(own, own + spare);
                     let has_enough = part.listed.len() > elements.max(1);
                     if is_ready && (has_enough || bytes > self.bytes_left) || self.waiters_left == 0
                     {
@@ -204,11 +211,17 @@ impl Choice<'_> {
                     self.waiters_left -= 1;
                     if is_ready {
                         part.listed.push(*number);
-                        part.shares_waiters |= waiter.keys.len() > 1;
+                        if waiter.keys.len() > 1 && part.key_sets.insert(waiter.keys_hash) {
+                            let wanted = |key: &Bytes| self.wanted.get(&(waiter.db, key.clone()));
+                            let sum = || waiter.keys.iter().filter_map(wanted).sum();
+                            part.demanded +=
+                                *self.demanded_by_set.entry(waiter.keys_hash).or_insert_with(sum);
+                        }
                         self.counted.insert(*number);
                         self.bytes_left -= bytes;
                         if let Some(next) = waiter.destination.clone().filter(|it| *it != key) {
                             *self.wanted.entry(next.clone()).or_default() += 1;
+                            self.moves += 1;
                             pending.push(next);
                         }
                     }
@@ -233,6 +246,8 @@ impl Queues {
             last_us,
             demanded: wanted.values().sum(),
             wanted,
+            demanded_by_set: BTreeMap::new(),
+            moves: 0,
             parts: BTreeMap::new(),
             counted: BTreeSet::new(),
             waiters_left: WAITERS_MAX,
@@ -241,7 +256,7 @@ impl Queues {
         };
         choice.extend(keys, 0);
         // The spare waiters come last and share the room that is left, so they displace nobody.
-        let short = choice.parts.iter().filter(|(_, part)| part.has_more && part.shares_waiters);
+        let short = choice.parts.iter().filter(|(_, it)| it.has_more && !it.key_sets.is_empty());
         let mut keys = Vec::from_iter(short.map(|((key, _), _)| key.clone()));
         let spare = choice.waiters_left / keys.len().max(1);
         keys.dedup();

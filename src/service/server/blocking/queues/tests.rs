@@ -269,6 +269,17 @@ fn workers_that_share_their_keys_are_listed_for_the_jobs_of_all_keys() {
 }
 
 #[test]
+fn workers_are_not_listed_for_the_jobs_of_other_pools() {
+    let (blocked, _) = blocked();
+    for worker in 0..1_000 {
+        blocked.note_idle(enter(&blocked, &format!("high{0} low{0}", worker % 20)));
+    }
+    let push = |pool| write(&blocked, 0, &format!("rpush high{pool} a b"));
+    let _pushes = Vec::from_iter((0..20).map(push));
+    assert_eq!(list(&blocked).expect("they are idle").standby.clients.len(), 3 * 20);
+}
+
+#[test]
 fn the_moves_of_listed_workers_make_no_demand_for_further_ones() {
     let (blocked, _) = blocked();
     blocked.note_idle(enter(&blocked, "a b"));
