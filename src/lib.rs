@@ -1,13 +1,29 @@
 //! Arakoon is a replicated, strictly serializable key-value store that speaks the Redis protocol.
 //!
 //! Most users run the program `arakoon`, and connect to it with any Redis client. This library is for a
-//! program that runs a node in its own process, or that reads a cluster's config and status.
+//! program or a test that runs a node in its own process, or that reads a cluster's config and status.
+//!
+//! # Start a node in a test
+//!
+//! [`Server::temporary`] returns a ready node on a free port, with its data in a temporary directory. The
+//! example talks to it with [redis-rs](https://docs.rs/redis).
+//!
+//! ```
+//! use redis::TypedCommands;
+//!
+//! let node = arakoon::Server::temporary()?;
+//! let mut client = redis::Client::open(node.url())?.get_connection()?;
+//! assert_eq!(client.incr("visits", 1)?, 1);
+//! node.stop()?;
+//! # anyhow::Ok(())
+//! ```
 //!
 //! # Start a node inside a program
 //!
-//! The example runs a cluster of one node, writes a key, and stops the node. For a node of a larger cluster,
-//! read the config with [`config::ConfigFile::load`], call [`directory::ServerOptions::for_node`], and pass the
-//! node's settings to [`server::startup::Server::load_with_settings`].
+//! A program that keeps its data takes each step itself. The example runs a cluster of one node, writes a
+//! key, and stops the node. For a node of a larger cluster, read the config with [`config::Config::load`], and
+//! call [`directory::ServerOptions::for_node`]. [`Server::load_with_settings`] also takes parameters of
+//! `CONFIG SET`, and `Host::default()` suits a program that may exit after a storage failure.
 //!
 //! ```
 //! use std::net::Ipv4Addr;
@@ -62,16 +78,62 @@
 //! }
 //! ```
 //!
-//! This documentation hides the internals that earlier releases exported. They keep compiling, and
-//! `docs/internals/architecture.md` describes them.
+//! # Stability
+//!
+//! A program that follows this page compiles with the next release too. The other items, and the fields of
+//! the config and the status, can change with any minor version. The crates `arakoon-*` are internal.
 
-mod exports;
+pub use server::startup::{Server, TemporaryServer};
 
-#[doc(hidden)]
-#[allow(deprecated, reason = "only its users are to be warned")]
-pub use exports::deprecated::head;
-pub use exports::replication::*;
-pub use exports::service::*;
-pub use exports::state::*;
-pub use exports::subcommands::*;
-pub use exports::tools::*;
+/// The client that the tools use. It finds the master, and fetches the status of nodes.
+pub mod client {
+    pub use arakoon_tools::client::{
+        Client, ClientError, ClientOptions, Cluster, Connector, Contact, Master, Nodes, Origin,
+        Password, Report, ServerUrl,
+    };
+}
+
+/// The cluster's config file, and the settings of a node that runs without one.
+pub mod config {
+    pub use arakoon_replication::config::{
+        Allowed, AuthConfig, ClientCertificates, ClientTlsMode, ClusterConfig, Config, ConfigError,
+        ConfigFile, Engine, KeyPairFiles, NodeConfig, NodeTlsConfig, OnZoneLoss, OutputLimit,
+        OutputLimits, PasswordSource, PeerTlsMode, ReplicaReads, Secret, Settings, TlsConfig,
+        TlsDirectory,
+    };
+}
+
+/// Selects the node to run, and prepares its data directory for a restart.
+pub mod directory {
+    pub use arakoon_replication::directory::ServerOptions;
+
+    /// Prepares a data directory for a restart.
+    pub mod open {
+        pub use arakoon_replication::directory::open::prepare_restart;
+    }
+}
+
+/// How a node stops.
+pub mod node {
+    pub use arakoon_replication::node::{EarlyStop, Ended};
+}
+
+/// Runs a node inside a program.
+pub mod server {
+    /// The limits on a node's clients.
+    pub mod limits {
+        pub use arakoon_service::server::limits::ConnectionLimits;
+    }
+
+    /// Loads, starts and stops a node.
+    pub mod startup {
+        pub use arakoon_service::server::startup::{
+            Host, LoadOutcome, LoadedNode, Server, TemporaryServer,
+        };
+    }
+}
+
+/// What a node reports about itself.
+pub mod status {
+    pub use arakoon_replication::status::{MemberInfo, NodeInfo, NodeRole, NodeState};
+}

@@ -1,8 +1,8 @@
-//! The `arakoon` program; see [`arakoon::cli`].
+//! The `arakoon` program; see [`arakoon_subcommands::cli`].
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
-    arakoon::cli::main()
+    arakoon_subcommands::cli::main()
 }

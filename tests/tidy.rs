@@ -423,27 +423,12 @@ fn violations(module: &str, text: &str) -> Vec<String> {
                 violations.push(format!("{module} imports {}", first_word(&path)));
             }
         }
-    } else if !["", "lib", "main", "exports", "frozen", "planted", "paxos"].contains(&module) {
+    } else if !["", "lib", "main", "planted", "paxos"].contains(&module) {
         violations.push(format!("{module} is not in IMPORTS"));
     }
-    // Tests are built with every feature, so `tests/library` would miss a path that users lack.
-    let lines: Vec<&str> = code.lines().map(str::trim).collect();
-    let hides_export = |it: &[&str]| {
-        it[0].starts_with("#[cfg(")
-            && it[0].contains("feature")
-            && it[1].starts_with("pub ")
-            && !it[1].contains("::planted::")
-            && !it[1].starts_with("pub fn plant(")
-    };
-    let is_glob = |line: &&str| line.starts_with("pub use arakoon_") && line.contains('*');
-    if ["lib", "exports"].contains(&module) && lines.iter().any(is_glob) {
+    let is_glob = |line: &str| line.trim().starts_with("pub use arakoon_") && line.contains('*');
+    if module == "lib" && code.lines().any(is_glob) {
         violations.push("exports items without naming them".into());
-    }
-    if module != "planted" && lines.windows(2).any(hides_export) {
-        violations.push("exports an item only with a feature".into());
-    }
-    if !["exports", "frozen"].contains(&module) && names(&code, "frozen::") {
-        violations.push("uses a released form instead of the internal type".into());
     }
     if module != "cli" && names(&code, "clap") {
         violations.push("names clap outside of cli".into());
@@ -483,11 +468,7 @@ fn sources_are_tidy() {
             Some("src") => parts.next().map(|name| name.trim_end_matches(".rs").to_owned()),
             _ => None,
         };
-        let mut text = std::fs::read_to_string(&path).expect("a readable source");
-        if relative.ends_with("server/blocking/queues.rs") {
-            // Only its own type can have the released field `Blocked::phases`.
-            text = text.replace("pub phases: Arc<crate::frozen::phases::", "pub phases: Arc<");
-        }
+        let text = std::fs::read_to_string(&path).expect("a readable source");
         let mut wrong = violations(&module.unwrap_or_default(), &text);
         if let Ok(file) = relative.strip_prefix("src/service/server") {
             wrong.extend(server_violations(&file.to_string_lossy(), &text));
@@ -547,13 +528,7 @@ fn the_checks_detect_violations() {
         ("config", "use crate::server::Shared;", "config imports server"),
         ("client", "use crate::{status::NodeInfo, server::Shared};", "client imports server"),
         ("import", "use clap::Args;", "names clap outside of cli"),
-        ("disk", "#[cfg(feature = \"x\")]\npub use a::B;", "exports an item only with a feature"),
-        ("exports", "pub use arakoon_state::json::*;", "exports items without naming them"),
-        (
-            "server",
-            "use arakoon_replication::frozen::Input;",
-            "uses a released form instead of the internal type",
-        ),
+        ("lib", "pub use arakoon_state::json::*;", "exports items without naming them"),
         ("store", "if a && !plants(Bug::A) {}", "negates a planted fault"),
         ("store", "if !(a() && planted::plants(Bug::A)) {}", "negates a planted fault"),
         ("unlisted", "", "unlisted is not in IMPORTS"),

@@ -7,10 +7,10 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use arakoon::command::acl::{Permission, User};
-use arakoon::command::describe::syntax::{self, Argument, Form};
-use arakoon::command::spec::{Category, KeyFlag};
-use arakoon::command::{Spec, table};
+use arakoon_state::command::acl::{Permission, User};
+use arakoon_state::command::describe::syntax::{self, Argument, Form};
+use arakoon_state::command::spec::{Category, KeyFlag};
+use arakoon_state::command::{Spec, table};
 use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;

@@ -203,7 +203,7 @@ spec:
                     app.kubernetes.io/name: arakoon-proxy
       containers:
         - name: proxy
-          image: localhost/arakoon:0.9.0
+          image: localhost/arakoon:0.10.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
@@ -303,7 +303,7 @@ spec:
               app.kubernetes.io/name: arakoon
       containers:
         - name: arakoon
-          image: localhost/arakoon:0.9.0
+          image: localhost/arakoon:0.10.0
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           resources:

@@ -160,7 +160,6 @@ impl Replica {
 
     /// Returns whether this node leads as the only voter. No other node can then be elected or take over, however
     /// long this one is silent.
-    #[doc(hidden)]
     pub fn leads_alone(&self) -> bool {
         self.is_leader() && self.members.quorums.is_only_voter(self.settings.node)
     }

@@ -122,7 +122,6 @@ impl Membership {
     }
 
     /// Records the nodes that only the config of `other` lists. They do not become members.
-    #[doc(hidden)]
     pub fn with_config_of(mut self, other: &Membership) -> Membership {
         for node in &other.configured {
             if self.configured(&node.name).is_none() {

@@ -1,6 +1,5 @@
 //! A node of Arakoon without its clients: its config, its data directory, and how it agrees with the other
-//! nodes on a log, keeps that log on disk and applies it. The crate `arakoon` exports these modules as its
-//! own.
+//! nodes on a log, keeps that log on disk and applies it.
 
 pub use arakoon_paxos as paxos;
 pub use arakoon_state::disk;
@@ -8,7 +7,6 @@ use arakoon_state::{command, export, keyspace, planted, store};
 
 pub mod config;
 pub mod directory;
-pub mod frozen;
 pub mod net;
 pub mod node;
 pub mod peers;

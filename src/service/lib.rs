@@ -5,6 +5,5 @@ use arakoon_replication::{config, directory, disk, net, node, paxos, peers, stat
 use arakoon_state::{command, export, keyspace, lua, planted, store};
 
 mod client_memory;
-pub mod frozen;
 pub mod proxy;
 pub mod server;

@@ -1,13 +1,11 @@
 //! The replicated state of Arakoon, and the commands that read and change it. Nothing here knows of
-//! other nodes or of connections. The crate `arakoon` exports these modules as its own.
+//! other nodes or of connections.
 
 pub use arakoon_planted as planted;
 pub use arakoon_storage::{disk, store};
 
 pub mod command;
 pub mod export;
-#[doc(hidden)]
-pub mod frozen;
 pub mod json;
 pub mod keyspace;
 pub mod lua;

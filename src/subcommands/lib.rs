@@ -1,5 +1,4 @@
-//! The subcommands of Arakoon: their arguments and output, and those that run or examine a node. The
-//! crate `arakoon` exports these modules as its own.
+//! The subcommands of Arakoon: their arguments and output, and those that run or examine a node.
 
 use arakoon_replication::{config, directory, disk, net, node, paxos, status};
 use arakoon_service::{proxy, server};

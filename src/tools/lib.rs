@@ -1,5 +1,5 @@
 //! The tools that work on a cluster of Arakoon from the outside: the client library, administration,
-//! backups, imports and exports. The crate `arakoon` exports these modules as its own.
+//! backups, imports and exports.
 
 pub use arakoon_replication::{config, directory, status};
 use arakoon_replication::{disk, net, node, paxos, snapshot, transaction_log};
@@ -10,6 +10,5 @@ pub mod backup;
 pub mod bench;
 pub mod client;
 pub mod export;
-pub mod frozen;
 pub mod import;
 pub mod terminal;

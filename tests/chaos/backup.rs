@@ -7,9 +7,9 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use anyhow::{Context, ensure};
-use arakoon::backup::Backup;
-use arakoon::backup::storage::Directory;
-use arakoon::disk::RealDisk;
+use arakoon_state::disk::RealDisk;
+use arakoon_tools::backup::Backup;
+use arakoon_tools::backup::storage::Directory;
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::program;
 

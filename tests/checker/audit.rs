@@ -8,12 +8,12 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use arakoon::keyspace::{
+use arakoon_replication::snapshot::SnapshotReader;
+use arakoon_state::keyspace::{
     Database, Feed, FeedPosition, Header, KeyRange, Meta, ReadError, ReadStream, StreamId, Type,
     View, verify,
 };
-use arakoon::snapshot::SnapshotReader;
-use arakoon::store::{Rows, StoreError};
+use arakoon_state::store::{Rows, StoreError};
 use bytes::Bytes;
 
 use super::{Checked, Violation, violation};

@@ -1,7 +1,7 @@
 //! Lua versions of the test workload's list operations. They return the same replies as the plain
 //! commands, so the same checks apply.
 
-use arakoon::lua::name_of;
+use arakoon_state::lua::name_of;
 use bytes::Bytes;
 
 /// A script that appends to two lists. It also hashes every possible source of nondeterminism into

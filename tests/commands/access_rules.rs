@@ -1,9 +1,11 @@
 //! The ACL model, where it goes beyond Redis or must never change. `compat/differential/acl.rs`
 //! compares the rest with Redis.
 
-use arakoon::command::acl::{PasswordHash, Permission, User, hash_passwords, limits, parse_file};
-use arakoon::command::spec::{Category, Flag, KeyFlag, KeySpec};
-use arakoon::command::{Spec, table};
+use arakoon_state::command::acl::{
+    PasswordHash, Permission, User, hash_passwords, limits, parse_file,
+};
+use arakoon_state::command::spec::{Category, Flag, KeyFlag, KeySpec};
+use arakoon_state::command::{Spec, table};
 use bytes::Bytes;
 use resp::Reply;
 

@@ -3,16 +3,16 @@
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 
-use arakoon::command::batch::{encode_cluster, encode_command, encode_jobs, seal};
-use arakoon::keyspace::{
+use arakoon_replication::node::Waiter;
+use arakoon_replication::node::environment::{Applied, ApplyJob};
+use arakoon_replication::node::{Applier, Outcome, Respond, TrackingClients};
+use arakoon_replication::paxos::{Ballot, Entry, Index, Value};
+use arakoon_state::command::batch::{encode_cluster, encode_command, encode_jobs, seal};
+use arakoon_state::keyspace::{
     Backlog, CLUSTER_VERSION, ClusterRecord, Identity, JobOrder, JobStatus, Meta,
 };
-use arakoon::node::environment::{Applied, ApplyJob};
-use arakoon::node::{Applier, Outcome, Respond, TrackingClients};
-use arakoon::paxos::{Ballot, Entry, Index, Value};
-use arakoon::store::{Store, StoreLocation, StoreOptions};
-use arakoon_replication::node::Waiter;
 use arakoon_state::planted::{Bug, plant};
+use arakoon_state::store::{Store, StoreLocation, StoreOptions};
 use bytes::BytesMut;
 
 use crate::support::client::request;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use arakoon::keyspace::{CLUSTER_VERSION, V5};
+use arakoon_state::keyspace::{CLUSTER_VERSION, V5};
 use bytes::Bytes;
 use resp::Reply;
 

@@ -1,6 +1,6 @@
 //! The limits of DUMP and RESTORE, and large values.
 
-use arakoon::rdb::{self, Field, Value};
+use arakoon_state::rdb::{self, Field, Value};
 use bytes::Bytes;
 use resp::Reply;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use arakoon::keyspace::Published;
+use arakoon_state::keyspace::Published;
 use bytes::Bytes;
 use resp::Reply;
 

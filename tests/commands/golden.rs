@@ -28,10 +28,10 @@ use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arakoon::config::Allowed;
-use arakoon::node::NodeEvent;
-use arakoon::server::blocking::queues::Respond;
-use arakoon::server::{ClientRefusal, Session, Shared, Step, events};
+use arakoon_replication::config::Allowed;
+use arakoon_replication::node::NodeEvent;
+use arakoon_service::server::blocking::queues::Respond;
+use arakoon_service::server::{ClientRefusal, Session, Shared, Step, events};
 use bytes::{Bytes, BytesMut};
 use goldenscript::{Argument, Command, Context, Runner};
 use parking_lot::Mutex;

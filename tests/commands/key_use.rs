@@ -1,7 +1,7 @@
 //! The ways to use a key without naming it in a request, which OBJECT IDLETIME must all reflect.
 
-use arakoon::node::{Eviction, NodeMessage};
-use arakoon::paxos::NodeId;
+use arakoon_replication::node::{Eviction, PeerMessage, take_use_report};
+use arakoon_replication::paxos::NodeId;
 use resp::Reply;
 
 use crate::support::client::{Client, request};
@@ -61,8 +61,8 @@ fn no_key_is_idle_after_a_lost_or_incomplete_report_of_a_replica() {
         let (mut client, replica) = (long_after("SET k 1"), Eviction::default());
         replica.record_hashes(&(0..keys).map(|hash| (0, hash)).collect::<Vec<_>>(), false, 0);
         let master = client.node.0.lock().eviction.clone().expect("the node records use");
-        for report in std::iter::from_fn(|| replica.take_report(NodeId(0))).skip(lost) {
-            let NodeMessage::KeysUsed { number, keys } = report else { panic!("{report:?}") };
+        for report in std::iter::from_fn(|| take_use_report(&replica, NodeId(0))).skip(lost) {
+            let PeerMessage::KeysUsed { number, keys } = report else { panic!("{report:?}") };
             master.add_report(NodeId(1), number, &keys, client.node.0.lock().stamp_ms);
         }
         assert_eq!(send(&mut client, IDLE_TIME_OF_UNUSED), Reply::Integer(idle_s));

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use arakoon::command::{Spec, table};
+use arakoon_state::command::{Spec, table};
 use bytes::Bytes;
 use resp::{Reply, Request};
 

@@ -3,16 +3,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arakoon::command::acl::parse_file;
-use arakoon::command::batch;
-use arakoon::command::users::Seed;
-use arakoon::config::AuthConfig;
-use arakoon::keyspace::{CLUSTER_VERSION, V1};
-use arakoon::node::{AppliedUsers, NodeEvent, SubmissionReplies, TrackingClients};
-use arakoon::paxos::NodeId;
-use arakoon::server::blocking::queues::Respond;
-use arakoon::server::users::Users;
-use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step, events};
+use arakoon_replication::config::AuthConfig;
+use arakoon_replication::node::{AppliedUsers, NodeEvent, SubmissionReplies, TrackingClients};
+use arakoon_replication::paxos::NodeId;
+use arakoon_service::server::blocking::queues::Respond;
+use arakoon_service::server::users::Users;
+use arakoon_service::server::{ClientRefusal, ClientSubmission, Session, Shared, Step, events};
+use arakoon_state::command::acl::parse_file;
+use arakoon_state::command::batch;
+use arakoon_state::command::users::Seed;
+use arakoon_state::keyspace::{CLUSTER_VERSION, V1};
 use bytes::BytesMut;
 use resp::{ReplyDecoder, Request};
 use test_support::text;
@@ -131,8 +131,9 @@ fn a_message_that_was_sent_before_the_revocation_is_not_reported_as_denied() {
     assert_eq!(server.send(&mut app, &["publish news 1", "publish news 2"]), [""; 0]);
     assert_eq!(server.send(&mut admin, &["acl setuser app resetchannels"]), ["+OK"]);
     for number in 0..2 {
-        let acknowledged = arakoon::node::NodeMessage::Received { number, receivers: 1 };
-        server.shared.pubsub.receive(NodeId(1), acknowledged);
+        let acknowledged =
+            arakoon_replication::node::PeerMessage::Received { number, receivers: 1 };
+        server.shared.pubsub.handle_message(NodeId(1), acknowledged);
     }
     let replies = [":1", ":1", "-NOPERM No permissions to access a channel"];
     assert_eq!(server.send(&mut app, &["publish news 3"]), replies);

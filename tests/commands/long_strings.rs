@@ -1,6 +1,6 @@
 //! Strings that are stored in pages.
 
-use arakoon::keyspace::{EntryEffects, Keyspace, V3, V4, View};
+use arakoon_state::keyspace::{EntryEffects, Keyspace, V3, V4, View};
 use bytes::Bytes;
 use fastrand::Rng;
 use resp::Reply;

@@ -9,10 +9,10 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use arakoon::command::spec::{Behaviour, Flag};
-use arakoon::command::{Kind, Spec, table};
-use arakoon::proxy::relay::{Action, Context, Relay, Route};
-use arakoon::server::{Session, Shared, Step};
+use arakoon_service::proxy::relay::{Action, Context, Relay, Route};
+use arakoon_service::server::{Session, Shared, Step};
+use arakoon_state::command::spec::{Behaviour, Flag};
+use arakoon_state::command::{Kind, Spec, table};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request, RequestDecoder, RequestLimits, encode_request};
 use test_support::text;

@@ -1,6 +1,6 @@
 //! A write that changes nothing stays out of the log, and has the reply that the log would give it.
 
-use arakoon::keyspace::V4;
+use arakoon_state::keyspace::V4;
 use resp::Reply;
 
 use crate::support::client::{Client, is_error, request};

@@ -1,16 +1,16 @@
 //! AK.ONCE, feeds and atomic scripts, where a golden script cannot show it: sizes, stored rows,
 //! replicas, exports and the cluster version.
 
-use arakoon::command::apply::ItemOutcome;
-use arakoon::command::{Replies, apply_batch, batch};
-use arakoon::export::{self, Control, Options};
-use arakoon::keyspace::{Meta, V1};
-use arakoon::store::Rows;
+use arakoon_state::command::apply::ItemOutcome;
+use arakoon_state::command::{Replies, batch};
+use arakoon_state::export::{self, Control, Options};
+use arakoon_state::keyspace::{Meta, V1};
+use arakoon_state::store::Rows;
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use crate::support::client::{Client, is_error, request};
-use crate::support::map::MapRows;
+use crate::support::map::{MapRows, apply_entry};
 
 const ATOMIC_SCRIPT: &str = "#!lua flags=atomic\nreturn redis.call('incr', 'n')";
 const ATOMIC_LIBRARY: &str = "#!lua name=undoing
@@ -68,7 +68,7 @@ fn a_node_without_clients_stores_the_same_replies() {
     let (submissions, _) = client.send(lines.split(',').map(request).collect());
     for (index, it) in (1..).zip(submissions) {
         let entry = batch::seal(1_000_000, 0, it.count, &[it.items]);
-        apply_batch(index, &entry, &mut replica, Replies::Unwanted).expect("a map cannot fail");
+        apply_entry(index, &entry, &mut replica, Replies::Unwanted).expect("a map cannot fail");
     }
     assert_eq!(all_rows(&replica), all_rows(&client.node.0.lock().rows));
 }
@@ -204,7 +204,7 @@ fn an_older_cluster_applies_new_flags_and_commands_as_older_nodes_do() {
         batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
         batch::encode_command(&mut items, 0, &args);
         let (entry, rows) = (batch::seal(1, 0, 1, &[items]), &mut client.node.0.lock().rows);
-        let effects = apply_batch(1, &entry, rows, Replies::Wanted).expect("a map cannot fail");
+        let effects = apply_entry(1, &entry, rows, Replies::Wanted).expect("a map cannot fail");
         assert!(
             is_error(&ItemOutcome::replies(&effects.outcomes)[0], error),
             "{args:?}: {:?}",

@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arakoon::command::apply::{Ending, ItemOutcome, NotRun, Replies, apply_batch};
-use arakoon::command::batch;
-use arakoon::keyspace::{V1, V4};
-use arakoon::node::NodeMessage;
-use arakoon::paxos::NodeId;
-use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step};
+use arakoon_replication::node::PeerMessage;
+use arakoon_replication::paxos::NodeId;
+use arakoon_service::server::{ClientRefusal, ClientSubmission, Session, Shared, Step};
+use arakoon_state::command::apply::{Ending, ItemOutcome, NotRun, Replies};
+use arakoon_state::command::batch;
+use arakoon_state::keyspace::{V1, V4};
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use proptest::collection::vec;
@@ -16,6 +16,7 @@ use proptest::prelude::*;
 use resp::{Reply, Request};
 
 use crate::support::client::{Client, is_error, request, turn};
+use crate::support::map::apply_entry;
 use crate::support::node::OneNode;
 
 const READING_SCRIPT: &str = "EVAL return(redis.call('get','a')) 0";
@@ -126,8 +127,8 @@ fn a_pipeline_of_messages_waits_for_the_other_nodes_once() {
     let (mut queue, mut out) = (repeated("PUBLISH news x", 100).into(), BytesMut::new());
     assert!(matches!(turn(&mut session, &mut queue, &mut out, &node), Step::Park(_)));
     for (to, frame) in std::iter::from_fn(|| frames.lock().pop_front()) {
-        let message = NodeMessage::decode(&frame).expect("a message");
-        nodes[usize::from(to)].pubsub.receive(NodeId(1 - to), message);
+        let message = PeerMessage::decode(&frame).expect("a message");
+        nodes[usize::from(to)].pubsub.handle_message(NodeId(1 - to), message);
     }
     assert_eq!(turn(&mut session, &mut queue, &mut out, &node), Step::Idle);
     assert_eq!(out, ":0\r\n".repeat(100));
@@ -173,7 +174,7 @@ fn a_replica_returns_the_same_items_and_applies_those_of_other_clients() {
         let entry = batch::seal(1, 0, 6, &parts.map(|it| it.items));
         let (master, replica) = (client(), client());
         let apply = |client: &Client, replies| {
-            apply_batch(9, &entry, &mut client.node.0.lock().rows, replies).expect("applies")
+            apply_entry(9, &entry, &mut client.node.0.lock().rows, replies).expect("applies")
         };
         let effects = apply(&master, Replies::Wanted);
         assert_eq!(effects.outcomes[4].ending, Ending::Applied(Reply::bulk("1")));
@@ -218,7 +219,7 @@ fn reads_succeed_between_refused_writes() {
 fn a_script_flush_does_not_overtake_a_repeated_evalsha() {
     let mut client = client();
     client.run("EVAL return(1) 0");
-    let name = arakoon::lua::name_of(b"return(1)").escape_ascii().to_string();
+    let name = arakoon_state::lua::name_of(b"return(1)").escape_ascii().to_string();
     let commands = format!("INCR a; {LARGE_READ}; EVALSHA {name} 0; SCRIPT FLUSH; INCR a");
     assert_eq!(client.send(requests(&commands)).1[2], Reply::Integer(1));
 }

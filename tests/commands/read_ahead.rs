@@ -1,7 +1,7 @@
 //! Consecutive reads in a pipeline share one view of the store, without any effect on their
 //! replies.
 
-use arakoon::server::ClientRefusal;
+use arakoon_service::server::ClientRefusal;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use resp::Reply;

@@ -2,22 +2,24 @@
 
 use std::sync::Arc;
 
-use arakoon::command::acl::{PasswordHash, User, parse_file};
-use arakoon::command::apply::ItemOutcome;
-use arakoon::command::batch;
-use arakoon::command::users::{
+use arakoon_replication::node::environment::{Applied, ApplyJob};
+use arakoon_replication::node::{Applier, NodeEvent};
+use arakoon_replication::paxos::{Ballot, Entry, Index, Value};
+use arakoon_state::command::acl::{PasswordHash, User, parse_file};
+use arakoon_state::command::apply::ItemOutcome;
+use arakoon_state::command::batch;
+use arakoon_state::command::users::{
     Denied, DeniedIn, Seed, USERS_MAX, UserTable, load_form, load_form_for_certificates,
 };
-use arakoon::command::{Effects, Replies, apply_batch};
-use arakoon::keyspace::{ClusterRecord, Identity, V2, V3, verify};
-use arakoon::node::environment::{Applied, ApplyJob};
-use arakoon::node::{Applier, NodeEvent};
-use arakoon::paxos::{Ballot, Entry, Index, Value};
-use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
+use arakoon_state::command::{Effects, Replies};
+use arakoon_state::keyspace::{ClusterRecord, Identity, V2, V3, verify};
+use arakoon_state::store::{
+    EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions,
+};
 use bytes::{Bytes, BytesMut};
 use test_support::text;
 
-use crate::support::map::MapRows;
+use crate::support::map::{MapRows, apply_entry};
 
 struct Log {
     rows: MapRows,
@@ -49,7 +51,7 @@ impl Log {
     fn apply_items(&mut self, items: BytesMut, count: usize) -> Effects {
         self.index += 1;
         let entry = batch::seal(1, 0, count as u32, &[items]);
-        let effects = apply_batch(self.index, &entry, &mut self.rows, Replies::Wanted);
+        let effects = apply_entry(self.index, &entry, &mut self.rows, Replies::Wanted);
         let effects = effects.expect("the entry is valid");
         verify(&self.rows).expect("the rows are consistent");
         assert!(effects.users.as_ref().is_none_or(|users| **users == self.users()));

@@ -1,17 +1,17 @@
 //! Entries that refer to repeated scripts instead of holding their texts.
 
-use arakoon::command::apply::{ItemOutcome, apply_batch};
-use arakoon::command::logged_writes::writes_of;
-use arakoon::command::script_slots::{ScriptSlots, find_scripts};
-use arakoon::command::{Replies, batch};
-use arakoon::lua::name_of;
+use arakoon_state::command::apply::ItemOutcome;
 use arakoon_state::command::batch::{encode_named_command, encode_named_transaction};
+use arakoon_state::command::logged_writes::writes_of;
 use arakoon_state::command::script_names::NamedScripts;
 use arakoon_state::command::script_slots::find_named_scripts;
+use arakoon_state::command::script_slots::{ScriptSlots, find_scripts};
+use arakoon_state::command::{Replies, batch};
+use arakoon_state::lua::name_of;
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
-use crate::support::map::MapRows;
+use crate::support::map::{MapRows, apply_entry};
 use crate::support::node::OneNode;
 
 const PADDING_BYTES: usize = 3000;
@@ -45,7 +45,7 @@ impl Leader {
         let entry = batch::seal(0, 0, 2, &pieces);
 
         self.index += 1;
-        let effects = apply_batch(self.index, &entry, &mut self.rows, Replies::Wanted);
+        let effects = apply_entry(self.index, &entry, &mut self.rows, Replies::Wanted);
         let mut expected = numbers.iter().map(|number| Reply::Integer(*number as i64));
         let expected = [expected.next().expect("a call"), Reply::Array(expected.collect())];
         let effects = effects.expect("applies");

@@ -4,12 +4,12 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use arakoon::command::apply::ItemOutcome;
-use arakoon::command::batch;
-use arakoon::keyspace::{Changed, V1, V3};
-use arakoon::node::{NodeEvent, ReadIndex, TrackingClients};
-use arakoon::paxos::Index;
-use arakoon::server::{ClientSubmission, Session, Shared, Step, events};
+use arakoon_replication::node::{NodeEvent, ReadIndex, TrackingClients};
+use arakoon_replication::paxos::Index;
+use arakoon_service::server::{ClientSubmission, Session, Shared, Step, events};
+use arakoon_state::command::apply::ItemOutcome;
+use arakoon_state::command::batch;
+use arakoon_state::keyspace::{Changed, V1, V3};
 use bytes::{Bytes, BytesMut};
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;

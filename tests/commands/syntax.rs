@@ -1,9 +1,9 @@
 //! Checks the syntax of every command against the rest of its spec.
 
-use arakoon::command::describe::syntax::{self, Argument, Form};
-use arakoon::command::spec::access::SHARD_CHANNEL;
-use arakoon::command::spec::{Begin, Spec};
-use arakoon::command::table;
+use arakoon_state::command::describe::syntax::{self, Argument, Form};
+use arakoon_state::command::spec::access::SHARD_CHANNEL;
+use arakoon_state::command::spec::{Begin, Spec};
+use arakoon_state::command::table;
 use bytes::Bytes;
 
 /// A word of a call, and the key spec that the syntax gives it if it is a key.

@@ -1,6 +1,6 @@
 //! The reads that a node of cluster version 0 cannot apply.
 
-use arakoon::keyspace::V1;
+use arakoon_state::keyspace::V1;
 
 use crate::support::client::{Client, is_error};
 

@@ -3,21 +3,21 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use arakoon::command::acl::User;
-use arakoon::command::apply::ItemOutcome;
-use arakoon::command::users::{Seed, load_form};
-use arakoon::command::{Replies, apply_batch, batch};
-use arakoon::keyspace::{V1, V2, V3};
-use arakoon::node::NodeEvent;
-use arakoon::rdb;
-use arakoon::server::{Session, Shared, Step, events};
-use arakoon::store::Rows;
+use arakoon_replication::node::NodeEvent;
+use arakoon_service::server::{Session, Shared, Step, events};
+use arakoon_state::command::acl::User;
+use arakoon_state::command::apply::ItemOutcome;
+use arakoon_state::command::users::{Seed, load_form};
+use arakoon_state::command::{Replies, batch};
+use arakoon_state::keyspace::{V1, V2, V3};
+use arakoon_state::rdb;
+use arakoon_state::store::Rows;
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request};
 use test_support::text;
 
 use crate::support::client::{Client, turn};
-use crate::support::map::MapRows;
+use crate::support::map::{MapRows, apply_entry};
 use crate::support::node::OneNode;
 
 /// A node with three sessions, and a replica that has only the log.
@@ -63,7 +63,7 @@ impl Nodes {
             let entry = batch::seal(1, 0, it.count, std::slice::from_ref(&it.items));
             let outcome = self.master.propose(it);
             let mut node = self.master.0.lock();
-            apply_batch(node.index, &entry, &mut self.replica, Replies::Unwanted).expect("applies");
+            apply_entry(node.index, &entry, &mut self.replica, Replies::Unwanted).expect("applies");
             node.users.drain(..).for_each(|it| events::route(&self.shared, NodeEvent::Users(it)));
             events::route(&self.shared, node.take_publication());
             session.complete(outcome, &mut out);
@@ -115,7 +115,7 @@ fn sessions_read_rules_strictly_and_entries_of_version_2_keep_their_verdicts() {
         batch::encode_user(&mut items, b"app");
         batch::encode_command(&mut items, 0, &words("ak.delprefix n"));
         let entry = batch::seal(1, 0, 1, &[items]);
-        let effects = apply_batch(9, &entry, &mut nodes.replica, Replies::Wanted).expect("applies");
+        let effects = apply_entry(9, &entry, &mut nodes.replica, Replies::Wanted).expect("applies");
         assert_eq!(
             text::of(&ItemOutcome::replies(&effects.outcomes)[0]).starts_with("-NOPERM"),
             version == V3
@@ -293,7 +293,7 @@ fn rules_and_imports_that_name_the_new_commands_need_version_3() {
         let mut items = BytesMut::new();
         batch::encode_command(&mut items, 0, args);
         let entry = batch::seal(1, 0, 1, &[items]);
-        let effects = apply_batch(99, &entry, &mut nodes.replica, Replies::Wanted);
+        let effects = apply_entry(99, &entry, &mut nodes.replica, Replies::Wanted);
         text::of(&ItemOutcome::replies(&effects.expect("applies").outcomes)[0])
     };
     for version in [V2, V3] {

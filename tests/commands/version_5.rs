@@ -1,8 +1,8 @@
 //! The results that cluster version 5 corrects. An entry of version 4 keeps its result, because nodes of
 //! 0.4.0 apply it too.
 
-use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
-use arakoon::server::ClientRefusal;
+use arakoon_service::server::ClientRefusal;
+use arakoon_state::keyspace::{CLUSTER_VERSION, V4, V5};
 use resp::Reply;
 use test_support::text;
 

@@ -3,9 +3,9 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use arakoon::command::describe::syntax::{self, Argument, Form};
-use arakoon::command::spec::{Behaviour, Flag, Group};
-use arakoon::command::{Kind, Spec, table};
+use arakoon_state::command::describe::syntax::{self, Argument, Form};
+use arakoon_state::command::spec::{Behaviour, Flag, Group};
+use arakoon_state::command::{Kind, Spec, table};
 use bytes::Bytes;
 
 use crate::values::{Inputs, KEYS_PER_TYPE, TYPES, Values, text, words};

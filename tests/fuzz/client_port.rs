@@ -1,8 +1,8 @@
 //! Fuzzes the client ports of three nodes that have users and TLS. A connection that has not logged
 //! in must learn no data and change none.
 
-use arakoon::command::Spec;
-use arakoon::command::acl::PasswordHash;
+use arakoon_state::command::Spec;
+use arakoon_state::command::acl::PasswordHash;
 use bytes::BytesMut;
 use resp::{Reply, ReplyDecoder, encode_request};
 use test_support::Cluster;

@@ -1,6 +1,6 @@
 //! Payloads for RESTORE: valid ones, and damaged ones whose checksum is valid.
 
-use arakoon::rdb::{self, Consumer, Field, Group, Pending, Stream, Value};
+use arakoon_state::rdb::{self, Consumer, Field, Group, Pending, Stream, Value};
 use bytes::Bytes;
 use crc::{CRC_64_REDIS, Crc};
 

@@ -3,7 +3,9 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use arakoon::json::{self, Budget, Editor, Layout, Meter, Path, Precision, Value, canonicalize};
+use arakoon_state::json::{
+    self, Budget, Editor, Layout, Meter, Path, Precision, Value, canonicalize,
+};
 use fastrand::Rng;
 use serde_json::Value as Tree;
 

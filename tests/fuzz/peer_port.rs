@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use arakoon::keyspace::CLUSTER_VERSION;
-use arakoon::node::{SnapshotChunk, SnapshotId};
-use arakoon::paxos::{Ballot, Incarnation, Index, Message, NodeId};
-use arakoon::peers::{Channel, ClusterDescription};
 use arakoon_replication::node::PeerMessage;
+use arakoon_replication::node::{SnapshotChunk, SnapshotId};
+use arakoon_replication::paxos::{Ballot, Incarnation, Index, Message, NodeId};
+use arakoon_replication::peers::{Channel, ClusterDescription};
+use arakoon_state::keyspace::CLUSTER_VERSION;
 use fastrand::Rng;
 use test_support::{Access, Cluster, NodeConfig, TLS_REQUIRED, eventually};
 

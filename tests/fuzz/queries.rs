@@ -3,10 +3,10 @@
 use std::ops::Bound::{Excluded, Included};
 use std::time::Duration;
 
-use arakoon::json::Budget;
-use arakoon::search::aggregate::{Edition, Expression, Value};
-use arakoon::search::query::{self, DEPTH_MAX, Dialect, Options, Proximity, QueryError};
-use arakoon::search::{
+use arakoon_state::json::Budget;
+use arakoon_state::search::aggregate::{Edition, Expression, Value};
+use arakoon_state::search::query::{self, DEPTH_MAX, Dialect, Options, Proximity, QueryError};
+use arakoon_state::search::{
     Algorithm, Element, Field, FieldKind, Filter, Metric, Schema, Source, VectorField,
 };
 use fastrand::Rng;

@@ -1,6 +1,6 @@
 //! Random argument values: mostly ones that match existing data, sometimes extreme ones.
 
-use arakoon::command::parse::PAIR_BYTES_LIMIT;
+use arakoon_state::command::parse::PAIR_BYTES_LIMIT;
 use bytes::Bytes;
 use fastrand::Rng;
 

@@ -2,7 +2,7 @@
 
 use criterion::{Criterion, Throughput};
 
-use arakoon::store::{EngineChoice, MemoryEngine};
+use arakoon_state::store::{EngineChoice, MemoryEngine};
 
 use super::{BATCH_SETS, KEYS, apply_and_commit, filled_store, set_batch};
 

@@ -6,9 +6,9 @@
 use bytes::{Bytes, BytesMut};
 use criterion::Criterion;
 
-use arakoon::command::batch::{encode_command, seal};
-use arakoon::command::{Replies, apply_batch};
-use arakoon::store::{EngineChoice, MemoryFile, Store, StoreLocation, StoreOptions};
+use arakoon_state::command::apply::{Mode, Replies, apply_batch};
+use arakoon_state::command::batch::{encode_command, seal};
+use arakoon_state::store::{EngineChoice, MemoryFile, Store, StoreLocation, StoreOptions};
 
 mod apply;
 mod decoder;
@@ -72,6 +72,8 @@ fn filled_store(engine: EngineChoice) -> Store {
 fn apply_and_commit(store: &Store, batch: &Bytes) {
     let index = store.applied() + 1;
     let mut rows = store.entry();
-    apply_batch(index, batch, &mut rows, Replies::Wanted).expect("a batch of SETs can be applied");
+    let mode = Mode::read(&rows, Replies::Wanted).expect("the rows can be read");
+    apply_batch(index, batch, &mut rows, mode, Default::default())
+        .expect("a batch of SETs can be applied");
     rows.commit(index);
 }

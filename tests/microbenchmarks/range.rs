@@ -4,14 +4,14 @@ use bytes::Bytes;
 use criterion::{Criterion, Throughput};
 use resp::Reply;
 
-use arakoon::command::admission::{Action, Origin, admit};
+use arakoon_state::command::admission::{Action, Origin, admit};
 
-use arakoon::keyspace::View;
-use arakoon::store::{EngineChoice, MemoryEngine, Store};
+use arakoon_state::keyspace::View;
+use arakoon_state::store::{EngineChoice, MemoryEngine, Store};
 
 use super::{KEYS, filled_store, key_name};
-use arakoon::command::context::ReadContext;
-use arakoon::command::scripting::state::ScriptState;
+use arakoon_state::command::context::ReadContext;
+use arakoon_state::command::scripting::state::ScriptState;
 
 const RANGE_KEYS: u64 = 100;
 

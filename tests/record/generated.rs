@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use arakoon::command::{Spec, table};
+use arakoon_state::command::{Spec, table};
 use bytes::Bytes;
 use fastrand::Rng;
 use xxhash_rust::xxh3::xxh3_64;

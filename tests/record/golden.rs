@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::path::Path;
 
-use arakoon::command::table;
+use arakoon_state::command::table;
 use bytes::Bytes;
 use goldenscript::{Argument, Command, Context, Runner};
 

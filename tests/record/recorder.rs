@@ -6,12 +6,12 @@ use std::path::Path;
 use std::process::Stdio;
 use std::sync::Arc;
 
-use arakoon::command::spec::Flag;
-use arakoon::command::table;
-use arakoon::disk::RealDisk;
-use arakoon::paxos::{Index, Value};
-use arakoon::snapshot::SnapshotReader;
-use arakoon::transaction_log::{Options, TransactionLog};
+use arakoon_replication::paxos::{Index, Value};
+use arakoon_replication::snapshot::SnapshotReader;
+use arakoon_replication::transaction_log::{Options, TransactionLog};
+use arakoon_state::command::spec::Flag;
+use arakoon_state::command::table;
+use arakoon_state::disk::RealDisk;
 use bytes::Bytes;
 use resp::Reply;
 use tempfile::TempDir;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use arakoon::command::{Kind, table};
+use arakoon_state::command::{Kind, table};
 use bytes::Bytes;
 use resp::split_words;
 

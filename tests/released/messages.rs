@@ -1,9 +1,8 @@
 //! Each kind of message between nodes keeps its bytes, on which a rolling upgrade depends.
 
-use arakoon::node::NodeMessage::{self, *};
-use arakoon::node::{Condition, DiskSpace, ReadIndex, SnapshotChunk, SnapshotId};
-use arakoon::paxos::{Ballot, Incarnation, Index, Message, NodeId};
-use arakoon_replication::node::PeerMessage;
+use arakoon_replication::node::PeerMessage::{self, *};
+use arakoon_replication::node::{Condition, DiskSpace, ReadIndex, SnapshotChunk, SnapshotId};
+use arakoon_replication::paxos::{Ballot, Incarnation, Index, Message, NodeId};
 use arakoon_state::keyspace::subscribers::{Kind, Scope};
 use bytes::Bytes;
 
@@ -63,14 +62,12 @@ fn every_kind_of_message_keeps_its_frame() {
         (LoggedRequest { index }, vec![28, 4]),
         (LoggedReply { index, messages: messages() }, vec![29, 4, 1, 0, 1, 6, 1, 7]),
     ] {
-        assert_eq!(NodeMessage::decode(&frame).as_ref(), Some(&message));
-        check(message.into(), &frame);
+        check(message, &frame);
     }
     let needed = vec![Scope::new(Kind::ShardChannel, &[6], false)];
     check(PeerMessage::Subscriptions(text(6)), &[120, 6]);
     check(PeerMessage::Scopes { reported: 5, needed }, &[121, 5, 1, 2, 1, 6, 0]);
     check(PeerMessage::Parameters(vec![(5, "a".into(), "b".into())]), b"\x7f\x01\x05\x01a\x01b");
-    assert_eq!(NodeMessage::decode(&[120, 6]), None);
     assert_eq!(PeerMessage::decode(&[30, 0, 0]), None);
     assert_eq!(PeerMessage::decode(&[99, 0, 0]), None);
 }

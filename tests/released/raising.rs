@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use arakoon::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::CLUSTER_VERSION;
 use resp::Reply;
 use test_support::{
     Client, Cluster, NodeProcess, WAIT_TIMEOUT, eventually, free_ports, isolated_command, program,

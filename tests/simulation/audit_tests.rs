@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use arakoon::snapshot::{SnapshotBallot, SnapshotMeta, SnapshotWriter};
+use arakoon_replication::snapshot::{SnapshotBallot, SnapshotMeta, SnapshotWriter};
 use bytes::Bytes;
 
 use crate::checker::audit::{State, check_snapshots, check_states};
@@ -56,7 +56,7 @@ fn with_other_end(value: &[u8]) -> Option<Bytes> {
 /// Raises the length that a string's header states.
 fn with_other_size(value: &[u8]) -> Option<Bytes> {
     let mut value = value.to_vec();
-    value[arakoon::keyspace::HEADER_BYTES - 1] += 1;
+    value[arakoon_state::keyspace::HEADER_BYTES - 1] += 1;
     Some(value.into())
 }
 

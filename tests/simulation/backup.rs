@@ -12,19 +12,21 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use arakoon::backup::restore::{self, Destination};
-use arakoon::backup::storage::{Directory, Storage};
-use arakoon::backup::{
+use arakoon_replication::node::backup::{Confirmations, Request, Source};
+use arakoon_replication::node::disaster_recovery::NewCluster;
+use arakoon_replication::node::startup::StartError;
+use arakoon_replication::paxos::{Incarnation, Index, NodeId};
+use arakoon_replication::transaction_log::Options;
+use arakoon_state::disk::{Disk, Open, SimulatedDisk};
+use arakoon_state::keyspace::{ClusterRecord, Identity};
+use arakoon_state::store::{
+    EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions,
+};
+use arakoon_tools::backup::restore::{self, Destination};
+use arakoon_tools::backup::storage::{Directory, Storage};
+use arakoon_tools::backup::{
     Archiver, ArchiverOptions, Backup, BackupError, Moment, Replayed, Step, Until,
 };
-use arakoon::disk::{Disk, Open, SimulatedDisk};
-use arakoon::keyspace::{ClusterRecord, Identity};
-use arakoon::node::backup::{Confirmations, Request, Source};
-use arakoon::node::disaster_recovery::NewCluster;
-use arakoon::node::startup::StartError;
-use arakoon::paxos::{Incarnation, Index, NodeId};
-use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
-use arakoon::transaction_log::Options;
 use bytes::Bytes;
 use resp::Reply;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arakoon::paxos::{Incarnation, NodeId};
 use arakoon_replication::node::PeerMessage;
+use arakoon_replication::paxos::{Incarnation, NodeId};
 use arakoon_service::server::events::attach_broker;
 use bytes::Bytes;
 use parking_lot::Mutex;

@@ -3,8 +3,8 @@
 
 use std::collections::VecDeque;
 
-use arakoon::keyspace::ClusterRecord;
-use arakoon::node::Outcome;
+use arakoon_replication::node::Outcome;
+use arakoon_state::keyspace::ClusterRecord;
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 use resp::Reply;

@@ -10,21 +10,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use arakoon::config::Config;
-use arakoon::directory::ServerOptions;
-use arakoon::node::{Handle, Inbox, Outcome, ReadWaiter};
-use arakoon::server::blocking::queues::Respond;
-use arakoon::server::node_backend::{NodeBackend, NodeServices};
-use arakoon::server::registry::{ClientRegistry, Registration};
-use arakoon::server::users::Users;
-use arakoon::server::{
+use arakoon_replication::config::Config;
+use arakoon_replication::directory::ServerOptions;
+use arakoon_replication::node::Input;
+use arakoon_replication::node::{Handle, Inbox, Outcome, ReadWaiter};
+use arakoon_replication::status::NodeInfo;
+use arakoon_service::proxy::multiplex::Side;
+use arakoon_service::server::blocking::queues::Respond;
+use arakoon_service::server::events::attach_blocked_clients;
+use arakoon_service::server::node_backend::{NodeBackend, NodeServices};
+use arakoon_service::server::registry::{ClientRegistry, Registration};
+use arakoon_service::server::users::Users;
+use arakoon_service::server::{
     Backend, ClientRefusal, FailoverRefused, FailoverRequest, Session, Shared, Step, Synced,
 };
-use arakoon::status::NodeInfo;
-use arakoon::store::{FrozenView, Rows, Store, StoreError};
-use arakoon_replication::node::Input;
-use arakoon_service::proxy::multiplex::Side;
-use arakoon_service::server::events::attach_blocked_clients;
+use arakoon_state::store::{FrozenView, Rows, Store, StoreError};
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::{ReplyDecoder, Request, RequestDecoder, RequestLimits};
@@ -116,7 +116,7 @@ pub struct Sessions {
     fatal: Arc<Mutex<Option<String>>>,
     /// The writes, such as the pop of a BLPOP, that must be proposed to the log on behalf of
     /// blocked clients.
-    waiter_submissions: Arc<Mutex<Vec<(arakoon::server::ClientSubmission, Respond)>>>,
+    waiter_submissions: Arc<Mutex<Vec<(arakoon_service::server::ClientSubmission, Respond)>>>,
     /// The writes on their way from the sessions to the log.
     pub submissions: Submissions,
     /// The open connections, by connection number.
@@ -130,7 +130,7 @@ impl Sessions {
         node: usize,
         plan: &Plan,
         store: Store,
-        counts: Arc<arakoon::node::apply::AppliedCounts>,
+        counts: Arc<arakoon_replication::node::apply::AppliedCounts>,
         users: Users,
         seed: u64,
     ) -> Sessions {
@@ -273,7 +273,7 @@ impl Backend for Turn<'_> {
         self.node.confirms_read(view_index)
     }
 
-    fn await_read_lease(&self, reader: arakoon::node::ReplySlot<()>) {
+    fn await_read_lease(&self, reader: arakoon_replication::node::ReplySlot<()>) {
         self.node.await_read_lease(reader);
     }
 
@@ -281,7 +281,7 @@ impl Backend for Turn<'_> {
         self.node.follows()
     }
 
-    fn read_barrier(&self) -> Option<arakoon::node::ReadBarrier> {
+    fn read_barrier(&self) -> Option<arakoon_replication::node::ReadBarrier> {
         self.confirms_logins.then(|| self.node.read_barrier()).flatten()
     }
 
@@ -305,7 +305,7 @@ impl Backend for Turn<'_> {
         self.node.synced()
     }
 
-    fn settings(&self) -> arakoon::server::NodeSettings {
+    fn settings(&self) -> arakoon_service::server::NodeSettings {
         self.node.settings()
     }
 

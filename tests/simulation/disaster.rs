@@ -8,11 +8,11 @@
 
 use std::sync::Arc;
 
-use arakoon::disk::Disk;
-use arakoon::keyspace::{Identity, KeyRange, View};
-use arakoon::node::disaster_recovery::{self, NewCluster, Survivor};
-use arakoon::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
-use arakoon::transaction_log::Options;
+use arakoon_replication::node::disaster_recovery::{self, NewCluster, Survivor};
+use arakoon_replication::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
+use arakoon_replication::transaction_log::Options;
+use arakoon_state::disk::Disk;
+use arakoon_state::keyspace::{Identity, KeyRange, View};
 
 use crate::machine::{Machine, WALL_START_MS, directory};
 use crate::world::{Event, World};
@@ -285,7 +285,7 @@ impl World {
             self.check_applied(node, entry);
             if let Value::Batch(batch) = &entry.value {
                 let stamp_ms =
-                    arakoon::command::batch::Batch::open(batch).map_or(0, |it| it.stamp_ms);
+                    arakoon_state::command::batch::Batch::open(batch).map_or(0, |it| it.stamp_ms);
                 self.clock_ms = self.clock_ms.max(stamp_ms);
             }
         }

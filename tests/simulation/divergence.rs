@@ -8,8 +8,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use arakoon::store::{Engine, EngineRows};
 use arakoon_replication::node::Input;
+use arakoon_state::store::{Engine, EngineRows};
 use bytes::Bytes;
 
 use crate::features::Feature;

@@ -1,9 +1,9 @@
 //! How long clients pause when the master's process ends or its machine is lost, and what a stall or a
 //! distance costs them. All times are simulated, so the bounds are exact.
 
-use arakoon::node::HandOverRequest;
-use arakoon::paxos::{Ballot, NodeId, NodeSet};
+use arakoon_replication::node::HandOverRequest;
 use arakoon_replication::node::Input;
+use arakoon_replication::paxos::{Ballot, NodeId, NodeSet};
 use resp::Reply;
 use test_support::selected_seeds;
 

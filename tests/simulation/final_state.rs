@@ -1,6 +1,6 @@
 //! Audits the nodes' final states, and checks the history against them.
 
-use arakoon::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
+use arakoon_state::keyspace::{Elements, ReadError, ReadStream, StreamId, View};
 use bytes::Bytes;
 
 use crate::checker::audit::{self, State};
@@ -45,7 +45,7 @@ impl World {
     /// Passes the final lists, queues and stream to the history checker.
     fn read_final_lists(&mut self, rows: &State) -> Checked<()> {
         let keys: Vec<u32> = self.history.list_keys();
-        let damaged = |error: arakoon::store::StoreError| Violation {
+        let damaged = |error: arakoon_state::store::StoreError| Violation {
             check: "final state",
             what: error.to_string(),
         };

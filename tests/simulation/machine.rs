@@ -6,28 +6,30 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use arakoon::config::AuthConfig;
-use arakoon::disk::{Disk, SimulatedDisk};
-use arakoon::keyspace::CLUSTER_VERSION;
-use arakoon::node::clock::PauseDetector;
-use arakoon::node::clock::Reading;
-use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
-use arakoon::node::snapshot::SnapshotDirectory;
-use arakoon::node::startup::{self, NodeSettings, OpenedNode, StartError};
-use arakoon::node::{
+use arakoon_replication::config::AuthConfig;
+use arakoon_replication::node::clock::PauseDetector;
+use arakoon_replication::node::clock::Reading;
+use arakoon_replication::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
+use arakoon_replication::node::snapshot::SnapshotDirectory;
+use arakoon_replication::node::startup::{self, NodeSettings, OpenedNode, StartError};
+use arakoon_replication::node::{
     Applier, Driver, EarlyStop, FrozenState, NodeEvent, ServingSettings, SnapshotId, Status,
     VersionSettings,
 };
-use arakoon::paxos::{
+use arakoon_replication::node::{Environment, Input, PeerMessage};
+use arakoon_replication::paxos::{
     Ballot, DurableState, Incarnation, Index, Member, MemberList, MemberRole, Membership, NodeId,
     NodeSet, Position, Save, SaveId, Settings,
 };
-use arakoon::peers::Profile;
-use arakoon::server::events;
-use arakoon::server::users::Users;
-use arakoon::store::{EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions};
-use arakoon::transaction_log::{Options, TransactionLog};
-use arakoon_replication::node::{Environment, Input, PeerMessage};
+use arakoon_replication::peers::Profile;
+use arakoon_replication::transaction_log::{Options, TransactionLog};
+use arakoon_service::server::events;
+use arakoon_service::server::users::Users;
+use arakoon_state::disk::{Disk, SimulatedDisk};
+use arakoon_state::keyspace::CLUSTER_VERSION;
+use arakoon_state::store::{
+    EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions,
+};
 use parking_lot::Mutex;
 
 use crate::connections::Sessions;
@@ -120,7 +122,7 @@ pub struct Machine {
     /// The chosen and applied log indexes, and when the node last made progress, by its own clock.
     /// Progress means that either index advanced, or that all entries in the log were chosen.
     /// The only voter also gets time while it waits for its own disk.
-    pub progress: ((arakoon::paxos::Index, arakoon::paxos::Index), u64),
+    pub progress: ((arakoon_replication::paxos::Index, arakoon_replication::paxos::Index), u64),
     /// The entries that were proposed ahead of writes that stayed queued, in order.
     pub queue_advances: Vec<QueueAdvance>,
     pub incarnation_floor: Incarnation,

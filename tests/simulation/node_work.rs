@@ -3,13 +3,13 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use arakoon::node::SnapshotId;
-use arakoon::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
-use arakoon::node::snapshot::SnapshotFileError;
-use arakoon::paxos::{Entry, Index, Message, Save};
-use arakoon::store::StoreError;
+use arakoon_replication::node::SnapshotId;
 use arakoon_replication::node::check::read_entries;
+use arakoon_replication::node::environment::{ApplyJob, ReadPurpose, SnapshotJob};
+use arakoon_replication::node::snapshot::SnapshotFileError;
 use arakoon_replication::node::{Input, PeerMessage};
+use arakoon_replication::paxos::{Entry, Index, Message, Save};
+use arakoon_state::store::StoreError;
 
 use crate::machine::{ApplyWork, PendingSave, SnapshotWork};
 use crate::world::{Event, World};

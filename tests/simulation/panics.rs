@@ -1,7 +1,7 @@
 //! Commands that panic while they are applied, on all nodes or on one.
 
-use arakoon::paxos::Index;
 use arakoon_replication::node::Input;
+use arakoon_replication::paxos::Index;
 
 use crate::world::World;
 

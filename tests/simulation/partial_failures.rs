@@ -8,11 +8,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use arakoon::command::batch;
-use arakoon::node::{Submission, TrackingClients};
-use arakoon::paxos::NodeId;
-use arakoon::status::probes;
 use arakoon_replication::node::{Input, PeerMessage};
+use arakoon_replication::node::{Submission, TrackingClients};
+use arakoon_replication::paxos::NodeId;
+use arakoon_replication::status::probes;
+use arakoon_state::command::batch;
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 

@@ -261,7 +261,7 @@ impl Plan {
             saves_wait: seed % 2 == 1,
             ingests: true,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
-            oldest_version: arakoon::keyspace::V1,
+            oldest_version: arakoon_state::keyspace::V1,
             // Inject no panics into runs that test an upgrade or disaster recovery. The old release
             // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },

@@ -3,8 +3,8 @@
 //! It kills every node that fails `/livez`. Whenever all nodes pass `/readyz`, it stops, kills or
 //! wipes the next one. Twice it also has to bring up a cluster in which no node runs.
 
-use arakoon::status::probes::{self, Observation};
 use arakoon_replication::node::Input;
+use arakoon_replication::status::probes::{self, Observation};
 use fastrand::Rng;
 
 use crate::features::Feature;

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use arakoon::node::Respond;
-use arakoon::server::ClientSubmission;
 use arakoon_replication::node::Input;
+use arakoon_replication::node::Respond;
+use arakoon_service::server::ClientSubmission;
 use arakoon_service::server::{Log, QueuedSubmission};
 use arakoon_state::command::script_names::NamedScripts;
 use arakoon_state::store::Store;

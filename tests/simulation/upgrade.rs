@@ -7,15 +7,15 @@
 
 use std::collections::BTreeSet;
 
-use arakoon::command::batch::{self, Batch, Item};
-use arakoon::keyspace::{CLUSTER_VERSION, V1, View};
-use arakoon::node::snapshot::SnapshotFileError;
-use arakoon::node::startup::StartError;
-use arakoon::node::{Submission, TrackingClients};
-use arakoon::paxos::{Entry, Incarnation, NodeId, Save, Value};
-use arakoon::peers::{CountedVersion, PeerVersions};
-use arakoon::store::MemoryEngine;
 use arakoon_replication::node::Input;
+use arakoon_replication::node::snapshot::SnapshotFileError;
+use arakoon_replication::node::startup::StartError;
+use arakoon_replication::node::{Submission, TrackingClients};
+use arakoon_replication::paxos::{Entry, Incarnation, NodeId, Save, Value};
+use arakoon_replication::peers::{CountedVersion, PeerVersions};
+use arakoon_state::command::batch::{self, Batch, Item};
+use arakoon_state::keyspace::{CLUSTER_VERSION, V1, View};
+use arakoon_state::store::MemoryEngine;
 use bytes::{Bytes, BytesMut};
 
 use crate::machine::Machine;

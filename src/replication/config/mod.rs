@@ -8,7 +8,7 @@
 //! Every error is reported with the file, the line and a suggested fix. The file is read only at
 //! startup, so a change requires a restart.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -35,7 +35,7 @@ pub use addresses::{
     check_address, check_name, is_unspecified, parse_address, parse_listening_address,
 };
 pub use auth::{AuthConfig, PasswordSource, Secret, read_bounded};
-pub use engine::{Engine, EngineKind};
+pub use engine::Engine;
 pub use joined::joined_config;
 pub use output_limits::{OutputLimit, OutputLimits};
 pub use reader::parse_memory;
@@ -80,9 +80,28 @@ pub struct Config {
     pub auth: AuthConfig,
     /// How clients and nodes use TLS.
     pub tls: TlsConfig,
-    /// The names of the nodes with [`Engine::SledRows`], which the released [`NodeConfig`] cannot
-    /// express. Use [`Config::engine_of`].
-    pub(crate) sled_rows_nodes: BTreeSet<String>,
+}
+
+/// Parameters with their values, as CONFIG SET takes them.
+pub type Settings = BTreeMap<String, String>;
+
+/// A config file that has been read and validated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConfigFile {
+    /// The cluster, its nodes, its users and its use of TLS.
+    pub config: Config,
+}
+
+impl ConfigFile {
+    /// Reads the file with [`Config::load`].
+    pub fn load(file: &Path) -> Result<ConfigFile, ConfigError> {
+        Ok(ConfigFile { config: Config::load(file)? })
+    }
+
+    /// Returns the parameters that the file gives the node `name`, or none if it has no such node.
+    pub fn settings(&self, name: &str) -> Settings {
+        self.config.node(name).map(|_| self.config.cluster.parameters.clone()).unwrap_or_default()
+    }
 }
 
 /// How long the requests of a node's proxy wait for a master, unless `proxy_timeout` is set.
@@ -134,7 +153,7 @@ pub struct ClusterConfig {
     pub expected_backups: u8,
     /// The table `[cluster.settings]`, with names and values as CONFIG SET takes them. The server
     /// validates them.
-    pub parameters: BTreeMap<String, String>,
+    pub parameters: Settings,
 }
 
 impl ClusterConfig {
@@ -222,8 +241,8 @@ pub struct NodeConfig {
     pub memory_bytes: Option<u64>,
     /// The size of the row cache in bytes. `None` derives it from the node's memory.
     pub cache_bytes: Option<u64>,
-    /// The name of the default storage engine. A config file can choose `sled-rows` instead.
-    pub engine: EngineKind,
+    /// The storage engine.
+    pub engine: Engine,
     /// The number of I/O threads, including the one that runs consensus. `None` derives the number
     /// from the number of processors.
     pub io_threads: Option<u8>,
@@ -334,7 +353,7 @@ impl Config {
                 role: MemberRole::Voter,
                 memory_bytes: None,
                 cache_bytes: None,
-                engine: EngineKind::Sled,
+                engine: Engine::DEFAULT,
                 io_threads: None,
                 proxy_timeout: None,
                 has_keep_awake: false,
@@ -342,7 +361,6 @@ impl Config {
             }],
             auth: AuthConfig::default(),
             tls,
-            sled_rows_nodes: BTreeSet::new(),
         }
     }
 

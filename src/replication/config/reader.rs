@@ -18,7 +18,7 @@ use self::tls::TlsTable;
 use super::addresses::{check_listening_address, check_name, is_unspecified, overlap};
 use super::text::{Lookalike, refuse_shell_expansion};
 use super::variables::expand;
-use super::{Config, ConfigError, Engine, EngineKind, NODES_MAX, NodeConfig};
+use super::{Config, ConfigError, Engine, NODES_MAX, NodeConfig};
 use crate::paxos::MemberRole;
 
 const TOP_KEYS: &[&str] = &["cluster", "node", "auth", "tls"];
@@ -105,15 +105,7 @@ impl<'a> Reader<'a> {
             }
             Some(value) => self.nodes(value, &tls)?,
         };
-        let mut config = Config {
-            cluster,
-            nodes: nodes.iter().map(|(node, _)| node.clone()).collect(),
-            auth: self.auth(&top)?,
-            tls: tls.config,
-            sled_rows_nodes: Default::default(),
-        };
-        nodes.iter().for_each(|(node, engine)| config.set_engine(&node.name, *engine));
-        Ok(config)
+        Ok(Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config })
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
@@ -136,7 +128,7 @@ impl<'a> Reader<'a> {
         &self,
         value: &'a Spanned<DeValue<'a>>,
         tls: &TlsTable<'a>,
-    ) -> Checked<Vec<(NodeConfig, Engine)>> {
+    ) -> Checked<Vec<NodeConfig>> {
         let Some(tables) = value.get_ref().as_array() else {
             return Err(self.error(
                 value.span(),
@@ -153,18 +145,17 @@ impl<'a> Reader<'a> {
             ));
         }
         let mut seen = Seen::default();
-        let mut nodes: Vec<(NodeConfig, Engine)> = Vec::new();
+        let mut nodes: Vec<NodeConfig> = Vec::new();
         let mut zones = Vec::new();
         for value in tables.iter() {
             let table = self.table("[[node]]", value)?;
-            let (node, engine) = self.node(&table, tls, &mut seen)?;
-            if node.role == MemberRole::Witness && nodes.iter().any(|(it, _)| it.role == node.role)
-            {
+            let node = self.node(&table, tls, &mut seen)?;
+            if node.role == MemberRole::Witness && nodes.iter().any(|it| it.role == node.role) {
                 let message = "a cluster has at most one witness; remove this node or its role";
                 return Err(self.error(table.span.clone(), message.to_owned()));
             }
             zones.push((table.span.clone(), node.zone.is_some()));
-            nodes.push((node, engine));
+            nodes.push(node);
         }
         if zones.iter().any(|(_, has_zone)| *has_zone)
             && let Some(at) = zones.iter().position(|(_, has_zone)| !has_zone)
@@ -174,19 +165,14 @@ impl<'a> Reader<'a> {
                 format!(
                     "node \"{}\" has no zone but others have; write zone = \"...\" in every \
                      [[node]] or in none",
-                    nodes[at].0.name
+                    nodes[at].name
                 ),
             ));
         }
         Ok(nodes)
     }
 
-    fn node(
-        &self,
-        table: &Table<'a>,
-        tls: &TlsTable<'a>,
-        seen: &mut Seen,
-    ) -> Checked<(NodeConfig, Engine)> {
+    fn node(&self, table: &Table<'a>, tls: &TlsTable<'a>, seen: &mut Seen) -> Checked<NodeConfig> {
         self.refuse_unknown(table, NODE_KEYS)?;
         let (name, span) = self.name(table, "name", "n1")?;
         self.require_unique(seen, "name", &name, span)?;
@@ -235,13 +221,13 @@ impl<'a> Reader<'a> {
             role,
             memory_bytes,
             cache_bytes,
-            engine: EngineKind::Sled,
+            engine,
             io_threads: self.io_threads(table)?,
             proxy_timeout: self.proxy_timeout(table)?,
             has_keep_awake: self.has_flag(table, "keep_awake")?,
         };
         self.refuse_shared_port(table, &node)?;
-        Ok((node, engine))
+        Ok(node)
     }
 
     fn engine(&self, table: &Table<'a>) -> Checked<Engine> {

@@ -42,8 +42,8 @@ impl MemoryPlan {
     pub(crate) fn for_node(config: &Config, node: &NodeConfig) -> MemoryPlan {
         let share = || usable_bytes() / config.nodes_on_machine(node).max(1) as u64;
         let plan = MemoryPlan::for_bytes(node.memory_bytes.unwrap_or_else(share), node.cache_bytes);
-        match config.engine_of(node) {
-            Engine::Tables(_) => plan,
+        match node.engine {
+            Engine::Tables => plan,
             Engine::SledRows => MemoryPlan {
                 store: plan.store.with_memtables_at_most(SLED_ROWS_MEMTABLES_BYTES_MAX),
                 ..plan

@@ -180,7 +180,7 @@ fn open_on(
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
     let location = || {
         Ok::<_, anyhow::Error>(StoreLocation {
-            engine: engine(options.config.engine_of(node), &node.dir, &memory),
+            engine: engine(node.engine, &node.dir, &memory),
             journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
             control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
             boot_id: boot_id().context("cannot read the machine's boot id")?,
@@ -211,7 +211,7 @@ pub(super) fn store_in(
 fn engine(kind: Engine, directory: &Path, memory: &MemoryPlan) -> EngineChoice {
     let (directory, cache_bytes) = (directory.join("store"), memory.engine_cache_bytes);
     match kind {
-        Engine::Tables(_) => EngineChoice::Tables { directory, cache_bytes },
+        Engine::Tables => EngineChoice::Tables { directory, cache_bytes },
         Engine::SledRows => EngineChoice::SledRows { directory, cache_bytes },
     }
 }

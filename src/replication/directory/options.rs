@@ -52,4 +52,19 @@ impl ServerOptions {
     pub fn node(&self) -> &NodeConfig {
         self.config.node(&self.membership.own().name).expect("the config lists this node")
     }
+
+    /// Replaces the address of a standalone node, once the system has chosen its port.
+    pub fn set_client_address(&mut self, address: String) {
+        self.node_mut().client = address;
+        if self.standalone && self.membership.count() == 1 {
+            self.membership = ServerOptions::standalone(self.config.clone()).membership;
+        }
+    }
+
+    /// Returns this node's part of the configuration, to change it before the node is loaded.
+    pub fn node_mut(&mut self) -> &mut NodeConfig {
+        let name = &self.membership.own().name;
+        let node = self.config.nodes.iter_mut().find(|node| node.name == *name);
+        node.expect("the config lists this node")
+    }
 }

@@ -41,7 +41,6 @@ struct Direction {
 struct SocketRequest(Box<dyn FnOnce(BorrowedFd) -> BeforeClose + Send>);
 
 /// What the owner of a socket that it has shown must call before it closes the socket.
-#[doc(hidden)]
 pub type BeforeClose = Box<dyn FnOnce() + Send>;
 
 impl std::fmt::Debug for SocketRequest {
@@ -61,14 +60,12 @@ impl Pipe {
     }
 
     /// Sets how much this end can write before it waits for the reader.
-    #[doc(hidden)]
     pub fn with_write_buffer(mut self, bytes: usize) -> Pipe {
         self.outgoing_bytes_max = bytes;
         self
     }
 
     /// Wakes the other end, so that it calls `take` with the socket whose bytes it relays.
-    #[doc(hidden)]
     pub fn ask_for_socket(&self, take: impl FnOnce(BorrowedFd) -> BeforeClose + Send + 'static) {
         let mut direction = self.outgoing.lock();
         direction.socket_request = Some(SocketRequest(Box::new(take)));
@@ -76,7 +73,6 @@ impl Pipe {
     }
 
     /// Answers [`Pipe::ask_for_socket`], if the other end has called that.
-    #[doc(hidden)]
     pub fn show_socket(&self, socket: BorrowedFd) -> Option<BeforeClose> {
         let request = self.incoming.lock().socket_request.take();
         request.map(|request| (request.0)(socket))

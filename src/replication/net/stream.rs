@@ -80,7 +80,6 @@ impl Stream {
     /// Registers an accepted, non-blocking TCP or Unix socket with the current runtime. Both are read and
     /// written by the same system calls, so only the methods for TCP's options and addresses differ: they
     /// fail on a Unix socket.
-    #[doc(hidden)]
     pub fn adopt(socket: std::os::fd::OwnedFd) -> io::Result<Stream> {
         let socket = TcpStream::from_std(socket.into())?;
         let _ = socket.set_nodelay(true);

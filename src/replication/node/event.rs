@@ -30,7 +30,6 @@ pub enum NodeEvent {
     Published(Publication),
     /// The entry of the next [`NodeEvent::Published`] has this ballot. That is left out if no client waits
     /// for the entry, and it publishes nothing.
-    #[doc(hidden)]
     ProposedUnder(Ballot),
     /// The leader has logged these scripts repeatedly.
     RepeatedScripts(Vec<Bytes>),

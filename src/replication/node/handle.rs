@@ -164,7 +164,6 @@ impl Handle {
     }
 
     /// Returns the clock that [`Handle::boot_us`] reads.
-    #[doc(hidden)]
     pub fn clock(&self) -> Clock {
         self.clock.clone()
     }
@@ -257,7 +256,6 @@ impl Handle {
     }
 
     /// Returns whether this node leads and has set its clock.
-    #[doc(hidden)]
     pub fn has_set_clock(&self) -> bool {
         self.published.serving_until_us.load(Ordering::SeqCst) > 0
     }
@@ -276,13 +274,11 @@ impl Handle {
     }
 
     /// Returns whether [`Handle::load_ahead`] may return anything.
-    #[doc(hidden)]
     pub fn loads_ahead(&self) -> bool {
         self.loader.as_ref().is_some_and(|loader| loader.is_on())
     }
 
     /// Returns a client's writes if their rows should be loaded before they are submitted.
-    #[doc(hidden)]
     pub fn load_ahead(&self, items: &Bytes, count: u32) -> Option<ColdBatch<'_>> {
         let loader = self.loader.as_ref().filter(|loader| loader.is_on())?;
         loader.admit(
@@ -293,7 +289,6 @@ impl Handle {
     }
 
     /// Ends the loads of all such writes.
-    #[doc(hidden)]
     pub fn release_loading_writes(&self) {
         self.loader.iter().for_each(|loader| loader.release_all());
     }

@@ -47,7 +47,6 @@ struct State {
 impl Inbox {
     /// Queues an input and wakes the driver, unless it is an idle vote. After [`Inbox::close`] the input
     /// is dropped.
-    #[doc(hidden)]
     pub fn enqueue(&self, input: Input) {
         if self.enqueue_for_step(input) {
             self.arrived.notify_one();
@@ -130,7 +129,6 @@ impl Inbox {
     }
 
     /// Moves all queued inputs to `into`, which must be empty.
-    #[doc(hidden)]
     pub fn dequeue_all(&self, into: &mut Vec<Input>) {
         assert!(into.is_empty(), "{} inputs were not processed", into.len());
         let mut state = self.state.lock();

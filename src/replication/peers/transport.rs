@@ -188,7 +188,6 @@ impl Peers {
     }
 
     /// Returns how many restarts of a member this node has seen.
-    #[doc(hidden)]
     pub fn restarts(&self, node: NodeId) -> u64 {
         self.handshake_state.processes(node).restarts()
     }

@@ -35,7 +35,6 @@ pub struct Finding {
 
 impl Finding {
     /// Returns whether the finding says that clients suffer.
-    #[doc(hidden)]
     pub fn is_symptom(&self) -> bool {
         SYMPTOMS.contains(&self.cause.as_str())
     }

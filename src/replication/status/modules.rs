@@ -3,17 +3,10 @@
 use resp::Reply;
 
 use crate::command::spec::Group;
-use crate::keyspace::V3;
 use crate::status::NodeInfo;
 
 /// The version that the modules of Redis 8.0.1 report. Libraries expect more commands from later ones.
 const VERSION: i64 = 80001;
-
-/// Returns whether the cluster has the version that the JSON and search commands need, or the first
-/// write would raise it.
-pub fn are_available(node: &NodeInfo) -> bool {
-    usable_version(node) >= V3
-}
 
 /// Returns the cluster version, or a higher one to which the first write that needs it would raise it.
 pub fn usable_version(node: &NodeInfo) -> u16 {

@@ -349,7 +349,6 @@ impl TransactionLog {
 
     /// Starts a new segment if the active one is damaged, so that a compaction can remove that. While
     /// the disk has no room for a segment, this does nothing.
-    #[doc(hidden)]
     pub fn leave_damaged_segment(&mut self) -> Result<(), LogError> {
         let has_room = || {
             let free_bytes = self.disk.bytes_free(&self.directory).unwrap_or(0);
@@ -362,7 +361,6 @@ impl TransactionLog {
     }
 
     /// Syncs the log and records where it ends, so that the next start reads none of its records.
-    #[doc(hidden)]
     pub fn record_end(&mut self) -> Result<(), LogError> {
         self.guarded(|log| log.summarize(log.active.end))
     }

@@ -53,7 +53,6 @@ pub use backend::handover::{FailoverRefused, FailoverRequest, Target};
 pub use backend::refusal::ClientRefusal;
 pub use backend::{Backend, ClientSubmission, NodeSettings, Synced};
 pub use clients::{limits, registry};
-#[doc(hidden)]
 pub use session::{Log, QueuedSubmission};
 pub use session::{Session, Step};
 pub use shared::Shared;

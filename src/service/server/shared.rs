@@ -68,7 +68,6 @@ pub struct Shared {
     pub(super) audit: Audit,
     pub(super) tracking: Tracking,
     /// The order of the requests that wait.
-    #[doc(hidden)]
     pub order: Arc<Order>,
     pub(super) waiters: Waiters,
     pub(super) deletions: DeletionQueue,

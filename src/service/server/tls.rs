@@ -34,7 +34,6 @@ pub struct NodeTls {
 impl NodeTls {
     /// Loads and checks the files of `node`, and starts to follow their changes.
     /// Clients connect to `address`, which is empty if it is unknown.
-    #[doc(hidden)]
     pub fn start_at(config: &Config, node: &NodeConfig, address: &str) -> anyhow::Result<NodeTls> {
         let TlsConfig { clients, peers, client_certificates, .. } = config.tls;
         let start_clients = || start_clients(&config.tls, node, address).map(Arc::new);

@@ -57,7 +57,6 @@ impl<'c, D> Context<'c, D> {
     }
 
     /// Returns the context of a read whose reply goes directly to a connection.
-    #[doc(hidden)]
     pub fn with_spool(self, spool: Option<&'c dyn ReplySpool>) -> Context<'c, D> {
         Context { spool, ..self }
     }

@@ -41,7 +41,6 @@ pub enum ScriptUse {
 
 impl ScriptUse {
     /// Returns the name and the text of a script that the items only name.
-    #[doc(hidden)]
     pub fn named(&self) -> Option<(Name, &Bytes)> {
         let ScriptUse::Run(script) = self else { return None };
         Some((script.name?, &script.text.0))

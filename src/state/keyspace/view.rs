@@ -187,7 +187,6 @@ impl<'a> View<'a> {
 
     /// Returns the view with a cancellation flag. Once `stop` is true, reads fail as if they had
     /// exceeded their work quota.
-    #[doc(hidden)]
     pub fn with_cancellation(mut self, stop: &'a AtomicBool) -> View<'a> {
         self.meter.stop = Some(stop);
         self
@@ -446,7 +445,6 @@ impl<'a> View<'a> {
     }
 
     /// Like [`View::search`] and with its charges, but reads no large values.
-    #[doc(hidden)]
     pub fn search_headers(
         &self,
         range: &KeyRange,
@@ -471,17 +469,7 @@ impl<'a> View<'a> {
 
     /// Like an ascending [`View::search`], but examines at most `rows_max` rows, including tombstones
     /// and the rows of expired or range-deleted keys. Returns the last examined key if more rows
-    /// follow.
-    pub fn search_some(
-        &self,
-        range: &KeyRange,
-        rows_max: usize,
-        visit: &mut dyn FnMut(&[u8], &Header, &Bytes) -> bool,
-    ) -> Result<Option<Bytes>, ReadError> {
-        self.search_page(range, rows_max, Part::Whole, visit)
-    }
-
-    /// Like [`View::search_some`]. The contents are empty unless `part` is the whole value.
+    /// follow. The contents are empty unless `part` is the whole value.
     pub(crate) fn search_page(
         &self,
         range: &KeyRange,

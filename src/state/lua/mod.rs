@@ -72,7 +72,6 @@ pub trait Host {
     }
 
     /// Returns the part of a command's cost in instructions that the script must pay itself.
-    #[doc(hidden)]
     fn after_credit(&mut self, instructions: usize) -> usize {
         instructions
     }

@@ -81,7 +81,6 @@ pub trait DiskFile: Send + Sync {
     /// Makes data and length durable (fdatasync).
     fn sync(&self) -> io::Result<()>;
     /// Advises the system to drop the synced bytes before `end` from its page cache.
-    #[doc(hidden)]
     fn uncache(&self, _end: u64) {}
 }
 

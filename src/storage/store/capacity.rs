@@ -7,9 +7,6 @@ use super::engine::choice::EngineChoice;
 use super::engine::sled_rows::space_to_write;
 use super::shared::Store;
 
-/// The number above which `init --expected-keys` writes `engine = "fjall"`. It is no limit of any engine.
-pub const SLED_KEYS_PER_GIB: u64 = 2_000_000;
-
 /// `sled-rows` suits this many bytes of rows, and no more than the node's memory divided by
 /// [`MEMORY_DIVISOR`]. Each start reads them all, and a snapshot may keep their old values in memory.
 const SLED_ROWS_BYTES_MAX: u64 = 256 << 20;
@@ -19,28 +16,20 @@ const MEMORY_DIVISOR: u64 = 16;
 /// The finding that a node has, or will soon have, too much data for its engine. It is displayed with
 /// its remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Outgrown(Excess);
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Excess {
-    Keys { keys: u64, keys_max: u64 },
-    Rows { bytes: u64, bytes_max: u64 },
+pub struct Outgrown {
+    bytes: u64,
+    bytes_max: u64,
 }
 
 impl fmt::Display for Outgrown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Excess::Keys { keys, keys_max } => {
-                write!(f, "it has {keys} keys, and its options allow {keys_max}; raise keys_max")
-            }
-            Excess::Rows { bytes, bytes_max } => write!(
-                f,
-                "it has about {} MiB of rows, and the engine sled-rows suits at most {} MiB with its \
-                 memory; set engine = \"sled\" (or --engine sled), and restart one node at a time",
-                bytes >> 20,
-                bytes_max >> 20
-            ),
-        }
+        write!(
+            f,
+            "it has about {} MiB of rows, and the engine sled-rows suits at most {} MiB with its \
+             memory; set engine = \"sled\" (or --engine sled), and restart one node at a time",
+            self.bytes >> 20,
+            self.bytes_max >> 20
+        )
     }
 }
 
@@ -52,27 +41,15 @@ pub(super) fn rows_bytes_max(engine: &EngineChoice, memory_bytes: u64) -> Option
 
 impl Store {
     /// Returns the disk space that a rebuild with `rows_bytes` of rows needs at least.
-    #[doc(hidden)]
     pub fn rebuild_bytes(&self, rows_bytes: u64) -> u64 {
         // Only `sled-rows` has a limit.
         self.shared.rows_bytes_max.map_or(rows_bytes, |_| space_to_write(rows_bytes))
     }
 
-    /// Records the number of keys, which the store cannot count itself. Nodes do not call this.
-    pub fn note_keys(&self, keys: u64) {
-        self.shared.keys.store(keys, Relaxed);
-    }
-
-    /// Returns whether the flushed rows take more than half of what suits the engine, or the last
-    /// recorded number of keys exceeds [`super::StoreOptions::keys_max`]. It never blocks.
+    /// Returns whether the flushed rows take more than half of what suits the engine. It never blocks.
     pub fn outgrown(&self) -> Option<Outgrown> {
-        let shared = &self.shared;
-        let (keys, bytes) = (shared.keys.load(Relaxed), shared.rows_bytes.load(Relaxed));
-        let excess = match (shared.rows_bytes_max, shared.options.keys_max) {
-            (Some(bytes_max), _) if bytes > bytes_max / 2 => Excess::Rows { bytes, bytes_max },
-            (_, Some(keys_max)) if keys > keys_max => Excess::Keys { keys, keys_max },
-            _ => return None,
-        };
-        Some(Outgrown(excess))
+        let (bytes, bytes_max) =
+            (self.shared.rows_bytes.load(Relaxed), self.shared.rows_bytes_max?);
+        (bytes > bytes_max / 2).then_some(Outgrown { bytes, bytes_max })
     }
 }

@@ -8,7 +8,6 @@ impl Store {
     /// Verifies about `bytes_max` of the engine's rows, from the row `first` on. Returns their size,
     /// and the row at which to continue unless they were the last. Damage is recorded, so that the
     /// next start rebuilds the store.
-    #[doc(hidden)]
     pub fn check_rows(
         &self,
         first: &[u8],

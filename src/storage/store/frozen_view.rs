@@ -156,7 +156,6 @@ impl FrozenView {
 
     /// Promises that nothing below `row` will be read from this view, so that files which only it
     /// still needs can be removed.
-    #[doc(hidden)]
     pub fn release_below(&self, row: &[u8]) {
         self.snapshot.iter().for_each(|snapshot| snapshot.release_below(row));
     }

@@ -20,6 +20,3 @@ impl Store {
         self.shared.record_corruption(Err(StoreError::Damaged(what)))
     }
 }
-
-/// Does nothing, because a start verifies whatever an engine's background threads have written.
-pub fn record_engine_thread_panic() {}

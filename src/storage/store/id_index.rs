@@ -79,7 +79,6 @@ pub struct IdIndex {
     /// The next bucket to drop its expired ids.
     sweep_at: u16,
     /// Another index that is valid for as long as the store keeps its rows.
-    #[doc(hidden)]
     pub deleted_names: PageIndex,
 }
 
@@ -131,7 +130,6 @@ impl IdIndex {
     }
 
     /// Returns the number of ids that the index has memory for.
-    #[doc(hidden)]
     pub fn capacity(&self) -> usize {
         self.buckets.values().map(|bucket| bucket.rows.capacity()).sum()
     }

@@ -10,8 +10,6 @@ pub struct StoreOptions {
     /// The memory of the process from which the other limits were derived, or 0. It is only
     /// reported.
     pub memory_bytes: u64,
-    /// The number of keys above which [`Store::outgrown`] reports them. Nodes set none.
-    pub keys_max: Option<u64>,
     /// The size at which the active memtable is frozen.
     pub memtable_bytes: usize,
     /// The memory limit for all memtables together. See [`super::MemtableUsage`].
@@ -56,7 +54,6 @@ impl StoreOptions {
         let memtables_bytes_max = half.clamp(MEMTABLES_BYTES_MIN, MEMTABLES_BYTES_MAX);
         StoreOptions {
             memory_bytes: 0,
-            keys_max: None,
             memtable_bytes: memtables_bytes_max / MEMTABLES,
             memtables_bytes_max,
             combined_bytes_max: MEMTABLES_BYTES_MIN / 4,

@@ -58,7 +58,6 @@ pub trait Rows {
 
     /// Like [`Rows::peek`], but `look` may get only the first [`super::VALUE_PREFIX_BYTES`] of the value.
     /// It also gets the length of the whole value.
-    #[doc(hidden)]
     fn peek_prefix(
         &self,
         row: &[u8],
@@ -79,7 +78,6 @@ pub trait Rows {
     }
 
     /// Returns the place in which RANDOMKEY may keep its estimates, if there is one.
-    #[doc(hidden)]
     fn range_sizes(&self) -> Option<&Mutex<RangeSizes>> {
         None
     }
@@ -96,11 +94,9 @@ pub trait Rows {
 
     /// Makes later reads fail with [`StoreError::NotInMemory`] once they have read so much from the
     /// disk, or for so long, that they need a long-lived view.
-    #[doc(hidden)]
     fn limit_disk_reads(&self) {}
 
     /// Returns whether a log entry has been applied since this short-lived view was taken.
-    #[doc(hidden)]
     fn is_outdated(&self) -> bool {
         false
     }
@@ -143,7 +139,6 @@ pub trait Rows {
     }
 
     /// Like [`Rows::scan_with_removed`], but reads only `part` of each value.
-    #[doc(hidden)]
     fn scan_part(
         &self,
         first: &[u8],
@@ -225,7 +220,6 @@ pub trait RowsMut: Rows {
     }
     /// Returns whether the changes only serve to load rows, and will be discarded. They must then
     /// leave the indexes and caches in memory alone.
-    #[doc(hidden)]
     fn is_speculative(&self) -> bool {
         false
     }

@@ -51,8 +51,6 @@ pub(super) struct Shared {
     pub rows_bytes_max: Option<u64>,
     /// See [`super::StoreSpace::purged_index`].
     pub purged_index: AtomicU64,
-    /// See [`Store::note_keys`].
-    pub keys: AtomicU64,
     /// The number of retired spaces whose rows the engine still holds.
     pub retired_spaces: AtomicU64,
     pub id_index: SharedIdIndex,

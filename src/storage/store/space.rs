@@ -40,7 +40,6 @@ impl Store {
 
     /// Makes the engine merge its files while they hold more than `garbage_bytes_max` of obsolete
     /// rows. It may use `free_bytes` for that.
-    #[doc(hidden)]
     pub fn limit_garbage(&self, garbage_bytes_max: u64, free_bytes: u64) -> Result<(), StoreError> {
         let mut flusher = self.shared.flusher.lock();
         flusher.garbage_and_free_bytes = Some((garbage_bytes_max, free_bytes));

@@ -86,12 +86,6 @@ impl<'a> ReadView<'a> {
         self.applied
     }
 
-    /// Works like [`Rows::load_missed`].
-    #[doc(hidden)]
-    pub fn load_for_writes(&self, loads: &mut Loads) -> Missed {
-        self.load_missed(loads)
-    }
-
     /// Calls `look` with the present memtables, which may be ahead of this view.
     fn with_memtables<T>(&self, look: impl FnOnce(&Memtables) -> T) -> T {
         match &*self.locked.borrow() {

@@ -45,7 +45,7 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     // A cluster for trying things out needs far fewer clients than a low limit on open files allows.
     let quiet = format!("{DEFAULT_FILTER},arakoon::server::startup::open_files=error");
     let log = log.or(std::env::var_os("RUST_LOG").is_none().then_some(&quiet));
-    dev::run_with_engine(
+    dev::run(
         &Options {
             nodes: args.nodes,
             port: args.port,
@@ -53,8 +53,8 @@ pub fn run(args: &DevArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
             no_redis_cluster: args.no_redis_cluster,
             tls: args.tls,
             no_restart: args.no_restart,
+            engine: args.engine,
         },
-        args.engine,
         log,
     )
 }

@@ -19,8 +19,8 @@ use crate::terminal::{one_line, print, shell_word, table};
 const ID_DEFAULT: &str = "arakoon";
 
 /// The arguments that describe a new cluster. One that exists has these settings in its config.
-const FOR_NEW_CLUSTER: [&str; 8] =
-    ["id", "port", "peer_port", "http_port", "no_http", "listen_all", "data_dir", "expected_keys"];
+const FOR_NEW_CLUSTER: [&str; 7] =
+    ["id", "port", "peer_port", "http_port", "no_http", "listen_all", "data_dir"];
 
 const EXAMPLES: &str = "\
 Examples:
@@ -78,10 +78,6 @@ pub struct InitArgs {
     /// Require the password in this file. If the file does not exist, it gets a random password.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     password_file: Option<PathBuf>,
-    /// The number of keys that the cluster will hold, such as 500k or 50M. It makes no difference to
-    /// the nodes, because the default engine holds any number of keys.
-    #[arg(long, value_name = "COUNT", value_parser = parse_count)]
-    expected_keys: Option<u64>,
     /// Write one file for each machine into `bundles` beside the config file, for `arakoon install`.
     /// It implies --tls, and by default the --password-file password.txt there.
     #[arg(long)]
@@ -141,16 +137,6 @@ struct SingleArgs {
     key: Option<PathBuf>,
 }
 
-/// Parses a number that may have the suffix k, M or G.
-fn parse_count(text: &str) -> Result<u64, String> {
-    let units = [(['k', 'K'], 1e3), (['m', 'M'], 1e6), (['g', 'G'], 1e9)];
-    let with_unit = units.iter().find_map(|(it, unit)| Some((text.strip_suffix(*it)?, *unit)));
-    let (number, unit) = with_unit.unwrap_or((text, 1.0));
-    let number = number.replace('_', "").parse::<f64>().ok().filter(|it| (0.0..1e18).contains(it));
-    let count = number.map(|number| (number * unit) as u64);
-    count.ok_or_else(|| "write a number of keys, such as 500000, 500k or 50M".to_owned())
-}
-
 fn parse_name(text: &str) -> Result<String, String> {
     check_name(text).map(|()| text.to_owned()).map_err(|why| format!("it {why}"))
 }
@@ -177,7 +163,6 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
         data_dir: args.data_dir.clone(),
         tls: args.tls || is_secured,
         password_file,
-        expected_keys: args.expected_keys,
     };
     let Written { config, rows, bundles } = init::write(&plan, &deployment)?;
     let mut warnings = config.warnings();

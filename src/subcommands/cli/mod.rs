@@ -183,18 +183,13 @@ enum Command {
     Man(manual::ManArgs),
 }
 
-/// The value of `--engine`. The released [`ServeArgs`] have a type that lacks the later engines.
-pub trait EngineArgument: std::str::FromStr<Err = String> + Clone + Send + Sync + 'static {}
-
-impl<T: std::str::FromStr<Err = String> + Clone + Send + Sync + 'static> EngineArgument for T {}
-
 /// Arguments of `arakoon serve`.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("cluster").args(["config", "join"]).multiple(true))]
 #[command(after_help = "A standalone node demands the password of --pass or --pass-file from its \
     clients, and keeps it for later starts. With --join, the credentials and TLS options are those for the \
     member that it names.")]
-pub struct ServeArgs<E: EngineArgument = Engine> {
+pub struct ServeArgs {
     /// The cluster's config file.
     #[arg(long, value_name = "FILE", requires = "node", value_parser = path_parser())]
     pub config: Option<PathBuf>,
@@ -244,8 +239,8 @@ pub struct ServeArgs<E: EngineArgument = Engine> {
     pub memory: Option<u64>,
     /// The storage engine, sled or sled-rows. Overrides `engine` in the config file. After a change, the
     /// node rebuilds its store from its snapshot and log.
-    #[arg(long, value_name = "NAME", value_parser = str::parse::<E>)]
-    pub engine: Option<E>,
+    #[arg(long, value_name = "NAME", value_parser = str::parse::<Engine>)]
+    pub engine: Option<Engine>,
     /// The addresses that override those in the config file.
     #[command(flatten)]
     pub listen: ListenArgs,

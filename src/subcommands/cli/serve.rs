@@ -28,13 +28,11 @@ use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::mode::Mode;
 use crate::server::startup::supervision::Supervision;
-use crate::server::startup::{Host, LoadOutcome, Server, load, open_files};
+use crate::server::startup::{EXIT_STORAGE_FAILED, Host, LoadOutcome, Server, load, open_files};
 use crate::store::engine_panic_is_caught;
 use crate::terminal::one_line;
 use crate::terminal::stop_signals::Signals;
 
-/// The exit code of a node whose disk failed.
-const EXIT_STORAGE_FAILED: i32 = 3;
 const REMOVED_STATUS: &str = "removed from its cluster; disable this service";
 
 /// Runs a node until SIGTERM or Ctrl-C, then stops it gracefully.
@@ -236,7 +234,7 @@ pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     options.config.cluster.redis_cluster &= !args.no_redis_cluster;
     args.listen.apply(&mut options);
     if let Some(engine) = args.engine {
-        options.config.set_engine(&options.membership.own().name, engine);
+        options.node_mut().engine = engine;
     }
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }

@@ -165,6 +165,7 @@ mod tests {
             no_redis_cluster: false,
             tls: false,
             no_restart: false,
+            engine: None,
         }
     }
 

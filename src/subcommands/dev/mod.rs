@@ -62,6 +62,8 @@ pub struct Options {
     pub tls: bool,
     /// Leave a process down that has ended.
     pub no_restart: bool,
+    /// The engine of all nodes, if it overrides the config file.
+    pub engine: Option<Engine>,
 }
 
 /// A message from another thread to the main thread.
@@ -79,15 +81,6 @@ enum Event {
 
 /// Runs the cluster until a signal stops it or all nodes have exited.
 pub fn run(options: &Options, log: Option<&str>) -> anyhow::Result<ExitCode> {
-    run_with_engine(options, None, log)
-}
-
-/// Like [`run`], with an engine that overrides the config file.
-pub fn run_with_engine(
-    options: &Options,
-    engine: Option<Engine>,
-    log: Option<&str>,
-) -> anyhow::Result<ExitCode> {
     let (mut config, file) = layout::prepare(options)?;
     config.cluster.redis_cluster &= !options.no_redis_cluster;
     let members = query::config_members(&config);
@@ -96,7 +89,7 @@ pub fn run_with_engine(
     watch_signals(sender.clone())?;
 
     let proxy = layout::proxy_address(&config, options.port)?;
-    let mut children = Children::start(&config, &file, &proxy, engine, log)?;
+    let mut children = Children::start(&config, &file, &proxy, options.engine, log)?;
     for (index, output) in children.take_outputs() {
         forward_lines(index, output, sender.clone());
     }

@@ -81,12 +81,7 @@ impl Present {
     pub fn differs_from(&self, bundle: &Bundle, text: &str) -> bool {
         let settings = |config: Config| {
             let own = bundle.node.as_ref().and_then(|name| config.node(name));
-            (
-                own.map(|node| (node.clone(), config.engine_of(node))),
-                config.cluster,
-                config.tls,
-                config.auth,
-            )
+            (own.cloned(), config.cluster, config.tls, config.auth)
         };
         self.config().map(|(config, _)| settings(config)) != parse(text).ok().map(settings)
     }

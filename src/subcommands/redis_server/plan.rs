@@ -78,7 +78,7 @@ impl Plan {
         config.cluster.debug_command = given.choice("enable-debug-command", &allowed)?;
         config.auth.users_file = given.path("aclfile")?.map(|path| given.dir.join(path));
         let engine = given.parse("arakoon-engine", str::parse)?.unwrap_or(Engine::DEFAULT);
-        config.set_engine(&config.nodes[0].name.clone(), engine);
+        config.nodes[0].engine = engine;
         config.nodes[0].http = given.parse("arakoon-http", parse_listening_address)?;
         if ports.tcp.iter().any(|port| port.has_tls) {
             access::tls(given, &mut config)?;

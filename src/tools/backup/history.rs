@@ -77,10 +77,8 @@ impl Filter {
     }
 }
 
-/// Is called for each entry that is read, with those of its writes that match.
-pub type Visit<'a> = &'a mut dyn FnMut(Moment, &[LoggedWrite]) -> ControlFlow<()>;
-
-/// Like [`Visit`], and also gets the position of each write's command or transaction in the entry.
+/// Is called for each entry that is read, with those of its writes that match, and with the position of each
+/// write's command or transaction in the entry.
 pub(super) type VisitPositions<'a> =
     &'a mut dyn FnMut(Moment, &[LoggedWrite], &[usize]) -> ControlFlow<()>;
 
@@ -90,11 +88,6 @@ pub(super) type PositionedWrite = (WritePosition, LoggedWrite);
 type Amend<'a> = &'a mut dyn FnMut(&Entry, &mut [PositionedWrite]);
 
 impl Backup {
-    /// Passes the writes that match `filter` to `visit`, oldest first, until that returns `Break`.
-    pub fn history(&self, filter: &Filter, visit: Visit) -> Result<(), BackupError> {
-        self.amended_history(filter, &mut |_, _| (), &mut |moment, writes, _| visit(moment, writes))
-    }
-
     pub(super) fn amended_history(
         &self,
         filter: &Filter,

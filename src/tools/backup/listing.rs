@@ -11,18 +11,7 @@ pub fn push_headings(text: &mut String) {
     push_line(text, HEADINGS.map(str::to_owned));
 }
 
-/// Appends the line of a write, with at most `keys_max` of its keys.
-pub fn push_write(
-    text: &mut String,
-    moment: Moment,
-    write: &LoggedWrite,
-    filter: &Filter,
-    keys_max: usize,
-) {
-    push_write_at(text, moment, None, write, filter, keys_max);
-}
-
-/// Like [`push_write`], with the position of the write behind its index, if that is given.
+/// Appends the line of a write, with at most `keys_max` of its keys. A position follows the index.
 pub fn push_write_at(
     text: &mut String,
     moment: Moment,

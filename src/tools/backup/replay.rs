@@ -101,12 +101,7 @@ pub(super) fn undecodable(index: Index, error: BatchError) -> BackupError {
 }
 
 impl Backup {
-    /// Fails unless the backup covers `until`. The error names the ranges that it does cover.
-    pub fn check_covers(&self, until: Option<Until>) -> Result<(), BackupError> {
-        self.locate(until).map(drop)
-    }
-
-    /// Like [`Backup::check_covers`], and opens the files that a replay to `until` reads first. In a
+    /// Fails unless the backup covers `until`, and opens the files that a replay to it reads first. In a
     /// directory, the retention of a running backup then cannot take them away.
     pub fn prepare_replay(&mut self, until: Option<Until>) -> Result<(), BackupError> {
         let (chain, until) = self.locate(until)?;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use bytes::Bytes;
 
-use super::history::{PositionedWrite, Visit, VisitPositions};
+use super::history::{PositionedWrite, VisitPositions};
 use super::{Backup, BackupError, BackupState, Filter, Replay, Until};
 use crate::command::apply::trace_batch;
 use crate::command::users::UserTable;
@@ -20,24 +20,11 @@ use crate::paxos::{Entry, Index, Value};
 use crate::store::Store;
 
 impl Backup {
-    /// Like [`Backup::history`], but a script also matches by the keys that it has changed. From the first
-    /// script for which that matters, the backup is replayed in a directory below `spool_dir`.
+    /// Visits the logged writes that match `filter`. If `replay` gives a spool directory and its memory, a
+    /// script also matches by the keys that it has changed: from the first script for which that matters,
+    /// the backup is replayed there.
     ///
     /// If the replay fails, the list goes on with the declared keys, and the cause is returned.
-    pub fn history_with_replay(
-        &self,
-        filter: &Filter,
-        spool_dir: &Path,
-        memory_bytes: u64,
-        visit: Visit,
-    ) -> Result<Option<anyhow::Error>, BackupError> {
-        let replay = Some((spool_dir, memory_bytes));
-        self.history_with_positions(filter, replay, &mut |moment, writes, _| visit(moment, writes))
-    }
-
-    /// Like [`Backup::history_with_replay`] if `replay` has its directory and memory, and otherwise like
-    /// [`Backup::history`].
-    #[doc(hidden)]
     pub fn history_with_positions(
         &self,
         filter: &Filter,

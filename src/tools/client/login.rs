@@ -23,7 +23,6 @@ impl Password {
     }
 
     /// Returns the password itself.
-    #[doc(hidden)]
     pub fn expose(&self) -> &[u8] {
         &self.0
     }

@@ -66,7 +66,6 @@ impl ClientOptions {
 
     /// Returns the connector for the nodes of `config`. The config supplies the settings that the
     /// options and the environment leave open.
-    #[doc(hidden)]
     pub fn for_nodes_of(&self, config: &Config) -> anyhow::Result<Connector> {
         let mut password = self.password_option()?.or_else(|| password_in(PASSWORD_VARIABLE));
         let mut password_problem = None;
@@ -107,7 +106,6 @@ impl ClientOptions {
     }
 
     /// Returns the password that an option gives, and a description of its source.
-    #[doc(hidden)]
     pub fn password_option(&self) -> anyhow::Result<Option<(Password, String)>> {
         let Some(file) = &self.password_file else {
             return Ok(self.password.clone().map(|it| (it, "the password of --pass".to_owned())));

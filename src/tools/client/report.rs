@@ -42,7 +42,6 @@ impl Report {
     }
 
     /// Returns how many entries the node has yet to apply, while it replays its log after a start.
-    #[doc(hidden)]
     pub fn replay_left(&self) -> Option<u64> {
         self.fields.get("replay_left_entries")?.parse().ok()
     }

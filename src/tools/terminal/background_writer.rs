@@ -62,7 +62,6 @@ impl BackgroundWriter {
     }
 
     /// Like [`BackgroundWriter::start`], for any unbuffered output.
-    #[doc(hidden)]
     pub fn start_boxed(
         output: Box<dyn Write + Send>,
         gap: fn(u64) -> String,

@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::Context;
-use arakoon::disk::{Disk, RealDisk};
-use arakoon::node::disaster_recovery::survey;
+use arakoon_replication::node::disaster_recovery::survey;
+use arakoon_state::disk::{Disk, RealDisk};
 use test_support::NodeConfig;
 
 use super::Operator;

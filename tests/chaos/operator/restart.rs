@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::Context;
-use arakoon::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::CLUSTER_VERSION;
 use resp::Reply;
 use test_support::{program, released_program};
 

@@ -1,7 +1,7 @@
 //! Undoes a FLUSHALL from the backup that has run during all faults. The operator forgets to stop the
 //! other nodes, and learns from `arakoon status` what to do.
 
-use arakoon::backup::format_time;
+use arakoon_tools::backup::format_time;
 use test_support::NodeConfig;
 
 use super::Operator;

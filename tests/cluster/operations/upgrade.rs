@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use arakoon::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::CLUSTER_VERSION;
 use tempfile::TempDir;
 use test_support::{Cluster, eventually, program, released_program, report_skipped, run};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use arakoon::proxy::control::{Control, Origin};
+use arakoon_service::proxy::control::{Control, Origin};
 use bytes::BytesMut;
 use resp::Reply;
 use rustix::net::sockopt::set_socket_recv_buffer_size;

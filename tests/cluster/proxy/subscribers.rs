@@ -78,7 +78,8 @@ pub(super) fn released_with_proxy() -> Option<PathBuf> {
 fn a_proxy_and_nodes_of_different_releases_work_together() {
     const SCRIPT: &str = "return(7)";
     let Some(released) = released_with_proxy() else { return };
-    let name = String::from_utf8_lossy(&arakoon::lua::name_of(SCRIPT.as_bytes())).into_owned();
+    let name =
+        String::from_utf8_lossy(&arakoon_state::lua::name_of(SCRIPT.as_bytes())).into_owned();
     // Only the nodes of 0.3.0 cannot continue a subscription after a failover.
     let is_old = run(Command::new(&released).arg("--version")).stdout.starts_with(b"arakoon 0.3.");
     for (nodes, proxy, is_closed) in

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use arakoon::store::{Engine, Ingest, SledEngine};
+use arakoon_state::store::{Engine, Ingest, SledEngine};
 use bytes::Bytes;
 use test_support::{Cluster, eventually};
 

@@ -1,6 +1,6 @@
 //! A node whose store has silently lost a key.
 
-use arakoon::store::{Engine, EngineRows, SledEngine};
+use arakoon_state::store::{Engine, EngineRows, SledEngine};
 use bytes::Bytes;
 use test_support::{Cluster, eventually};
 

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use arakoon::config::{Config, EngineKind};
+use arakoon_replication::config::Config;
 use tempfile::TempDir;
 use test_support::{Cluster, NodeProcess, eventually, free_ports, program, share_machine};
 
@@ -181,22 +181,11 @@ fn init_writes_names_zones_and_addresses_and_its_optional_lines_are_valid() {
 }
 
 #[test]
-fn init_chooses_the_engine_by_the_expected_keys() {
-    use EngineKind::{Fjall, Sled};
-    for (keys, engine) in [("500k", Sled), ("2M", Sled), ("2.5m", Fjall), ("50_000_000", Fjall)] {
-        let space = Workspace::new();
-        space.arakoon(&format!("init --expected-keys {keys} a b")).succeeds_with(&["n1, n2"]);
-        assert!(space.config().nodes.iter().all(|node| node.engine == engine), "{keys}");
-    }
-}
-
-#[test]
 fn init_refuses_wrong_arguments_and_replaces_no_file() {
     let space = Workspace::new();
     for (arguments, cause) in [
         ("db:4000", "choose the ports with --port"),
         ("0.0.0.0", "wildcard"),
-        ("--expected-keys 10GiB h", "a number of keys"),
         ("a\"b", "no valid host"),
         ("a=h a=i", "two nodes are called a"),
         ("a/b=h", "letters, digits"),

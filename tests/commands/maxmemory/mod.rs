@@ -4,10 +4,10 @@ mod out_of_memory;
 mod policies;
 mod sizes;
 
-use arakoon::command::batch;
-use arakoon::keyspace::{Meta, Published, V2, V3};
-use arakoon::node::TrackingClients;
-use arakoon::server::ClientSubmission;
+use arakoon_replication::node::TrackingClients;
+use arakoon_service::server::ClientSubmission;
+use arakoon_state::command::batch;
+use arakoon_state::keyspace::{Meta, Published, V2, V3};
 use bytes::{Bytes, BytesMut};
 use test_support::text;
 

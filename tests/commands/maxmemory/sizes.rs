@@ -1,9 +1,9 @@
 //! The size that a key counts with, compared with a recount of what commands return.
 
-use arakoon::command::batch;
-use arakoon::keyspace::{ClusterRecord, Identity, V4};
-use arakoon::node::TrackingClients;
-use arakoon::server::ClientSubmission;
+use arakoon_replication::node::TrackingClients;
+use arakoon_service::server::ClientSubmission;
+use arakoon_state::command::batch;
+use arakoon_state::keyspace::{ClusterRecord, Identity, V4};
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 use resp::Reply;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use arakoon::node::{NodeEvent, Publication, SubmissionReplies};
-use arakoon::proxy::protocol::Message;
-use arakoon::proxy::relay::{Action, Context, Relay, Route};
-use arakoon::server::blocking::queues::Respond;
-use arakoon::server::registry::{ClientRegistry, Registration};
-use arakoon::server::{ClientRefusal, ClientSubmission, Session, Shared, Step, events};
+use arakoon_replication::node::{NodeEvent, Publication, SubmissionReplies};
+use arakoon_service::proxy::protocol::Message;
+use arakoon_service::proxy::relay::{Action, Context, Relay, Route};
 use arakoon_service::server::Log;
+use arakoon_service::server::blocking::queues::Respond;
+use arakoon_service::server::registry::{ClientRegistry, Registration};
+use arakoon_service::server::{ClientRefusal, ClientSubmission, Session, Shared, Step, events};
 use arakoon_state::command::script_names::NamedScripts;
 use bytes::BytesMut;
 use resp::{ReplyDecoder, Request, RequestDecoder, encode_request};
@@ -25,7 +25,7 @@ const STEP_US: u64 = 10_000;
 type Outcome = Result<SubmissionReplies, ClientRefusal>;
 
 #[derive(Default)]
-struct PendingLog(parking_lot::Mutex<Option<arakoon::node::Respond>>);
+struct PendingLog(parking_lot::Mutex<Option<arakoon_replication::node::Respond>>);
 
 impl Log for PendingLog {
     fn propose(
@@ -33,7 +33,7 @@ impl Log for PendingLog {
         _: ClientSubmission,
         _: &NamedScripts,
         _: bool,
-        respond: arakoon::node::Respond,
+        respond: arakoon_replication::node::Respond,
     ) {
         *self.0.lock() = Some(respond);
     }
@@ -229,7 +229,7 @@ impl Cluster {
             let is_message = self.is_released && request.name() == b"AK.PROXY";
             if let Some(message) = Message::decode(&request.arguments).filter(|_| is_message) {
                 assert!(action == Action::Connect || !matches!(message, Message::CacheScript(_)));
-                request.arguments[1] = arakoon::proxy::protocol::encode(&message).into();
+                request.arguments[1] = arakoon_service::proxy::protocol::encode(&message).into();
             }
             if self.arrivals_left > 0 {
                 self.arrivals_left -= 1;

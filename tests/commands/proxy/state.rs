@@ -1,7 +1,7 @@
 //! Scripts, logins, tracking, blocked commands and replies that wait.
 
-use arakoon::lua::name_of;
-use arakoon::server::ClientRefusal;
+use arakoon_service::server::ClientRefusal;
+use arakoon_state::lua::name_of;
 
 use super::cluster::Cluster;
 

@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use arakoon::keyspace::{ChannelMessage, EventClasses, Published};
-use arakoon::node::{NodeEvent, Publication};
-use arakoon::server::events;
+use arakoon_replication::node::{NodeEvent, Publication};
+use arakoon_service::server::events;
+use arakoon_state::keyspace::{ChannelMessage, EventClasses, Published};
 
 use super::cluster::Cluster;
 

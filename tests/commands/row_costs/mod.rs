@@ -8,9 +8,9 @@ pub mod shapes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arakoon::command::spec::Group;
-use arakoon::command::{Spec, table};
-use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
+use arakoon_state::command::spec::Group;
+use arakoon_state::command::{Spec, table};
+use arakoon_state::keyspace::{CLUSTER_VERSION, V4, V5};
 use arakoon_state::planted::Tally;
 use resp::Reply;
 

@@ -1,6 +1,6 @@
 //! Calls on schedules and full buffers, which the sweep's shapes lack, and scripts at their limit.
 
-use arakoon::keyspace::{CLUSTER_VERSION, V4, V5};
+use arakoon_state::keyspace::{CLUSTER_VERSION, V4, V5};
 use arakoon_state::planted::Tally;
 use resp::Reply;
 

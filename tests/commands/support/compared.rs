@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use arakoon::server::{Session, Shared, Step};
+use arakoon_service::server::{Session, Shared, Step};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder, Request};
 use test_support::{Access, Client, report_skipped};

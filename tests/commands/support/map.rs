@@ -4,8 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included, Unbounded};
 
-use arakoon::store::{Rows, RowsMut, SharedIdIndex, StoreError};
+use arakoon_state::command::apply::{ApplyError, Effects, Mode, Replies, apply_batch};
 use arakoon_state::store::{RangeSizes, VALUE_PREFIX_BYTES};
+use arakoon_state::store::{Rows, RowsMut, SharedIdIndex, StoreError};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
@@ -224,4 +225,15 @@ impl Rows for WithColdKeys<'_> {
     ) -> Result<(), StoreError> {
         self.0.scan(first, end, reverse, visit)
     }
+}
+
+/// Applies the payload of the log entry at `index` to `rows`, as a node does.
+pub fn apply_entry(
+    index: u64,
+    entry: &Bytes,
+    rows: &mut dyn RowsMut,
+    replies: Replies,
+) -> Result<Effects, ApplyError> {
+    let mode = Mode::read(&*rows, replies)?;
+    apply_batch(index, entry, rows, mode, Default::default())
 }

@@ -3,26 +3,26 @@
 use std::cell::RefCell;
 use std::sync::Arc;
 
-use arakoon::command::apply::{Ending, ItemOutcome, Mode, NotRun, apply_batch_as};
-use arakoon::command::{Replies, batch};
-use arakoon::config::Allowed;
-use arakoon::keyspace::{
-    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Meta, Published, ReadyKey,
-    Rules, ScriptLimits,
-};
-use arakoon::node::{
+use arakoon_replication::config::Allowed;
+use arakoon_replication::node::standby::Arrival;
+use arakoon_replication::node::{
     AppliedUsers, Demand, Eviction, NodeEvent, Publication, ReadWaiter, SubmissionReplies,
     TrackingClients,
 };
-use arakoon::server::blocking::queues::Blocked;
-use arakoon::server::{
+use arakoon_replication::status::Versions;
+use arakoon_replication::status::{NodeInfo, NodeRole, PeerInfo};
+use arakoon_service::server::blocking::queues::Blocked;
+use arakoon_service::server::{
     Backend, ClientRefusal, ClientSubmission, FailoverRefused, FailoverRequest, NodeSettings,
     Synced, Target,
 };
-use arakoon::status::Versions;
-use arakoon::status::{NodeInfo, NodeRole, PeerInfo};
-use arakoon::store::{Rows, StoreError};
-use arakoon_replication::node::standby::Arrival;
+use arakoon_state::command::apply::{Ending, ItemOutcome, Mode, NotRun, apply_batch};
+use arakoon_state::command::{Replies, batch};
+use arakoon_state::keyspace::{
+    CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Meta, Published, ReadyKey,
+    Rules, ScriptLimits,
+};
+use arakoon_state::store::{Rows, StoreError};
 use bytes::BytesMut;
 
 use super::map::{MapRows, WithColdKeys};
@@ -372,8 +372,8 @@ impl OneNode {
         node.rows.index = None;
         let mode = Mode::read(&node.rows, Replies::Wanted).expect("a map cannot fail");
         let mode = Mode { notes_reads: submission.tracking_clients.tracks_any_reads(), ..mode };
-        let mut effects =
-            apply_batch_as(index, &entry, &mut node.rows, mode).expect("a map cannot fail");
+        let mut effects = apply_batch(index, &entry, &mut node.rows, mode, Default::default())
+            .expect("a map cannot fail");
         node.rows.index = Some(index);
         if let Some(eviction) = eviction {
             let meta = Meta::read(&node.rows).expect("a map cannot fail");

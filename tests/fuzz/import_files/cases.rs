@@ -2,8 +2,8 @@
 
 use std::io::{Cursor, Read, repeat};
 
-use arakoon::rdb::load::{Error, Item, Loader};
-use arakoon::rdb::{self, Value};
+use arakoon_state::rdb::load::{Error, Item, Loader};
+use arakoon_state::rdb::{self, Value};
 use bytes::{Bytes, BytesMut};
 
 use super::generated::{length, listpack, module_data, record, sealed, stream, string, ziplist};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use arakoon::rdb::load::{Item, Loader};
-use arakoon::rdb::{self, Value};
+use arakoon_state::rdb::load::{Item, Loader};
+use arakoon_state::rdb::{self, Value};
 use bytes::Bytes;
 use resp::Reply;
 use test_support::{Client, Cluster, WAIT_TIMEOUT};

@@ -13,7 +13,7 @@ use std::panic::catch_unwind;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use arakoon::rdb::load::{Error, Item, Loader};
+use arakoon_state::rdb::load::{Error, Item, Loader};
 use fastrand::Rng;
 use flate2::Compression;
 use flate2::write::GzEncoder;

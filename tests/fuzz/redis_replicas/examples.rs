@@ -1,9 +1,9 @@
 //! The exact commands for what the fuzzer cannot reach, or cannot see in a replica's data.
 
-use arakoon::command::batch::encode_command;
-use arakoon::export::Target;
-use arakoon::keyspace::CLUSTER_VERSION;
+use arakoon_state::command::batch::encode_command;
 use arakoon_state::command::batch::{Standby, StandbyClient, StandbyQueue};
+use arakoon_state::export::Target;
+use arakoon_state::keyspace::CLUSTER_VERSION;
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, ReplyDecoder};
 

@@ -12,12 +12,12 @@ use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use arakoon::command::Spec;
-use arakoon::command::spec::{Behaviour, Flag, Group};
-use arakoon::command::table::find_call;
-use arakoon::export::Target;
-use arakoon::keyspace::{CLUSTER_VERSION, V1, V3, V5};
-use arakoon::rdb::{self, Value};
+use arakoon_state::command::Spec;
+use arakoon_state::command::spec::{Behaviour, Flag, Group};
+use arakoon_state::command::table::find_call;
+use arakoon_state::export::Target;
+use arakoon_state::keyspace::{CLUSTER_VERSION, V1, V3, V5};
+use arakoon_state::rdb::{self, Value};
 use bytes::Bytes;
 use test_support::report_reduced;
 

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 
-use arakoon::rdb::{self, Value};
+use arakoon_state::rdb::{self, Value};
 use bytes::Bytes;
 use resp::Reply;
 use test_support::{Access, Client, Redis, eventually, wait_timeout};

@@ -1,15 +1,15 @@
 //! Two nodes without threads that apply the same entries. Only one of them records commands.
 
-use arakoon::command::batch::{self, EXPIRED_PER_CLOCK_MAX};
-use arakoon::command::table::find_call;
-use arakoon::export::{self, Control, FoundKey, Target};
-use arakoon::keyspace::{ClusterRecord, Identity, KeyRange, Type, View};
-use arakoon::rdb::{self, Value};
-use arakoon::store::{Rows, Store};
 use arakoon_state::command::apply::{
     Effects, Mode, Observer, Options, Progress, Replies, apply_batch,
 };
+use arakoon_state::command::batch::{self, EXPIRED_PER_CLOCK_MAX};
+use arakoon_state::command::table::find_call;
+use arakoon_state::export::{self, Control, FoundKey, Target};
 use arakoon_state::keyspace::replica::{Recorder, ReplicaCommands, Unreplicable};
+use arakoon_state::keyspace::{ClusterRecord, Identity, KeyRange, Type, View};
+use arakoon_state::rdb::{self, Value};
+use arakoon_state::store::{Rows, Store};
 use arakoon_state::store::{StoreLocation, StoreOptions};
 use bytes::{Bytes, BytesMut};
 

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use arakoon::backup::Backup;
-use arakoon::backup::storage::Directory;
-use arakoon::disk::RealDisk;
+use arakoon_state::disk::RealDisk;
+use arakoon_tools::backup::Backup;
+use arakoon_tools::backup::storage::Directory;
 
 use super::{BACK_UP, RESTORE};
 use crate::common::{ask, files, unpack_backup};

@@ -8,10 +8,10 @@ mod replay;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use arakoon::command::limits::{ENTRY_BYTES_MAX, ENTRY_QUERY_STEPS_MAX, ENTRY_STEPS_MAX};
-use arakoon::command::{Kind, table};
-use arakoon::keyspace::{Quota, ROW_BYTES_MAX};
-use arakoon::lua::name_of;
+use arakoon_state::command::limits::{ENTRY_BYTES_MAX, ENTRY_QUERY_STEPS_MAX, ENTRY_STEPS_MAX};
+use arakoon_state::command::{Kind, table};
+use arakoon_state::keyspace::{Quota, ROW_BYTES_MAX};
+use arakoon_state::lua::name_of;
 use bytes::Bytes;
 
 use self::options::options_of;

@@ -5,8 +5,8 @@
 use std::io::Read;
 use std::path::PathBuf;
 
-use arakoon::command::batch::{Batch, Item};
-use arakoon::command::table;
+use arakoon_state::command::batch::{Batch, Item};
+use arakoon_state::command::table;
 use bytes::{Bytes, BytesMut};
 use flate2::read::GzDecoder;
 use resp::{Protocol, Reply, ReplyDecoder};

@@ -2,10 +2,10 @@
 
 use std::collections::HashMap;
 
-use arakoon::command::apply::{Mode, apply_batch_as};
-use arakoon::command::{ApplyError, Effects, Kind, Replies, find};
-use arakoon::store::{RowsMut, Store, StoreLocation, StoreOptions};
+use arakoon_state::command::apply::{Mode, apply_batch};
+use arakoon_state::command::{ApplyError, Effects, Kind, Replies, find};
 use arakoon_state::planted::Tally;
+use arakoon_state::store::{RowsMut, Store, StoreLocation, StoreOptions};
 use bytes::Bytes;
 
 use super::recording::{self, Log, Request, summary};
@@ -147,7 +147,8 @@ fn apply(store: &Store, index: u64, entry: &Bytes, wanted: Replies) -> Result<Ef
     let attempt = |undo_each_command| {
         let mut rows = store.entry();
         let mode = Mode { undo_each_command, ..Mode::read(&rows, wanted)? };
-        apply_batch_as(index, entry, &mut rows, mode).inspect(|_| rows.commit(index))
+        apply_batch(index, entry, &mut rows, mode, Default::default())
+            .inspect(|_| rows.commit(index))
     };
     match attempt(false) {
         Err(ApplyError::FailedAfterChange(_)) => attempt(true),

@@ -1,8 +1,8 @@
 //! The importer of the scenario. It packs and repeats its requests with the real [`Queue`].
 
-use arakoon::command::arakoon::import::parse_status;
-use arakoon::import::queue::Queue;
-use arakoon::keyspace::{ImportPosition, ImportState};
+use arakoon_state::command::arakoon::import::parse_status;
+use arakoon_state::keyspace::{ImportPosition, ImportState};
+use arakoon_tools::import::queue::Queue;
 use bytes::Bytes;
 use resp::Reply;
 

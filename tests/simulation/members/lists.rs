@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use arakoon::paxos::{
+use arakoon_replication::paxos::{
     Entry, Index, Member, MemberChange, MemberList, MemberRole, MemberState, NodeId, Save, Value,
 };
 

@@ -10,8 +10,8 @@ mod zone_loss;
 
 use std::collections::BTreeMap;
 
-use arakoon::node::{ChangeError, ReplySlot};
-use arakoon::paxos::{MemberChange, MemberList, MemberState, NodeId};
+use arakoon_replication::node::{ChangeError, ReplySlot};
+use arakoon_replication::paxos::{MemberChange, MemberList, MemberState, NodeId};
 use fastrand::Rng;
 
 pub use self::lists::Lists;

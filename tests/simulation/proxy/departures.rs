@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use arakoon::proxy::relay::{Context, Relay};
+use arakoon_service::proxy::relay::{Context, Relay};
 use arakoon_state::planted::Bug;
 use resp::Reply;
 

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use arakoon::proxy::control::{Answer, Details};
-use arakoon::proxy::protocol::Probe;
-use arakoon::proxy::relay::Login;
-use arakoon::proxy::router::{Outcome, Question, Router, Step};
+use arakoon_service::proxy::control::{Answer, Details};
+use arakoon_service::proxy::protocol::Probe;
+use arakoon_service::proxy::relay::Login;
+use arakoon_service::proxy::router::{Outcome, Question, Router, Step};
 use bytes::Bytes;
 
 const SECOND_US: u64 = 1_000_000;

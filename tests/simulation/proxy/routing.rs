@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use arakoon::paxos::NodeId;
-use arakoon::proxy::control::Answer;
-use arakoon::proxy::router::{Outcome, Question, Router, Step};
+use arakoon_replication::paxos::NodeId;
+use arakoon_service::proxy::control::Answer;
+use arakoon_service::proxy::router::{Outcome, Question, Router, Step};
 use bytes::BytesMut;
 
 use crate::link::Link;
@@ -88,7 +88,7 @@ impl World {
             let Some(process) = &self.machines[node].process else { continue };
             let master = process.status.master;
             if self.proxy.routing.reported.insert(node, master) != Some(master) {
-                arakoon::server::events::master_changed(&process.sessions.shared());
+                arakoon_service::server::events::master_changed(&process.sessions.shared());
                 self.wake_parked(node);
             }
         }

@@ -1,6 +1,6 @@
 //! The clients of the scenario: the administrator, the restricted users and a stranger.
 
-use arakoon::server::users::Knowledge;
+use arakoon_service::server::users::Knowledge;
 use resp::Reply;
 
 use super::journals::{GRANTED, Outcome, REVOKED};

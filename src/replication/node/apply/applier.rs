@@ -177,7 +177,6 @@ impl Applier {
     }
 
     /// Returns the replies that wait for the background jobs, for [`crate::node::Driver::with_debtors`].
-    #[doc(hidden)]
     pub fn debtors(&self) -> Arc<Debtors> {
         self.debtors.clone()
     }

@@ -51,7 +51,6 @@ pub struct AppliedCounts {
 impl AppliedCounts {
     /// Sets the function that gives a logged PUBLISH its count just before the delivery. It returns `None`
     /// if the entry has the count already. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn count_receivers_with(
         &self,
         count: impl Fn(&ChannelMessage) -> Option<u64> + Send + Sync + 'static,
@@ -60,7 +59,6 @@ impl AppliedCounts {
     }
 
     /// Sets the function that lists the blocked clients for each entry. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn list_blocked_with(
         &self,
         list: impl Fn(&[Arrival], u64) -> Option<Listed> + Send + Sync + 'static,
@@ -69,7 +67,6 @@ impl AppliedCounts {
     }
 
     /// Sets the receiver of the commands for Redis replicas. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn send_commands_to(&self, sink: Arc<dyn CommandSink>) {
         self.sink.get_or_init(|| sink);
     }

@@ -28,7 +28,6 @@ pub(super) struct Repayment {
 
 impl Driver {
     /// Lets the applier that has these debtors hold their replies while this driver runs the jobs.
-    #[doc(hidden)]
     pub fn with_debtors(mut self, debtors: Arc<Debtors>) -> Driver {
         self.repayment.debtors = debtors;
         self

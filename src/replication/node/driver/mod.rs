@@ -330,7 +330,6 @@ impl Driver {
 
     /// Handles the inputs, advances time and starts the resulting work. Call it whenever there are
     /// inputs, and at least every [`Driver::tick_every_us`].
-    #[doc(hidden)]
     pub fn advance(
         &mut self,
         now_us: u64,

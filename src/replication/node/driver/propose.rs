@@ -26,7 +26,6 @@ const UNCHOSEN_ENTRIES_MAX: u64 = 256;
 
 impl Driver {
     /// Lets entries serve the blocked clients that the server lists through these counts.
-    #[doc(hidden)]
     pub fn with_blocked_clients(mut self, counts: Arc<AppliedCounts>) -> Driver {
         self.counts = counts;
         self

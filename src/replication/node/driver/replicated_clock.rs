@@ -39,7 +39,6 @@ impl Driver {
     }
 
     /// Returns whether the replicated clock may still jump, because its time after a stop is in doubt.
-    #[doc(hidden)]
     pub fn doubts_time(&self) -> bool {
         self.wall_times.doubted_since_us.is_some()
     }

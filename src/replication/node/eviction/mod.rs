@@ -180,7 +180,6 @@ impl Eviction {
     }
 
     /// Returns the log index up to which later calls of [`Eviction::idle_ms`] include the writes.
-    #[doc(hidden)]
     pub fn recorded_index(&self) -> u64 {
         self.recorded_index.load(Ordering::SeqCst)
     }

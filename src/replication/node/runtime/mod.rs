@@ -150,7 +150,6 @@ impl Node {
     ///
     /// # Errors
     /// A thread cannot be spawned, or the store cannot be read.
-    #[doc(hidden)]
     pub fn spawn(
         opened: OpenedNode,
         dependencies: NodeDependencies,

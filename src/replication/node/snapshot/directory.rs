@@ -255,14 +255,6 @@ impl SnapshotDirectory {
         self.snapshots.lock().iter().map(|snapshot| snapshot.size.file_bytes).sum()
     }
 
-    /// Returns the space that a second snapshot would take, if there is only one.
-    pub fn bytes_for_second(&self) -> u64 {
-        match &self.snapshots.lock()[..] {
-            [only] => only.size.file_bytes,
-            _ => 0,
-        }
-    }
-
     /// Removes the older snapshots if `name` is the newest. The caller must have verified it.
     pub fn keep_only(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
         let mut snapshots = self.snapshots.lock();

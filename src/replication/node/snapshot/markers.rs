@@ -7,9 +7,6 @@ use super::error::{SnapshotFileError, io_at};
 use crate::disk::Open;
 
 impl SnapshotDirectory {
-    /// Does nothing, because the store knows how much of its files is obsolete.
-    pub fn mark_peak(&self, _bytes: u64) {}
-
     pub(super) fn marked_number<T: FromStr>(
         &self,
         prefix: &str,

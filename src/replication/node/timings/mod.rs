@@ -164,7 +164,6 @@ impl Timings {
     }
 
     /// Records a message that has just arrived from a peer.
-    #[doc(hidden)]
     pub fn note_received(&self, from: NodeId, message: &PeerMessage) {
         let add = |timing: &Timing, since_us: u64| {
             if let Some(us @ ..REPLY_US_MAX) = clock::boot_us().checked_sub(since_us) {

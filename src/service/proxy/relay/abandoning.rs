@@ -78,7 +78,6 @@ impl Drop for Closing {
 impl Relay {
     /// Returns the closer of a round that this relay has abandoned. The caller must ask after each
     /// [`Relay::advance`], before it sends any output, and run the closer like a relay until it closes.
-    #[doc(hidden)]
     pub fn take_closer(&mut self) -> Option<Box<Relay>> {
         let (round, owns_session) = self.abandoned_round.take()?;
         if plants(Bug::AbandonedRoundStaysOpen) {
@@ -94,7 +93,6 @@ impl Relay {
     }
 
     /// Leaves the open round to a closer, because the client has gone or gets an error.
-    #[doc(hidden)]
     pub fn abandon_round(&mut self) {
         if let Some(open) = self.round.take_if(|_| self.closing.is_none()) {
             self.abandoned_round = Some((open.round, true));

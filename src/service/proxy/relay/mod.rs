@@ -379,7 +379,6 @@ impl Relay {
     ///
     /// A new client's requests then go right behind its attachment, if the master lets clients in without
     /// a login. While they waited for the first frame, the requests of other clients would pass them.
-    #[doc(hidden)]
     pub fn note_connected(&mut self) {
         let is_new = self.flags.is_none() && self.round.is_none() && self.failures == 0;
         if plants(Bug::FirstRequestOvertakenInProxy) {

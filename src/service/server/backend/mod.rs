@@ -36,7 +36,6 @@ pub trait Backend: Send + Sync {
     fn with_rows_for_long(&self, read: &mut dyn FnMut(&dyn Rows)) -> Result<u64, ClientRefusal>;
 
     /// Submits the writes that still wait for their rows, so that no later write overtakes them.
-    #[doc(hidden)]
     fn release_writes(&self) {}
 
     /// Returns a directory for temporary files, and the space that must stay free on its disk.
@@ -86,7 +85,6 @@ pub trait Backend: Send + Sync {
     }
 
     /// Returns the names of the members that are known not to serve linearizable reads as replicas.
-    #[doc(hidden)]
     fn refusing_replicas(&self) -> Vec<String> {
         Vec::new()
     }
@@ -97,7 +95,6 @@ pub trait Backend: Send + Sync {
     }
 
     /// Returns the name of this node's storage engine, as a config file has it.
-    #[doc(hidden)]
     fn engine_name(&self) -> Option<&'static str> {
         self.own_config().map(|node| node.engine.name())
     }
@@ -133,7 +130,6 @@ pub trait Backend: Send + Sync {
 
     /// Returns whether this node leads and has set its clock. Before that, [`Backend::stamp_ms`] can lack
     /// the whole time for which the cluster was stopped.
-    #[doc(hidden)]
     fn has_set_clock(&self) -> bool {
         true
     }
@@ -269,7 +265,6 @@ impl ClientSubmission {
     }
 
     /// Works like [`ClientSubmission::for_driver`] for items that name the scripts in `named`.
-    #[doc(hidden)]
     pub fn for_driver_with(
         self,
         named: &NamedScripts,

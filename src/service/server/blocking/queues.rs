@@ -251,8 +251,6 @@ pub struct Blocked {
     propose: OnceLock<Arc<Propose>>,
     /// The clock of the submissions. It is set if entries may list waiters.
     clock: OnceLock<Box<dyn Fn() -> u64 + Send + Sync>>,
-    /// The server does not use it.
-    pub phases: Arc<crate::frozen::phases::PhaseScheduler>,
 }
 
 impl std::fmt::Debug for Blocked {
@@ -287,13 +285,6 @@ impl Blocked {
             of_key.keys().any(|sharing| matches!(sharing, Sharing::Group(_)))
         };
         (queues.by_key.len(), queues.by_key.values().filter(has_group).count())
-    }
-
-    /// Returns whether a waiter would take elements from a key.
-    pub(crate) fn is_awaited(&self, db: u8, key: &Bytes) -> bool {
-        let queues = self.queues.lock();
-        let of_key = queues.by_key.get(&(db, key.clone()));
-        of_key.is_some_and(|it| it.keys().any(|sharing| *sharing != Sharing::Readers))
     }
 
     /// Registers a blocked command in the wait queue of each of its keys, and returns the waiter's

@@ -58,7 +58,6 @@ pub trait ConnectionHandler: Send + 'static {
     }
 
     /// Takes `out` if `handle_blocking` has left parts of it in files, and returns the whole output.
-    #[doc(hidden)]
     fn take_spooled_output(&mut self, _out: &mut BytesMut) -> Option<SpooledOutput> {
         None
     }
@@ -99,7 +98,6 @@ pub trait ConnectionHandler: Send + 'static {
     }
 
     /// Returns the encoded error for a new client that must not be served at all.
-    #[doc(hidden)]
     fn denial(&self) -> Option<&'static str> {
         None
     }
@@ -120,20 +118,17 @@ pub trait ConnectionHandler: Send + 'static {
     }
 
     /// Returns how many bytes of unread messages must not keep the client's requests from running.
-    #[doc(hidden)]
     fn unread_message_bytes_max(&self) -> usize {
         0
     }
 
     /// Returns whether the handler waits for a change of subscriptions. It must then see each further
     /// request as that arrives.
-    #[doc(hidden)]
     fn is_subscribing(&self) -> bool {
         false
     }
 
     /// Called before the connection waits for its client to read. No request is handled meanwhile.
-    #[doc(hidden)]
     fn on_backlog_full(&mut self) {}
 
     /// Called after bytes were read from the client.
@@ -148,20 +143,17 @@ pub trait ConnectionHandler: Send + 'static {
 
     /// Like `deliver`, but appends only what the memory for clients allows, and returns whether more must
     /// precede the next request. After `Pending`, the connection is woken when there is memory.
-    #[doc(hidden)]
     fn deliver_within_budget(&mut self, out: &mut BytesMut) -> Poll<bool> {
         self.deliver(out);
         Poll::Ready(false)
     }
 
     /// Returns the size of the handled requests that the handler keeps, as in an open transaction.
-    #[doc(hidden)]
     fn kept_request_bytes(&self) -> usize {
         0
     }
 
     /// Returns whether the pending future is that of a blocking command, which may wait for any time.
-    #[doc(hidden)]
     fn is_blocked(&self) -> bool {
         self.ends_when_closed()
     }

@@ -96,7 +96,7 @@ pub struct NodeBackend {
 
 impl NodeBackend {
     /// Creates the backend of a running node.
-    pub(crate) fn for_node(
+    pub fn new(
         handle: Handle,
         options: &ServerOptions,
         clients_max: usize,
@@ -297,10 +297,6 @@ impl Backend for NodeBackend {
 
     fn own_config(&self) -> Option<&NodeConfig> {
         self.config.node(&self.members_at_start.own().name)
-    }
-
-    fn engine_name(&self) -> Option<&'static str> {
-        self.own_config().map(|node| self.config.engine_of(node).name())
     }
 
     fn sentinel_port(&self) -> SentinelPort {

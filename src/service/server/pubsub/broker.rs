@@ -194,7 +194,6 @@ impl Broker {
     }
 
     /// Does the periodic work for a node with this status. `now_us` is the time on the monotonic clock.
-    #[doc(hidden)]
     pub fn tick(&self, status: &Status, now_us: u64) {
         let leads = matches!(status.role, Role::Master | Role::Leader);
         let version = status.cluster.map_or(0, |(_, version)| version);
@@ -327,7 +326,6 @@ impl Broker {
     }
 
     /// Handles a message or an acknowledgement from another node.
-    #[doc(hidden)]
     pub fn handle_message(&self, from: NodeId, message: PeerMessage) {
         match message {
             PeerMessage::Subscriptions(report) => self.receive_report(from, &report),
@@ -349,7 +347,6 @@ impl Broker {
     }
 
     /// Proposes another node's report for the subscription table.
-    #[doc(hidden)]
     pub fn receive_report(&self, from: NodeId, report: &[u8]) {
         // A malformed item would stop every node.
         if let Some(Update::Report { group, .. }) = Update::decode(report)

@@ -68,14 +68,13 @@ use resp::{Protocol, Request};
 use self::attachment::Phase;
 use self::audit::Reporter;
 use self::context::Context;
-#[doc(hidden)]
 pub use self::order::{Log, QueuedSubmission};
 pub(super) use self::parked::save::{SaveStep, Saving};
 use self::respond::Responder;
 use self::rights::Rights;
 use self::state::SessionState;
 pub use self::turn::Step;
-use super::blocking::queues::{Blocked, Found};
+use super::blocking::queues::Found;
 use super::clients::registry::Client;
 use super::clients::state::{ClientFlag, ClientState};
 use super::{Backend, ClientRefusal, ClientSubmission, Shared};
@@ -113,7 +112,6 @@ impl Session {
 
     /// Lets the submissions name cached scripts instead of holding their texts. The caller must then pass
     /// each submission through [`Session::queue`], which adds the texts.
-    #[doc(hidden)]
     pub fn naming_scripts(mut self) -> Session {
         self.state.pipeline.names_scripts = true;
         self
@@ -156,7 +154,6 @@ impl Session {
     }
 
     /// Returns whether the node has decided to close this subscriber's connection.
-    #[doc(hidden)]
     pub fn is_cut_off(&self) -> bool {
         self.client.mailbox().is_cut_off()
     }
@@ -190,14 +187,8 @@ impl Session {
         call.is_some_and(|(id, _)| self.shared.blocked.is_in_flight(id))
     }
 
-    /// Returns the submission in flight, and the node's blocked clients.
-    pub(crate) fn in_flight(&self) -> Option<(&ClientSubmission, &Blocked)> {
-        Some((self.state.pipeline.in_flight()?, &self.shared.blocked))
-    }
-
     /// Lets the requests of other clients pass those of this session. Call it before waiting for the client
     /// to read.
-    #[doc(hidden)]
     pub fn give_way(&mut self) {
         self.state.pipeline.arrivals.give_way();
         if !self.state.pipeline.is_in_flight() {
@@ -207,7 +198,6 @@ impl Session {
 
     /// Gives the submission that [`Session::handle`] has just returned its position among the requests of
     /// all clients.
-    #[doc(hidden)]
     pub fn queue(&mut self, submission: ClientSubmission) -> QueuedSubmission {
         let tracked = self.state.tracking.is_on().then(|| self.client.id());
         let pipeline = &mut self.state.pipeline;

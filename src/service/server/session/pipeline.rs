@@ -193,10 +193,6 @@ impl Pipeline {
         self.largest
     }
 
-    pub fn in_flight(&self) -> Option<&ClientSubmission> {
-        self.in_flight.as_ref()
-    }
-
     pub fn named_scripts(&self) -> &NamedScripts {
         &self.named
     }

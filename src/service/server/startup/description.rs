@@ -20,7 +20,7 @@ pub(super) fn at_start(options: &ServerOptions, sockets: &[Socket]) -> Descripti
         !["id", "client_output_buffer_limit", "settings"].contains(&key.as_str())
             && !key.starts_with("[tls]")
     });
-    let engine = config.engine_of(node);
+    let engine = node.engine;
     let tuning = [
         ("engine", (engine != Engine::DEFAULT).then(|| format!("{:?}", engine.name()))),
         ("memory", node.memory_bytes.map(size)),

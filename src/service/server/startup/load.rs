@@ -92,8 +92,7 @@ pub async fn load(
     let lock = lock_directory(options).await?;
     let stored = ClusterIdentity::read(directory)?;
     let users_marker = UsersMarker::read(directory)?;
-    let options = open::in_member_order(options, stored.as_ref())?;
-    let node = options.node();
+    let mut options = open::in_member_order(options, stored.as_ref())?;
     check_membership(&options, &mode)?;
     if !matches!(mode, Mode::Redis(_)) {
         dumps::retire(directory)?;
@@ -105,6 +104,10 @@ pub async fn load(
     }
 
     let BoundPorts { clients, http, exposed } = bind(&options, &mode, host, &tls).await?;
+    if let Some(clients) = clients.as_ref().filter(|_| options.node().client.ends_with(":0")) {
+        options.set_client_address(clients.local_addr()?.to_string());
+    }
+    let node = options.node();
     let logins = logins_while_loading(&options, &mode, &users_marker, &user_seed);
     sockets.extend(clients.map(Socket::Tcp));
     let mut ports = LoadingPorts::start(&options, host, &tls, &threads, logins)?;

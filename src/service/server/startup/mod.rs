@@ -19,6 +19,7 @@ mod own_proxy;
 mod peer_links;
 pub mod redis_ports;
 pub mod supervision;
+mod temporary;
 
 use std::fs::File;
 use std::sync::Arc;
@@ -33,7 +34,8 @@ pub use self::load::{LoadOutcome, LoadedNode, load};
 use self::mode::{Mode, RedisMode};
 use self::peer_links::PeerLinks;
 use self::supervision::Supervision;
-use crate::config::Config;
+pub use self::temporary::TemporaryServer;
+use crate::config::{Config, Settings};
 use crate::directory::ServerOptions;
 use crate::keyspace::V5;
 use crate::net::tasks;
@@ -80,9 +82,8 @@ const PROXY_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most connections of other nodes' proxies that wait between the peer port and an I/O thread.
 const PROXY_LINKS_QUEUED_MAX: usize = 1024;
 
-/// A step of the start. The box is part of the released signatures.
-pub(crate) type Starting<'a, T> =
-    std::pin::Pin<Box<dyn Future<Output = anyhow::Result<T>> + Send + 'a>>;
+/// The exit code of a node whose disk failed.
+pub const EXIT_STORAGE_FAILED: i32 = 3;
 
 /// What the surrounding process provides to a server.
 pub struct Host {
@@ -94,6 +95,22 @@ pub struct Host {
     pub early_stop: EarlyStop,
     /// Counts the log lines that are still buffered or were dropped, for INFO.
     pub unwritten_log: fn() -> UnwrittenLog,
+}
+
+impl Default for Host {
+    /// Returns a host with the default limits. After a storage failure it prints the cause, and ends the
+    /// process with the exit code 3.
+    fn default() -> Host {
+        Host {
+            limits: ConnectionLimits::default(),
+            fatal: Arc::new(|reason| {
+                eprintln!("arakoon: exiting after a storage failure: {reason}");
+                std::process::exit(EXIT_STORAGE_FAILED)
+            }),
+            early_stop: EarlyStop::default(),
+            unwritten_log: UnwrittenLog::default,
+        }
+    }
 }
 
 /// A running node with its connections to clients and peers.
@@ -114,13 +131,25 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
-    /// spawned on the caller's runtime.
-    pub fn start(loaded: LoadedNode, host: &Host) -> Starting<'_, Server> {
-        Box::pin(Server::start_parts(loaded, host))
+    /// Locks the data directory and recovers the node's state. Clients get LOADING meanwhile.
+    pub async fn load(options: &ServerOptions, host: &Host) -> anyhow::Result<LoadOutcome> {
+        load(options, Mode::Configured, host).await
     }
 
-    async fn start_parts(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
+    /// Like [`Server::load`], with `settings` added to the table `[cluster.settings]` of the config.
+    pub async fn load_with_settings(
+        options: &ServerOptions,
+        settings: Settings,
+        host: &Host,
+    ) -> anyhow::Result<LoadOutcome> {
+        let mut options = options.clone();
+        options.config.cluster.parameters.extend(settings);
+        Server::load(&options, host).await
+    }
+
+    /// Starts the node's threads, connects to its peers and accepts clients. Periodic tasks are
+    /// spawned on the caller's runtime.
+    pub async fn start(loaded: LoadedNode, host: &Host) -> anyhow::Result<Server> {
         let LoadedNode { options, opened, user_seed, threads, mut ports, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
@@ -165,7 +194,7 @@ impl Server {
         shared.snapshots.get_or_init(|| snapshots.clone());
         let backups = Source::new(node.handle().clone(), log, snapshots.clone());
         let services = start_services(node.handle(), snapshots, backups, &peers, &threads);
-        let backend = NodeBackend::for_node(
+        let backend = NodeBackend::new(
             node.handle().clone(),
             &options,
             host.limits.clients_max,
@@ -221,7 +250,6 @@ impl Server {
     }
 
     /// Returns the handle with which the program watches the node.
-    #[doc(hidden)]
     pub fn supervision(&self) -> Supervision {
         Supervision::of(&self.backend)
     }

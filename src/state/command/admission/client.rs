@@ -42,7 +42,6 @@ pub trait NodePolicy {
     }
 
     /// Returns whether the configuration has removed the command that a request names.
-    #[doc(hidden)]
     fn is_disabled(&self, _name: &[u8]) -> bool {
         false
     }

@@ -132,7 +132,6 @@ impl ScriptState {
 
     /// Takes the hashes of the missing keys that the request has deleted in its dry run. An undo must learn of
     /// those deletions, so the request may stay out of the log only if that has them already.
-    #[doc(hidden)]
     pub fn take_missed_deletions(&self) -> Vec<u64> {
         self.missed_deletions.take()
     }
@@ -151,7 +150,6 @@ impl ScriptState {
 
     /// Returns whether a request on a view has both published and read the subscription table. It must
     /// then go through the log, because only a logged message reaches exactly the counted subscribers.
-    #[doc(hidden)]
     pub fn must_log_messages(&self) -> bool {
         self.has_published.get() && self.has_counted.get()
     }

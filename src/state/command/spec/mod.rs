@@ -299,7 +299,6 @@ impl Spec {
     }
 
     /// Returns whether the command runs other commands: those of a script or of a transaction.
-    #[doc(hidden)]
     pub fn runs_commands(&self) -> bool {
         self.runs_lua() || matches!(self.kind, Kind::Connection(Connection::Exec))
     }

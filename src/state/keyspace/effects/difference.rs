@@ -214,7 +214,6 @@ impl Difference<'_> {
     }
 
     /// Returns a database before and after the write.
-    #[doc(hidden)]
     pub fn views(&self, db: u8) -> (View<'_>, View<'_>) {
         let before = view_of(&self.old_rows, &self.old_meta, &self.old_deletions, db);
         (before, view_of(self.rows, self.meta, self.deletions, db))

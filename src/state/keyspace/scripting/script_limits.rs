@@ -54,7 +54,6 @@ impl ScriptLimits {
     }
 
     /// Reads the limits, and the names of the commands that scripts cannot call.
-    #[doc(hidden)]
     pub fn read_with_disabled(
         rows: &(impl Rows + ?Sized),
     ) -> Result<(ScriptLimits, Bytes), StoreError> {

@@ -17,7 +17,6 @@ pub trait Nodes {
 
     /// Like [`Nodes::node`] for a leaf with one element, which is where a large value is. A source that
     /// serves only names may leave the value out.
-    #[doc(hidden)]
     fn single_leaf(&self, node: u64) -> Result<Node<'_>, Self::Error> {
         self.node(node)
     }

@@ -85,7 +85,7 @@ impl EngineChoice {
     pub(in crate::store) fn survives_power_failure(&self) -> bool {
         match self {
             EngineChoice::Tables { .. } | EngineChoice::SledRows { .. } => true,
-            EngineChoice::Memory(engine) => engine.is_like_fjall(),
+            EngineChoice::Memory(engine) => engine.is_like_tables(),
         }
     }
 

@@ -72,7 +72,7 @@ impl MemoryEngine {
     }
 
     /// Returns whether the engine has snapshots and survives a power failure.
-    pub fn is_like_fjall(&self) -> bool {
+    pub fn is_like_tables(&self) -> bool {
         self.row_bytes_max() > 0
     }
 
@@ -220,15 +220,15 @@ impl Engine for MemoryEngine {
     }
 
     fn snapshot(&self) -> Option<Box<dyn EngineRows>> {
-        self.is_like_fjall().then(|| Box::new(self.fork()) as Box<dyn EngineRows>)
+        self.is_like_tables().then(|| Box::new(self.fork()) as Box<dyn EngineRows>)
     }
 
     fn ingest(&self) -> Option<&dyn Ingest> {
-        self.is_like_fjall().then_some(self as &dyn Ingest)
+        self.is_like_tables().then_some(self as &dyn Ingest)
     }
 
     fn flush(&self) -> Result<(), StoreError> {
-        match self.is_like_fjall() {
+        match self.is_like_tables() {
             true => self.keep_batches(usize::MAX),
             false => self.forget_undo(),
         }

@@ -47,13 +47,11 @@ pub trait EngineRows: Send + Sync {
     ) -> Result<(), StoreError>;
 
     /// Like [`EngineRows::get`], but reads only `part` of the value.
-    #[doc(hidden)]
     fn get_part(&self, row: &[u8], _part: Part) -> Result<Option<Portion>, StoreError> {
         Ok(self.get(row)?.map(Portion::whole))
     }
 
     /// Like [`EngineRows::scan`], but reads only `part` of each value. `None` is a tombstone.
-    #[doc(hidden)]
     fn scan_part(
         &self,
         first: &[u8],
@@ -67,7 +65,6 @@ pub trait EngineRows: Send + Sync {
 
     /// Promises that nothing below `row` will be read from this snapshot, so that files which only
     /// it still needs can be removed.
-    #[doc(hidden)]
     fn release_below(&self, _row: &[u8]) {}
 }
 
@@ -164,20 +161,17 @@ pub trait Engine: EngineRows {
     }
 
     /// Returns the engine's disk space. This never waits for a write.
-    #[doc(hidden)]
     fn space(&self) -> EngineSpace {
         EngineSpace::default()
     }
 
     /// Sets the limit that further merges follow. This call is cheap.
-    #[doc(hidden)]
     fn limit_garbage(&self, _limit: GarbageLimit) -> Result<(), StoreError> {
         Ok(())
     }
 
     /// Drops files that have only rows with `first <= row < end`. Older values of those rows may
     /// reappear, so the caller must then delete whatever the range still has.
-    #[doc(hidden)]
     fn drop_files_within(&self, _first: &[u8], _end: Option<&[u8]>) -> Result<(), StoreError> {
         Ok(())
     }

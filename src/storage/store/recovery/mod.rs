@@ -92,7 +92,6 @@ impl Store {
 
     /// Like [`Store::open`], but calls `before_delete` before the engine's files are deleted. If that
     /// fails, the files and the control file stay as they were.
-    #[doc(hidden)]
     pub fn open_guarded(
         options: StoreOptions,
         place: impl Into<StoreLocation>,
@@ -197,7 +196,6 @@ impl Store {
             cache_watch: Mutex::default(),
             rows_bytes: Default::default(),
             purged_index: Default::default(),
-            keys: Default::default(),
             retired_spaces: Default::default(),
             id_index: Default::default(),
             range_sizes: Default::default(),

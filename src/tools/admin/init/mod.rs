@@ -56,8 +56,6 @@ pub struct Plan {
     pub tls: bool,
     /// Require the password in this file.
     pub password_file: Option<PathBuf>,
-    /// The number of keys that the cluster will hold, which chooses the storage engine.
-    pub expected_keys: Option<u64>,
 }
 
 /// Where the cluster's data comes from, and what its machines get. A single node and bundles need a

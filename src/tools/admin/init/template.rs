@@ -9,7 +9,6 @@ use anyhow::Context;
 use super::hosts::PlannedNode;
 use super::{Deployment, Plan};
 use crate::status::description::Description;
-use crate::store::SLED_KEYS_PER_GIB;
 
 const OPTIONAL_CLUSTER_KEYS: &str = r#"
 # How long the master may be silent before a failover. Clients wait that long if its machine is lost.
@@ -136,10 +135,6 @@ fn node_table(plan: &Plan, deployment: &Deployment, node: &PlannedNode) -> anyho
         } else if !deployment.has_bundles {
             dir = single.description.dir.clone();
         }
-    }
-    // "fjall" means the default engine, but the option keeps its released result.
-    if plan.expected_keys > Some(SLED_KEYS_PER_GIB) {
-        tuning.insert("engine".into(), "\"fjall\"".into());
     }
     let tuning = with_keys("#memory = \"4GiB\"\n#engine = \"sled\"\n", tuning);
     Ok(format!("\n[[node]]\n{lines}dir = {}\n{tuning}", quoted(&dir)?))

@@ -81,7 +81,6 @@ impl Listed {
     }
 
     /// Returns whether the master has not heard from the member for a while.
-    #[doc(hidden)]
     pub fn is_silent(&self) -> bool {
         self.silent_ms.is_some_and(|silent_ms| silent_ms > SILENT_MS_MAX)
     }

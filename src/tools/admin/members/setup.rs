@@ -40,13 +40,12 @@ impl Setup {
             sentinel: node.sentinel.clone(),
             // A relative path depends on where the node keeps its copy of the config.
             dir: node.dir.to_str().filter(|_| node.dir.is_absolute()).map(str::to_owned),
-            engine: Some(config.engine_of(node).name().to_owned()),
+            engine: Some(node.engine.name().to_owned()),
         })
     }
 
     /// Completes the settings that the operator has given for `new`. The rest is copied from the node that has
     /// listed `members`, or else one in `config`.
-    #[doc(hidden)]
     pub fn completed_from(
         self,
         new: &Listed,

@@ -25,7 +25,6 @@ impl QueriedNode {
     }
 
     /// Returns whether the node is loading its data or replaying its log.
-    #[doc(hidden)]
     pub fn is_loading(&self) -> bool {
         query::is_loading(&self.report)
     }
@@ -127,7 +126,6 @@ impl ClusterStatus {
 
     /// Explains why there may be a master although none has answered. It returns `None` if one has, or if the
     /// answers show that there is none.
-    #[doc(hidden)]
     pub fn unknown_master(&self) -> Option<String> {
         if self.master().is_some() {
             return None;

@@ -9,7 +9,6 @@
 //!
 //! [`undo`] selects the keys by the writes that have changed them instead.
 
-mod covering;
 mod definitions;
 mod selection;
 mod space;
@@ -25,7 +24,6 @@ use anyhow::Context;
 use bytes::Bytes;
 use resp::Reply;
 
-pub use self::covering::Undo;
 use self::selection::Unmatched;
 pub use self::selection::{Pattern, Selection};
 use self::space::Purpose;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use arakoon::backup::storage::Directory;
-use arakoon::backup::{
+use arakoon_replication::directory::open::temporary_store;
+use arakoon_replication::paxos::Index;
+use arakoon_state::disk::RealDisk;
+use arakoon_tools::backup::storage::Directory;
+use arakoon_tools::backup::{
     Archiver, ArchiverOptions, Backup, BackupError, Coverage, Until, format_time,
 };
-use arakoon::directory::open::temporary_store;
-use arakoon::disk::RealDisk;
-use arakoon::paxos::Index;
 use resp::Reply;
 use test_support::Cluster;
 

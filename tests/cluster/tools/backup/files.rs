@@ -1,6 +1,6 @@
 //! The times that select a moment of a backup, and the warning about an open import.
 
-use arakoon::backup::Until;
+use arakoon_tools::backup::Until;
 use test_support::Cluster;
 
 use super::{BACK_UP, arakoon, ask};

@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use arakoon::backup::Until;
+use arakoon_tools::backup::Until;
 use test_support::{Client, Cluster, REPLY_TIMEOUT, eventually, free_ports, run};
 
 use super::super::Outcome;

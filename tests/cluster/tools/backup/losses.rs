@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use arakoon::backup::storage::Directory;
-use arakoon::backup::{Archiver, ArchiverOptions, Backup, BackupError};
-use arakoon::disk::{Disk, SimulatedDisk};
+use arakoon_state::disk::{Disk, SimulatedDisk};
+use arakoon_tools::backup::storage::Directory;
+use arakoon_tools::backup::{Archiver, ArchiverOptions, Backup, BackupError};
 use test_support::Cluster;
 
 use super::scripted::ScriptedNode;

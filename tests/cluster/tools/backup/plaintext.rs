@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use arakoon::backup::{BackupState, Location, PrivateKeys, Replay};
+use arakoon_tools::backup::{BackupState, Location, PrivateKeys, Replay};
 use rustix::process::Signal;
 use test_support::{Cluster, eventually, program};
 

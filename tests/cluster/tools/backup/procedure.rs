@@ -4,7 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use arakoon::backup::format_time;
+use arakoon_tools::backup::format_time;
 use resp::Reply;
 use rustix::process::Signal;
 use test_support::{Client, Cluster, env_number, eventually};

@@ -1,7 +1,7 @@
 //! A scripted node that replies to `AK.BACKUP`, so that a test controls the cluster's clock.
 
-use arakoon::command::batch::{encode_command, encode_real_time, seal};
-use arakoon::snapshot::{SnapshotMeta, SnapshotWriter};
+use arakoon_replication::snapshot::{SnapshotMeta, SnapshotWriter};
+use arakoon_state::command::batch::{encode_command, encode_real_time, seal};
 use bytes::{BufMut, Bytes, BytesMut};
 use resp::Reply;
 

@@ -302,7 +302,6 @@ impl Blocked {
     }
 
     /// Returns whether a write to a key with blocked clients is in flight.
-    #[doc(hidden)]
     pub fn has_demand(&self) -> bool {
         self.queues.lock().listing.has_demand()
     }
@@ -425,7 +424,6 @@ impl Blocked {
 
     /// Returns the waiters for an entry with these submissions. The entries up to `since` have reported their
     /// outcomes.
-    #[doc(hidden)]
     pub fn list(self: &Arc<Self>, arrivals: &[Arrival], since: u64) -> Option<Listed> {
         let mut queues = self.queues.lock();
         queues.listing.is_used = true;

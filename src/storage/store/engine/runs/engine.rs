@@ -8,21 +8,9 @@ use crate::store::engine::{Engine, EngineRows, EngineSpace, GarbageLimit, Ingest
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
-/// The runs, or a released type that wraps them.
-pub trait HasRuns: Send + Sync {
-    /// Returns the runs that hold the rows.
-    fn runs(&self) -> &Runs;
-}
-
-impl HasRuns for Runs {
-    fn runs(&self) -> &Runs {
-        self
-    }
-}
-
-impl<T: HasRuns> EngineRows for T {
+impl EngineRows for Runs {
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.runs().current.get(row)
+        self.current.get(row)
     }
 
     fn scan(
@@ -32,11 +20,11 @@ impl<T: HasRuns> EngineRows for T {
         reverse: bool,
         visit: &mut dyn FnMut(&[u8], Bytes) -> bool,
     ) -> Result<(), StoreError> {
-        self.runs().current.scan(first, end, reverse, visit)
+        self.current.scan(first, end, reverse, visit)
     }
 
     fn get_part(&self, row: &[u8], part: Part) -> Result<Option<Portion>, StoreError> {
-        self.runs().current.get_part(row, part)
+        self.current.get_part(row, part)
     }
 
     fn scan_part(
@@ -47,21 +35,21 @@ impl<T: HasRuns> EngineRows for T {
         part: Part,
         visit: &mut dyn FnMut(&[u8], Option<Portion>) -> bool,
     ) -> Result<(), StoreError> {
-        self.runs().current.scan_part(first, end, reverse, part, visit)
+        self.current.scan_part(first, end, reverse, part, visit)
     }
 }
 
-impl<T: HasRuns> Ingest for T {
+impl Ingest for Runs {
     fn row_bytes_max(&self) -> usize {
         usize::MAX
     }
 
     fn ingest(&self, changes: &mut dyn Iterator<Item = Change>) -> Result<(), StoreError> {
-        self.runs().write(|writer| writer.ingest(changes))
+        self.write(|writer| writer.ingest(changes))
     }
 }
 
-impl<T: HasRuns> Engine for T {
+impl Engine for Runs {
     fn apply(&self, changes: &[Change]) -> Result<(), StoreError> {
         let mut changes = changes.to_vec();
         changes.sort_unstable_by(|one, other| one.0.cmp(&other.0));
@@ -69,31 +57,31 @@ impl<T: HasRuns> Engine for T {
     }
 
     fn snapshot(&self) -> Option<Box<dyn EngineRows>> {
-        Some(Box::new(self.runs().current.snapshot()))
+        Some(Box::new(self.current.snapshot()))
     }
 
     fn cached_bytes(&self) -> Option<u64> {
-        Some(self.runs().format.cached_bytes())
+        Some(self.format.cached_bytes())
     }
 
     fn deleted_rows(&self) -> u64 {
-        self.runs().totals().tombstones
+        self.totals().tombstones
     }
 
     fn space(&self) -> EngineSpace {
-        let space = self.runs().totals().space;
-        EngineSpace { files_bytes: space.files_bytes + self.runs().format.index_bytes(), ..space }
+        let space = self.totals().space;
+        EngineSpace { files_bytes: space.files_bytes + self.format.index_bytes(), ..space }
     }
 
     fn limit_garbage(&self, limit: GarbageLimit) -> Result<(), StoreError> {
-        self.runs().write(|writer| {
+        self.write(|writer| {
             writer.limit = limit;
             Ok(())
         })
     }
 
     fn drop_files_within(&self, first: &[u8], end: Option<&[u8]>) -> Result<(), StoreError> {
-        self.runs().write(|writer| writer.drop_tables(first, end))
+        self.write(|writer| writer.drop_tables(first, end))
     }
 
     fn ingest(&self) -> Option<&dyn Ingest> {
@@ -105,7 +93,7 @@ impl<T: HasRuns> Engine for T {
     }
 
     fn collect_garbage(&self) -> Result<bool, StoreError> {
-        self.runs().write(|writer| writer.work())
+        self.write(|writer| writer.work())
     }
 
     fn sync(&self) -> Result<(), StoreError> {
@@ -113,11 +101,11 @@ impl<T: HasRuns> Engine for T {
     }
 
     fn wipe(&self) -> Result<(), StoreError> {
-        self.runs().write(|writer| writer.wipe())
+        self.write(|writer| writer.wipe())
     }
 
     fn close(&self) -> Result<(), StoreError> {
-        *self.runs().writer.lock() = None;
+        *self.writer.lock() = None;
         Ok(())
     }
 }

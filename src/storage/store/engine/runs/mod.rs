@@ -23,7 +23,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-pub use self::engine::HasRuns;
 pub use self::manifest::has_manifest;
 use self::table::Files;
 use self::version::Version;

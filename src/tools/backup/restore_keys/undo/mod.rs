@@ -102,13 +102,11 @@ impl Plan {
     }
 
     /// Returns the number of keys that stay as they are, for each reason.
-    #[doc(hidden)]
     pub fn left(&self) -> &BTreeMap<Reason, u64> {
         &self.remainder.reasons
     }
 
     /// Returns what the undo would not set back.
-    #[doc(hidden)]
     pub fn remainder(&self) -> &Remainder {
         &self.remainder
     }
@@ -117,7 +115,8 @@ impl Plan {
 /// The choices that [`Options`] lacks, and that must be known before the writes are traced.
 #[derive(Default)]
 pub struct Mode {
-    /// Whether transactions are selected as a whole; see also [`WriteUndo::set_strict`].
+    /// Whether transactions are selected as a whole. The undo then also renames the values that may be
+    /// the last copy of some data, splits no move, and begins none that needs several transactions.
     pub is_strict: bool,
     /// If it is set, all keys are set back, also those that were created since in a flushed range.
     /// What others have written gets this prefix.
@@ -171,7 +170,6 @@ impl WriteUndo {
     }
 
     /// Like [`WriteUndo::trace`], with further choices.
-    #[doc(hidden)]
     pub fn trace_in_mode(
         backup: &mut Backup,
         master: &mut Master,
@@ -275,16 +273,8 @@ impl WriteUndo {
 
     /// Keeps both values of a key that is in use. The old one, or with [`Options::replaces`] the present
     /// one, gets `prefix` before its name.
-    #[doc(hidden)]
     pub fn keep_both(&mut self, prefix: Option<Bytes>) {
         self.prefix = prefix;
-    }
-
-    /// Renames the values that may be the last copy of some data, splits no move, and begins none
-    /// that needs several transactions.
-    #[doc(hidden)]
-    pub fn set_strict(&mut self, is_strict: bool) {
-        self.is_strict = is_strict;
     }
 
     /// Returns the number of selected writes, and of the keys that they have changed.
@@ -294,7 +284,6 @@ impl WriteUndo {
     }
 
     /// Returns whether a selected write is a flush or a range deletion.
-    #[doc(hidden)]
     pub fn has_flush(&self) -> bool {
         !self.tracer.lock().effects.emptied.is_empty()
     }

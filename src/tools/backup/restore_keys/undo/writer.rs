@@ -36,7 +36,6 @@ impl WriteUndo {
     }
 
     /// Like [`WriteUndo::apply`], and also returns [`Plan::left`] with the keys that were left since.
-    #[doc(hidden)]
     pub fn apply_and_explain(
         &self,
         master: &mut Master,
@@ -46,7 +45,6 @@ impl WriteUndo {
     }
 
     /// Like [`WriteUndo::apply`], and also returns what it has not set back.
-    #[doc(hidden)]
     pub fn apply_and_list(
         &self,
         master: &mut Master,
