@@ -20,7 +20,7 @@ if [ "$(id -u)" = 0 ]; then
     needed="$needed $libraries/github.com/gomodule/redigo=golang-github-gomodule-redigo-dev"
     needed="$needed $libraries/github.com/mna/redisc=golang-github-mna-redisc-dev"
     needed="$needed $libraries/github.com/FZambia/sentinel=golang-github-fzambia-sentinel-dev"
-    # compat/monitoring and compat/packages.
+    # compat/deploy/monitoring and compat/deploy/packages.
     needed="$needed chromium-headless-shell dpkg-shlibdeps=dpkg-dev adduser curl socat systemd-analyze=systemd"
     python3 -c 'import yaml' 2>/dev/null || needed="$needed /usr/lib/python3/dist-packages/yaml=python3-yaml"
     # shellcheck disable=SC2086 # several words

@@ -11,8 +11,8 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from launcher import Server
-from speed.processes import install
+from lib.launcher import Server
+from lib.processes import install
 
 # From linux/prctl.h, linux/seccomp.h and linux/filter.h.
 PR_SET_SECCOMP, PR_SET_NO_NEW_PRIVS, PR_GET_AUXV = 22, 38, 0x41555856

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from speed.pipelined import Client
+from lib.pipelined import Client
 from speed.shapes import KEYSPACE, SHAPES
 
 # The commands of these groups do not work on a key's data.

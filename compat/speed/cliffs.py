@@ -8,10 +8,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from launcher import Node, Redis, Server
+from lib.launcher import Node, Redis, Server
 from speed.calls import Call, fields, generate
 from speed.experiments import Setting, say
-from speed.pipelined import Command, Error
+from lib.pipelined import Command, Error
 from speed.shapes import CALLS_MAX, CONSUMERS, KEY, KEYSPACE, SHAPES, Shape
 from speed.threads import Stopwatch, wait_until_quiet
 

@@ -5,10 +5,10 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
-from launcher import Node
+from lib.launcher import Node
 from speed.experiments import Setting, say
-from speed.pipelined import Command
-from speed.processes import cpu_seconds, settle, written_bytes
+from lib.pipelined import Command
+from lib.processes import cpu_seconds, settle, written_bytes
 
 MEMORY = "1GiB"
 HASHES, FIELDS, WRITES = 12_000, 500, 300_000

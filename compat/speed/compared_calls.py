@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from launcher import Node
+from lib.launcher import Node
 from speed.cliffs import LIMITING, WHOLE_KEY_MICROSECONDS, Case, Data, Progress, Sweep, Timing
 from speed.experiments import Setting
 from speed.threads import wait_until_quiet

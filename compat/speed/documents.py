@@ -9,10 +9,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from cluster import ask
+from lib.cluster import ask
 from speed import queries, text_costs, texts
 from speed.experiments import KEYS, Setting, say
-from speed.processes import install
+from lib.processes import install
 from speed.queries import create_index, fill, running_cluster, wait_for_flushes
 
 # The lowest acceptable ratios to the plain rate.

@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from launcher import Cluster
+from lib.launcher import Cluster
 
 KEYS = 100_000
 

@@ -10,10 +10,10 @@ import time
 from pathlib import Path
 from typing import Any
 
-from launcher import Cluster
+from lib.launcher import Cluster
 from speed.compare.servers import slow_syncs
 from speed.experiments import Setting, say
-from speed.pipelined import Client, encode
+from lib.pipelined import Client, encode
 
 SYNC_MS, WORKERS, JOBS = 2, 40, 200
 # The pause before each push, in which all nodes finish the previous job.

@@ -12,7 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-import clients
+from clients import clients
 
 SOURCES = Path(__file__).resolve().parent / "programs"
 # The longest time that a program may take for its setup, its work or its checks.

@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, BinaryIO
 
-from clients import PLACE, once
-from cluster import ask
-from launcher import Cluster
-from speed import wire
+from clients.clients import PLACE, once
+from lib.cluster import ask
+from lib.launcher import Cluster
+from lib import wire
 from speed.experiments import Setting, say
-from speed.processes import settle
+from lib.processes import settle
 
 INDEX = "index"
 FEW, MANY = 100_000, 1_000_000

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from clients import python_program
-from launcher import Redis
+from clients.clients import python_program
+from lib.launcher import Redis
 from speed.experiments import Setting, say
 from speed.libraries import BULLMQ, Program, pinned
-from speed.pipelined import Client
+from lib.pipelined import Client
 from speed.report import mark
 from speed.threads import Stopwatch, wait_until_quiet
 

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from cluster import ask
-from launcher import Cluster
+from lib.cluster import ask
+from lib.launcher import Cluster
 from speed.experiments import Setting, say
-from speed.wire import command, connect, exchange
+from lib.wire import command, connect, exchange
 
 GROUP_MIB, DATA_MB = 1024, 5000
 # The size of a value, and the part of the data that values of this size make up.

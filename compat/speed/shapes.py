@@ -5,7 +5,7 @@ import random
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from speed.pipelined import Command, in_chunks
+from lib.pipelined import Command, in_chunks
 
 FEW, MANY = 10, 100_000
 MIB = 1 << 20

@@ -11,10 +11,10 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from launcher import Node
+from lib.launcher import Node
 from speed.experiments import Setting, say
-from speed.pipelined import Command
-from speed.processes import cpu_seconds
+from lib.pipelined import Command
+from lib.processes import cpu_seconds
 from speed.queries import INDEX, Searcher, median_times
 from speed.texts import build_index, fts5_timer, start_node, timer
 

@@ -9,10 +9,10 @@ import subprocess
 import time
 from typing import Any
 
-from launcher import HAProxy
+from lib.launcher import HAProxy
 from speed.experiments import KEYS, Setting, say
 from speed.load import BASIC_WORKLOADS, ArakoonBench
-from speed.processes import cpu_seconds, settle
+from lib.processes import cpu_seconds, settle
 
 # The lowest acceptable ratios to HAProxy, by command.
 TARGETS = {"get": 0.8, "set": 0.7}

@@ -7,11 +7,11 @@ from collections import defaultdict
 from pathlib import Path
 from typing import Any
 
-from cluster import ask
-from launcher import Redis
+from lib.cluster import ask
+from lib.launcher import Redis
 from speed.experiments import Setting, say
 from speed.load import VALUE_BYTES, execute
-from speed.processes import settle
+from lib.processes import settle
 
 KEYS = 1_000_000
 # The most seconds that a million keys may take.

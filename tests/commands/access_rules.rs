@@ -1,4 +1,4 @@
-//! The ACL model, where it goes beyond Redis or must never change. `compat/differential/acl.rs`
+//! The ACL model, where it goes beyond Redis or must never change. `compat/redis/differential/acl.rs`
 //! compares the rest with Redis.
 
 use arakoon_state::command::acl::{

@@ -1,4 +1,4 @@
-//! Follows `docs/replace-redis.md` on one machine and without the package. `compat/packages` uses the bundles.
+//! Follows `docs/replace-redis.md` on one machine and without the package. `compat/deploy/packages` uses the bundles.
 
 use super::*;
 

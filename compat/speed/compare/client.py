@@ -6,7 +6,7 @@ import struct
 from collections.abc import Sequence
 from typing import Any
 
-from speed.pipelined import Command, Error, encode
+from lib.pipelined import Command, Error, encode
 
 READ_BUFFER_BYTES = 1 << 20
 # A client that does not read has a small receive buffer, so that the server soon notices. The server's kernel sizes its

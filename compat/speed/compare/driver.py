@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, Self
 
 from speed.compare.client import Client, RequestError
-from speed.pipelined import Command
+from lib.pipelined import Command
 
 RETRY_SECONDS = 0.1
 # The role of the requests before and after the run, whose errors do not count.

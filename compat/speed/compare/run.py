@@ -24,7 +24,7 @@ from speed.compare.driver import Addresses, Driver, Group, Schedule
 from speed.compare.groups.observers import Observers
 from speed.compare.servers import Servers
 from speed.compare.situation import SECONDS_BEFORE_FAULT, Situation, draw
-from speed.processes import cpu_seconds, settle
+from lib.processes import cpu_seconds, settle
 
 REPLY_SECONDS_MAX = 60
 SETTLE_SECONDS_MAX = 2

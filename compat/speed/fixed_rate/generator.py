@@ -8,7 +8,7 @@ from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 
-from speed.wire import connect
+from lib.wire import connect
 
 # Values are incompressible. They have no line feed, so that replies can be counted by their lines.
 NOISE = random.Random(1).randbytes(17 << 20).replace(b"\n", b"\0")

@@ -10,8 +10,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
-from launcher import Process
-from speed.processes import TICKS_PER_SECOND, cpu_seconds, resident_bytes, written_bytes
+from lib.launcher import Process
+from lib.processes import TICKS_PER_SECOND, cpu_seconds, resident_bytes, written_bytes
 from speed.resources import ControlGroup
 
 SECTOR_BYTES = 512

@@ -30,8 +30,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from cluster import PROJECT, build, target_directory
-from launcher import DEFAULT_ENGINE, ENGINES
+from lib.cluster import PROJECT, build, target_directory
+from lib.launcher import DEFAULT_ENGINE, ENGINES
 from speed.fixed_rate.generator import PATTERNS, VALUE_BYTES_MAX, Data
 from speed.fixed_rate.machine import Limits, Machine, execute
 from speed.fixed_rate.phase import FILL, SCENARIOS, Measurement, Phase, say

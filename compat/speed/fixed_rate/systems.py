@@ -9,8 +9,8 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster import ask, free_ports
-from launcher import ENGINES, Process, Proxy, free_addresses, kvrocks_command, node_command, node_section, redis_command
+from lib.cluster import ask, free_ports
+from lib.launcher import ENGINES, Process, Proxy, free_addresses, kvrocks_command, node_command, node_section, redis_command
 from speed.fixed_rate.machine import Machine, poll
 
 # Returns whether a background task has finished.

@@ -17,8 +17,8 @@ import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from cluster import target_directory
-from launcher import DEFAULT_ENGINE, ENGINES
+from lib.cluster import target_directory
+from lib.launcher import DEFAULT_ENGINE, ENGINES
 from speed.fixed_rate.generator import Connection, exchange
 from speed.fixed_rate.machine import Limits, Machine, execute, poll
 from speed.fixed_rate.main import find_program, positive

@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import ask
+from lib.cluster import ask
 from speed.fixed_rate.generator import Connection, Waits, exchange, percentile
 from speed.fixed_rate.machine import poll
 from speed.fixed_rate.main import cell

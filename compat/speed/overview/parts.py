@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from cluster import build_crate, target_directory
+from lib.cluster import build_crate, target_directory
 from speed import plot, report
 from speed.experiments import Setting, say
 from speed.overview import mixed, pauses, tasks, throughput
@@ -45,9 +45,9 @@ class Part:
 PARTS = {
     "redis": Part(throughput.beside_redis, 265, 0.75, [redis_program, build]),
     "kvrocks": Part(throughput.beside_kvrocks, 100, 0.75, [kvrocks_program, build]),
-    "etcd": Part(throughput.beside_etcd, 50, 1, [etcd_program, build, partial(build_crate, "etcd-load")]),
+    "etcd": Part(throughput.beside_etcd, 50, 1, [etcd_program, build, partial(build_crate, "speed/etcd-load")]),
     "mixed": Part(mixed.measure, 65, 0.3, [redis_program, build]),
-    "tasks": Part(tasks.measure, 130, 0.75, [redis_program, tasks.install, partial(build_crate, "relay")]),
+    "tasks": Part(tasks.measure, 130, 0.75, [redis_program, tasks.install, partial(build_crate, "lib/relay")]),
     "failover": Part(pauses.measure, 40, 0, []),
 }
 

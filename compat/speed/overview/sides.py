@@ -8,8 +8,8 @@ from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from cluster import PROJECT, ask
-from launcher import Etcd, Kvrocks, Redis
+from lib.cluster import PROJECT, ask
+from lib.launcher import Etcd, Kvrocks, Redis
 from speed.experiments import Setting
 
 ARAKOON, PROXY, ONE_REDIS, THREE_REDIS, ETCD = "Arakoon", "proxy", "one Redis", "three Redis", "etcd"

@@ -6,7 +6,7 @@ from contextlib import ExitStack, closing
 from dataclasses import replace
 from functools import partial
 
-from cluster import build_crate
+from lib.cluster import build_crate
 from speed.by_type import TWO_CALLS
 from speed.experiments import KEYS, Setting
 from speed.load import VALUE_BYTES, execute
@@ -14,7 +14,7 @@ from speed.overview import sides
 from speed.overview.generator import KEY, RANDOM, SET, VALUE, Load
 from speed.overview.sides import ARAKOON, ETCD, KVROCKS, ONE_REDIS, THREE_REDIS, Side
 from speed.overview.turns import Findings, Schedule, Series, in_turns, rounded
-from speed.pipelined import Client, Command, in_chunks
+from lib.pipelined import Client, Command, in_chunks
 from speed.report import Table
 
 # etcd would need most of its part's time to write more keys.
@@ -101,7 +101,7 @@ def beside_kvrocks(setting: Setting, schedule: Schedule, cleanup: ExitStack) -> 
 
 def etcd_load(etcd: Side, work: str, clients: int, seconds: int) -> int:
     """Returns the number of completed requests."""
-    command = [build_crate("etcd-load"), etcd.address, work, clients, ETCD_KEYS, VALUE_BYTES, seconds, 0]
+    command = [build_crate("speed/etcd-load"), etcd.address, work, clients, ETCD_KEYS, VALUE_BYTES, seconds, 0]
     return int(json.loads(execute([str(word) for word in command]))["count"])
 
 

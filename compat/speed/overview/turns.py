@@ -15,7 +15,7 @@ from typing import TypeVar
 from speed.experiments import say
 from speed.load import STOLEN_MAX
 from speed.overview.sides import Side
-from speed.processes import wanted_and_stolen_ticks
+from lib.processes import wanted_and_stolen_ticks
 from speed.report import Table
 
 # Servers count as idle while they use less than this share of a core together.

@@ -17,8 +17,8 @@ import signal
 import sys
 from pathlib import Path
 
-from cluster import build, target_directory
-from launcher import DEFAULT_ENGINE, ENGINES
+from lib.cluster import build, target_directory
+from lib.launcher import DEFAULT_ENGINE, ENGINES
 from speed.store import keys
 from speed.store.parts import CHECKED_MB_MIN, Measurement
 

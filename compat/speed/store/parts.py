@@ -9,7 +9,7 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from launcher import DEFAULT_ENGINE, ENGINES
+from lib.launcher import DEFAULT_ENGINE, ENGINES
 from speed.experiments import say
 from speed.fixed_rate.machine import Limits, Machine, execute
 from speed.store.data import Data

@@ -10,8 +10,8 @@ import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
-from cluster import ask, free_ports
-from launcher import kvrocks_command, node_command, node_section
+from lib.cluster import ask, free_ports
+from lib.launcher import kvrocks_command, node_command, node_section
 from speed.fixed_rate.machine import Machine
 
 START_SECONDS_MAX = 600

@@ -1,4 +1,4 @@
-//! The HTTP port. `compat/monitoring` tests the status page in a browser, and the metrics with promtool.
+//! The HTTP port. `compat/deploy/monitoring` tests the status page in a browser, and the metrics with promtool.
 
 mod access;
 mod backup_age;

@@ -7,7 +7,7 @@ from functools import partial
 from speed.compare.client import Client
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import COUNTER, HASH, MARKER, QUEUE
-from speed.pipelined import Command
+from lib.pipelined import Command
 
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end"
 LOCK_MS = 2000

@@ -6,7 +6,7 @@ from functools import partial
 from speed.compare.client import Client
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import HASH, QUEUE
-from speed.pipelined import Command
+from lib.pipelined import Command
 
 RATE = 100
 # A worker asks again after this time, as those of most libraries do.

@@ -8,7 +8,7 @@ from typing import Any
 from speed.compare.client import Client, RequestError
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import COUNTER, HASH, MARKER
-from speed.pipelined import Command, encode
+from lib.pipelined import Command, encode
 
 # What a stuck client's pipeline may contain, after the read that fills its socket.
 REQUESTS: list[list[Command]] = [

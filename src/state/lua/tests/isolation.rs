@@ -73,7 +73,7 @@ fn outcome(engine: &mut Engine, script: &str) -> String {
 }
 
 /// Compares script results and instruction counts with a golden file. A difference means that nodes
-/// running different builds can diverge on the same log. `compat/other-processor` runs this test on
+/// running different builds can diverge on the same log. `compat/deploy/other-processor` runs this test on
 /// ARM.
 #[test]
 fn results_and_instructions_are_those_of_every_other_build() {

@@ -1,0 +1,1 @@
+"""The tests with client libraries, and with programs that use them."""

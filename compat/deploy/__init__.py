@@ -1,0 +1,1 @@
+"""The tests of the package, the images, the chart and the tools."""

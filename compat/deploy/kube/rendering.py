@@ -1,0 +1,205 @@
+"""The files that are generated for and from the chart, and the checks that need only Helm."""
+
+import os
+import re
+import shutil
+import tomllib
+
+from deploy.containers import DEPLOY, PROJECT, parse_yaml
+from deploy.kube.alerts import firing
+from deploy.kube.api import Object
+from lib.machines import Failure, expect, run
+
+CHART = DEPLOY / "chart"
+MANIFEST_VALUES = ["manifestCompatible=true", "auth.existingSecret=arakoon", "serviceAccount.create=false"]
+MANIFEST_HEADING = """\
+# Three nodes, and a Service with two proxies that follow the master. docs/operate/containers.md explains this file.
+# `compat/chart generate` writes it from the chart.
+#
+# It needs a Secret `arakoon` with the key `password`. Replace each `image` by the name under which you have pushed the
+# image of the Dockerfile. It works in any namespace, and assumes IPv4 and the cluster domain cluster.local.
+"""
+ALERTS_HEADING = "# `compat/chart generate` copies this file from docs/deploy/monitoring.\n"
+
+ZONES = ["zones={east,west}", "replicaCount=4", "witness.enabled=true", "witness.zone=north"]
+MONITORED = [f"metrics.{it}.enabled=true" for it in ["serviceMonitor", "prometheusRule"]]
+EXTRAS = ["Env[0].name=EXTRA", "Volumes[0].name=extra", "VolumeMounts[0].name=extra", "Args={--extra}"]
+EVERYTHING = [
+    *ZONES,
+    *(f"{it}.enabled=true" for it in ["tls", "tls.certManager", "tools"]),
+    *MONITORED,
+    # Released values files may have this name of the default engine.
+    "engine=fjall",
+    "settings.redis_cluster=false",
+    "backup.to=s3://backups/new",
+    "restore.from=s3://backups/old",
+    "restore.until=12345678",
+    "privateKey.existingSecret=key",
+    "objectStore.existingSecret=store",
+    "objectStore.env.AWS_REGION=eu-west-1",
+    "networkPolicy.clients[0].podSelector.matchLabels.app=shop",
+    "podAntiAffinity=preferred",
+    "commonLabels.team=shop",
+    *(rf"commonLabels.app\.kubernetes\.io/{it}=mine" for it in ["part-of", "name", "instance", "component"]),
+    *(f"{pod}extra{it}" for pod in ["", "proxy.", "backup."] for it in EXTRAS),
+]
+# Each set of values must be refused with an error that has these words.
+REFUSED = {
+    "replicaCount=8": "replicaCount",
+    "replicas=5": "replicas",
+    "resources.limits.memory=2G": "exceeds its limit",
+    "proxy.resources.limits.cpu=100m": "exceeds its limit",
+    "resources.limits.memory=4GB": "memory",
+    "commonLabels.team=a/b": "team",
+    "engine=rocks": "engine",
+    "backup.to=/backups": "backup",
+    "backup.to=s3://a/b backup.encryptTo=AGE-SECRET-KEY-1": "encryptTo",
+    "replicaCount=7 witness.enabled=true": "At most 7",
+    "zones={a,b}": "Set replicaCount to 4",
+    "zones={a,b} replicaCount=4": "no majority",
+    "zones={a,b} replicaCount=4 witness.enabled=true witness.zone=a": "a further zone",
+    "backup.to=s3://a/b restore.from=s3://a/b/": "another prefix",
+    "restore.from=s3://a/b restore.resetUsers=false": "old passwords",
+}
+
+
+def options(values: list[str]) -> list[str]:
+    return [f"--set={value}" for value in values]
+
+
+def render(values: list[str], *more: str, release: str = "arakoon") -> str:
+    # Without a kubeconfig, Helm can reach no cluster.
+    environment = {**os.environ, "KUBECONFIG": os.devnull}
+    return run("helm", "template", release, CHART, *options(values), *more, environment=environment)
+
+
+def objects(values: list[str], *more: str, release: str = "arakoon") -> list[Object]:
+    return [it for it in parse_yaml(render(values, *more, release=release)) if it]
+
+
+def generate() -> None:
+    (CHART / "files/alerts.yaml").write_text(alerts())
+    (DEPLOY / "kubernetes.yaml").write_text(manifest())
+
+
+def alerts() -> str:
+    return ALERTS_HEADING + re.sub(r"\A(#.*\n)+", "", (DEPLOY / "monitoring/alerts.yaml").read_text())
+
+
+def manifest() -> str:
+    # Helm's versions differ in their empty lines.
+    documents = re.split(r"^---\n(?:# Source: .*\n)?", render(MANIFEST_VALUES, "--no-hooks"), flags=re.MULTILINE)
+    text = "\n---\n".join(it.strip() for it in documents if it.strip())
+    return MANIFEST_HEADING + re.sub(r" +$", "", text, flags=re.MULTILINE) + "\n"
+
+
+def pods_of(rendered: list[Object]) -> list[Object]:
+    kinds = ["StatefulSet", "Deployment", "Job", "Pod"]
+    return [it["spec"].get("template", it) for it in rendered if it["kind"] in kinds]
+
+
+def check_pods(rendered: list[Object]) -> None:
+    """Checks a rendering of EVERYTHING: each pod may reach the nodes, and has the extras."""
+    policy = next(it for it in rendered if it["kind"] == "NetworkPolicy")
+    admitted = [it["podSelector"]["matchLabels"] for it in policy["spec"]["ingress"][0]["from"]]
+    for pod in pods_of(rendered):
+        container, labels = pod["spec"]["containers"][0], pod["metadata"]["labels"]
+        name = container["name"]
+        expect(any(it.items() <= labels.items() for it in admitted), f"the NetworkPolicy shuts out {name}")
+        if name in ["arakoon", "proxy", "backup", "tools"]:
+            has_volume = all({"name": "extra"} in it for it in [pod["spec"]["volumes"], container["volumeMounts"]])
+            expect(has_volume and {"name": "EXTRA"} in container["env"], f"{name} lacks an extra")
+            expect(name == "tools" or "--extra" in container["args"], f"{name} lacks the extra argument")
+
+
+def check_metadata(rendered: list[Object]) -> None:
+    for metadata in (it["metadata"] for it in rendered):
+        annotations = metadata.get("annotations", {})
+        expect(metadata.get("namespace") == "store", f"{metadata['name']} has no namespace")
+        is_hook = "pre-upgrade" in annotations.get("helm.sh/hook", "")
+        expect(is_hook == ("argocd.argoproj.io/hook" in annotations), f"Argo CD treats {metadata['name']} differently")
+
+
+def check_selectors(rendered: list[Object]) -> None:
+    """Checks that each selector matches the pods that it is meant for, and none of another release."""
+    pods = pods_of(rendered)
+    for it in rendered:
+        selector = it.get("spec", {}).get("selector") or it.get("spec", {}).get("podSelector")
+        if not selector:
+            continue
+        wanted = dict(selector.get("matchLabels", selector))
+        # Kubernetes adds this label.
+        wanted.pop("statefulset.kubernetes.io/pod-name", None)
+        what = f"{it['kind']} {it['metadata']['name']}"
+        expect(wanted.get("app.kubernetes.io/instance") == "shop", f"{what} also selects other releases")
+        matches = [pod for pod in pods if wanted.items() <= pod["metadata"]["labels"].items()]
+        names = {pod["spec"]["containers"][0]["name"] for pod in matches}
+        expect(len(names) == 1 or it["kind"] == "ServiceMonitor", f"{what} selects the pods {names}")
+
+
+def check_alerts(rendered: list[Object]) -> None:
+    (rules,) = (it["spec"] for it in rendered if it["kind"] == "PrometheusRule")
+    (monitor,) = (it["spec"] for it in rendered if it["kind"] == "ServiceMonitor")
+    job = monitor["endpoints"][0]["relabelings"][0]["replacement"]
+    (source,) = parse_yaml(alerts())
+    for ours, theirs in zip(rules["groups"][0]["rules"], source["groups"][0]["rules"], strict=True):
+        scopes = re.findall(r"\b(?:up|arakoon_\w+)\b(\{.*?\})?(\{)?", ours["expr"])
+        expect(scopes and set(scopes) == {(f'{{job="{job}"}}', "")}, f"{ours['expr']} is not limited to the release")
+        theirs["labels"]["namespace"] = "store"
+        expect({**ours, "expr": ""} == {**theirs, "expr": ""}, f"the alert {ours['alert']} has changed")
+    if not shutil.which("promtool"):
+        print("chart, check: REDUCED: promtool is not installed")
+        return
+    node, proxy = (f'{{job="{it}{job}"}}' for it in ["", "proxy/"])
+    healthy = [f"up{node}", f"arakoon_master{node}", f"up{proxy}", f"arakoon_proxy_has_master{proxy}"]
+    healthy.append(f'arakoon_backup_ready{{job="backup/{job}"}}')
+    # The series that contain the text get the value, or vanish.
+    for text, value, names in [
+        ("up", "1", []),
+        ("arakoon_master", "0", ["NoMaster"]),
+        ("backup", "0", ["BackupNotSaving"]),
+        ("backup", None, ["BackupNotSaving"]),
+        (node, None, ["NodesAbsent"]),
+        (proxy, None, ["ServiceDown"]),
+        ("has_master", "0", ["ServiceDown", "ProxyDown"]),
+    ]:
+        series = {it: value if text in it else "1" for it in healthy}
+        found = firing(rendered, {name: it for name, it in series.items() if it})
+        expect(found == {f"Arakoon{it}" for it in names}, f"{text} = {value} raises {found}")
+
+
+def check() -> None:
+    for file, text in [(DEPLOY / "kubernetes.yaml", manifest()), (CHART / "files/alerts.yaml", alerts())]:
+        expect(file.read_text() == text, f"{file} is outdated; run compat/chart generate")
+    version = tomllib.loads((PROJECT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    (chart,) = parse_yaml((CHART / "Chart.yaml").read_text())
+    expect(chart["appVersion"] == version, f"the chart's appVersion is not {version}")
+    for values in [[], EVERYTHING]:
+        run("helm", "lint", "--strict", CHART, *options(values))
+        rendered = objects(values, "--namespace=store", release="shop")
+        check_metadata(rendered)
+        check_selectors(rendered)
+        configs = [tomllib.loads(it["data"]["cluster.toml"]) for it in rendered if it["kind"] == "ConfigMap"]
+        sets = [it for it in rendered if it["kind"] == "StatefulSet"]
+        pods = [f"{it['metadata']['name']}-{number}" for it in sets for number in range(it["spec"]["replicas"])]
+        for config in configs:
+            expect([node["name"] for node in config["node"]] == pods, f"the config does not list {pods}")
+    check_alerts(rendered)
+    check_pods(rendered)
+    for_nodes = ["replicaCount=5", "podAnnotations.a=b", "podLabels.a=b", f"image.digest=sha256:{'0' * 64}"]
+    updates = [[], [*for_nodes, f"proxy.imageTag={version}"]]
+    before, after = (render(values, "--show-only=templates/proxies.yaml") for values in updates)
+    expect(before == after, "an update of the nodes replaces the proxies")
+    old_image = render(["backup.to=s3://a/b", "image.tag=0.4.0"], "--show-only=templates/backup.yaml")
+    expect("--http" not in old_image, "the backup of 0.4.0 gets a flag that it lacks")
+    for password in ["", "given"]:
+        secrets = objects([f"auth.password={password}"], "--show-only=templates/secret.yaml")
+        (secret,) = (it for it in secrets if it["metadata"]["name"] == "arakoon")
+        expect(secret.get("immutable", False) == (not password), "only a generated password must be immutable")
+    for words, error in REFUSED.items():
+        try:
+            render(words.split())
+        except Failure as failure:
+            expect(error in str(failure).partition("\n")[2], f"{words} is refused for another reason: {failure}")
+        else:
+            raise Failure(f"{words} is accepted")

@@ -1,0 +1,370 @@
+"""What an operator does with the chart. The commands come from its README wherever that has them."""
+
+import contextlib
+import json
+import re
+import shutil
+import subprocess
+import time
+from collections.abc import Callable
+from datetime import UTC, datetime
+
+from deploy.containers import PROJECT, parse_yaml
+from deploy.kube import alerts, rendering
+from deploy.kube.clients import Counters, Target
+from deploy.kube.lab import Lab
+from lib.machines import Failure, eventually, expect, run
+
+UPGRADE = "helm upgrade arakoon docs/deploy/chart --reset-then-reuse-values"
+# The delay is for DNS caches, which the test cluster lacks.
+QUICK = "--set readinessDelaySeconds=1"
+NODES = "-l app.kubernetes.io/name=arakoon"
+RELEASED_COMMIT = "047b05e6"
+
+
+def blocks(heading: str, language: str = "sh", page: str = "docs/deploy/chart/README.md") -> list[str]:
+    """Returns the code blocks in one section of a page."""
+    section = (PROJECT / page).read_text().partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    return re.findall(rf"^```{language}\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
+
+
+class Operator:
+    """A shell in a new namespace that admits only restricted pods."""
+
+    def __init__(self, lab: Lab, namespace: str) -> None:
+        self.lab, self.namespace, self.began = lab, namespace, time.monotonic()
+        self.sh(f"""
+            kubectl create namespace {namespace}
+            kubectl label namespace {namespace} pod-security.kubernetes.io/enforce=restricted
+            kubectl config set-context test --namespace {namespace}
+        """)
+
+    def sh(self, script: str, stdin: str = "", **variables: str) -> str:
+        environment = {**self.lab.environment, "NAMESPACE": self.namespace, **variables}
+        script = f"cd {self.lab.desk}; exec 2>&1\n{script}"
+        return run("bash", "-eo", "pipefail", "-c", script, stdin=stdin, environment=environment)
+
+    def refusal(self, script: str) -> str:
+        try:
+            output = self.sh(script)
+        except Failure as failure:
+            return str(failure)
+        raise Failure(f"{script} succeeds:\n{output}")
+
+    def secret(self, name: str, key: str) -> str:
+        return self.sh(f"kubectl get secret {name} -o go-template='{{{{index .data \"{key}\" | base64decode}}}}'")
+
+    def target(self, release: str = "arakoon", has_tls: bool = False) -> Target:
+        authority = self.secret(f"{release}-tls", "ca.crt") if has_tls else None
+        target = Target(f"{release}.{self.namespace}.svc", self.secret(release, "password"), authority)
+        eventually("the Service leads to a master", lambda: target.call("EXISTS key"))
+        return target
+
+    def pods(self, selector: str = NODES) -> dict[str, str]:
+        """Maps the names of pods to their uids."""
+        pods = json.loads(self.sh(f"kubectl get pods {selector} -o json"))["items"]
+        return {it["metadata"]["name"]: it["metadata"]["uid"] for it in pods}
+
+    def members(self, pod: str) -> list[list[str]]:
+        table = self.sh(f"kubectl exec {pod} -c arakoon -- arakoon member list")
+        return [line.split() for line in table.splitlines() if line.startswith("arakoon-")]
+
+    def master(self) -> str:
+        return next(row[0] for row in self.members("arakoon-0") if "master" in row)
+
+    def settle(self, count: int, pod: str = "arakoon-0", selector: str = NODES) -> None:
+        """Waits until there are that many pods, and all are ready, voting members."""
+
+        def is_settled() -> bool:
+            time.sleep(1)
+            self.sh(f"kubectl wait --for=condition=Ready pod {selector} --timeout=20s")
+            rows = [row for row in self.members(pod) if row[2] == "active" and len(row) <= 8]
+            return sorted(row[0] for row in rows) == sorted(self.pods(selector)) and len(rows) == count
+
+        eventually(f"{count} members are ready", is_settled)
+
+    def await_alerts(self, *names: str, values: tuple[str, ...] = ()) -> None:
+        """Waits until the release's metrics would raise these alerts. Without names, they must raise none."""
+        if not shutil.which("promtool"):
+            print(f"chart, {self.namespace}: REDUCED: promtool is not installed")
+            return
+        rendered = rendering.objects([*rendering.MONITORED, *values], "--namespace", self.namespace)
+        password = ""
+        with contextlib.suppress(Failure):
+            password = self.secret("arakoon", "password")
+
+        def has_alerts() -> bool:
+            time.sleep(1)
+            pods = json.loads(self.sh("kubectl get pods -o json"))["items"]
+            found = alerts.firing(rendered, alerts.scrape(rendered, pods, password))
+            expect(found >= set(names) if names else not found, f"the alerts are {found}")
+            return True
+
+        eventually(f"the alerts are {names}", has_alerts)
+
+    def passed(self, what: str, counters: Counters | None = None) -> None:
+        if counters:
+            counters.check()
+        print(f"{self.namespace}: {what} ({time.monotonic() - self.began:.0f} s)", flush=True)
+
+
+def follow_notes(operator: Operator) -> None:
+    notes = operator.sh("helm get notes arakoon")
+    commands = [line for line in notes.splitlines() if line.startswith("    ") and "delete pod" not in line]
+    expect("PONG" in operator.sh("\n".join(commands)), "the commands in the notes do not reach the cluster")
+
+
+def test_restarts(operator: Operator, counters: Counters) -> None:
+    before = operator.pods()
+    operator.sh(blocks("Update")[0].strip() + f" {QUICK}")
+    expect(not set(before.values()) & set(operator.pods().values()), "the update has left a node running")
+    expect(operator.secret("arakoon", "password") == counters.target.password, "the password has changed")
+    operator.passed("updated the nodes", counters)
+
+    machine = operator.sh(f"kubectl get pod {operator.master()} -o jsonpath={{.spec.nodeName}}")
+    # Other pods on that machine may be proxies, whose clients would have to reconnect.
+    operator.sh(f"kubectl drain {machine} --pod-selector={NODES[3:]}; kubectl uncordon {machine}")
+    operator.settle(3)
+    operator.passed("drained the master's machine", counters)
+
+    operator.sh(f"kubectl delete pod {operator.master()} --force --grace-period=0")
+    operator.settle(3)
+    operator.passed("killed the master", counters)
+
+
+def test_members(operator: Operator, counters: Counters) -> None:
+    operator.sh(blocks("Grow and shrink")[0])
+    operator.settle(5)
+    operator.passed("grew to five", counters)
+
+    operator.sh("kubectl exec arakoon-0 -c arakoon -- arakoon failover --to arakoon-4")
+    operator.sh(f"{UPGRADE} --set replicaCount=3 --wait")
+    operator.settle(3)
+    operator.passed("shrank to three, without the master", counters)
+
+    operator.sh("helm rollback arakoon --wait")
+    operator.settle(5)
+    expect("deleting its outdated data" in operator.sh("kubectl logs arakoon-4"), "arakoon-4 had no old volume")
+    operator.sh(f"{UPGRADE} --set replicaCount=3 --wait")
+    operator.settle(3)
+    operator.passed("rolled back to five with the old volumes, and shrank again", counters)
+
+
+def test_lost_volume(operator: Operator, counters: Counters) -> None:
+    """The empty node cannot be placed at first, and an update must not begin meanwhile."""
+    operator.sh("kubectl cordon -l topology.kubernetes.io/zone")
+    hook = operator.sh("kubectl get pod arakoon-1 -o jsonpath={.spec.nodeName}")
+    operator.sh(blocks("Replace a lost volume")[0])
+    before = operator.pods()
+    operator.sh(f"kubectl uncordon {hook}")
+    operator.refusal(f"{UPGRADE} --set engine=fjall")
+    expect("works without arakoon-0" in operator.sh("kubectl logs job/arakoon-members"), "the hook gives no reason")
+    expect(all(operator.pods()[it] == before[it] for it in ["arakoon-1", "arakoon-2"]), "a node has restarted")
+    operator.await_alerts("ArakoonMemberUnreachable")
+    # This update restarts no node.
+    operator.sh(f"{UPGRADE} --set service.annotations.team=shop")
+    operator.passed("was refused an update while a node was down", counters)
+    operator.sh("kubectl uncordon -l topology.kubernetes.io/zone")
+    operator.settle(3)
+    expect("existing cluster found" in operator.sh("kubectl logs arakoon-0"), "arakoon-0 has kept its volume")
+    operator.passed("replaced a lost volume", counters)
+
+
+def test_sidecar(operator: Operator, target: Target) -> None:
+    (spec,) = parse_yaml(blocks("Use a sidecar", "yaml")[0])
+    spec["containers"] = [{"name": "application", "image": "redis", "command": ["sleep", "infinity"]}]
+    (values,) = parse_yaml((rendering.CHART / "values.yaml").read_text())
+    for container in [*spec["initContainers"], *spec["containers"]]:
+        container["securityContext"] = values["securityContext"]
+    spec["securityContext"] = values["podSecurityContext"]
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shop"}, "spec": spec}
+    operator.sh("kubectl create -f -; kubectl wait --for=condition=Ready pod/shop", json.dumps(pod))
+    get = f"kubectl exec shop -c application -- redis-cli -u redis://default:{target.password}@127.0.0.1 get greeting"
+    eventually("the sidecar serves", lambda: "hello" in operator.sh(get))
+    operator.sh("kubectl delete pod shop")
+    operator.passed("used a sidecar")
+
+
+def test_lifecycle(operator: Operator) -> None:
+    install, connect = blocks("Install")
+    operator.sh(install)
+    target = operator.target()
+    # This shell resolves short names in the namespace `default`.
+    operator.sh(connect.replace("@arakoon:", f"@{target.host}:"))
+    expect("hello" in operator.sh('redis-cli -u "$URL" get greeting', URL=operator.secret("arakoon", "url")), "bad url")
+    follow_notes(operator)
+    operator.sh("helm test arakoon")
+    operator.passed("installed the defaults")
+    with Counters(target) as counters:
+        test_restarts(operator, counters)
+        test_members(operator, counters)
+        test_lost_volume(operator, counters)
+        counters.may_reconnect = True
+        proxies = "-l app.kubernetes.io/name=arakoon-proxy"
+        before = operator.pods(proxies)
+        operator.sh(
+            f"kubectl delete statefulset arakoon --cascade=orphan; {UPGRADE} --wait \\\n"
+            "--set image.tag=next,engine=fjall,persistence.size=30Gi"
+        )
+        operator.sh(f"kubectl wait --for=delete pod {' '.join(before)}; kubectl rollout status statefulset/arakoon")
+        expect(counters.reconnections or counters.problem, "the client has outlived its proxy")
+        operator.settle(3)
+        operator.passed("changed the image, the engine's name and the size", counters)
+    test_sidecar(operator, target)
+    operator.sh(f"helm uninstall arakoon --wait --cascade foreground; {install.strip()} {QUICK}")
+    expect(operator.target().call("GET steady") == str(counters.counts["steady"]), "the data is gone")
+    operator.passed("installed again on the old volumes")
+    operator.sh(blocks("Uninstall")[0])
+    expect("No resources" in operator.sh("kubectl get pvc,secret"), "something is left")
+
+
+def test_single(operator: Operator) -> None:
+    operator.sh(f"helm install arakoon docs/deploy/chart --set replicaCount=1 {QUICK} --wait")
+    with Counters(operator.target()) as counters:
+        operator.sh(f"{UPGRADE} --set replicaCount=2,witness.enabled=true --wait")
+        operator.settle(3)
+        operator.passed("grew from one node to two and a witness", counters)
+    operator.sh(f"{UPGRADE} --set replicaCount=1,witness.enabled=false --wait")
+    operator.settle(1)
+    expect(operator.target().call("GET steady") == str(counters.counts["steady"]), "the data is gone")
+    operator.passed("shrank to one node")
+
+
+def test_backup(operator: Operator) -> None:
+    if "AWS_ENDPOINT_URL" not in operator.lab.environment:
+        print("chart, backup: SKIPPED: MinIO is not installed")
+        return
+    operator.sh(f"{''.join(blocks('Use TLS')).strip()} {QUICK}")
+    target = operator.target(has_tls=True)
+    with Counters(target) as counters:
+        operator.sh(blocks("Back up")[0])
+        for command in ["SET order:1 one EX 9000", "HSET order:2 item two", "SET order:3 three"]:
+            target.call(command)
+        time.sleep(0.1)
+        moment = datetime.now(UTC).isoformat(timespec="milliseconds")
+        time.sleep(0.1)
+        target.call("DEL order:1 order:2 order:3")
+        target.call("SET order:3 newer")
+        start, find, finish = blocks("Get deleted keys back")
+        operator.sh(start)
+        eventually("the backup has the deletion", lambda: "arakoon restore-keys" in operator.sh(find))
+        (command,) = re.findall(r"^ +(arakoon restore-keys .*)", operator.sh(find), re.MULTILINE)
+        result = operator.refusal(f"echo y | kubectl exec -i deployment/arakoon-tools -- {command}")
+        expect("incomplete for 1 key" in result, f"the undo does not report the overwritten key: {result}")
+        found = [target.call(it) for it in ["GET order:1", "HGET order:2 item", "GET order:3"]]
+        expect(found == ["one", "two", "newer"] and int(target.call("TTL order:1")) > 0, f"the keys are {found}")
+        error = operator.refusal(
+            "kubectl exec deployment/arakoon-backup -- arakoon history --from s3://backups/arakoon"
+        )
+        expect("encrypted" in error, f"the backup's pod does not report a missing key: {error}")
+        follow_notes(operator)
+        operator.sh(finish)
+        operator.passed("got deleted keys back from an encrypted backup, with TLS", counters)
+        operator.sh(blocks("Start from a backup")[0].replace("--wait", f"--wait {QUICK}"), MOMENT=moment)
+    restored = operator.target("arakoon-restored")
+    expect(restored.call("GET order:3") == "three", "the new release has the data of another moment")
+    operator.sh("helm uninstall arakoon")
+    operator.passed("started a release as of a moment")
+    with Counters(restored) as counters:
+        operator.sh(blocks("Replace a lost volume")[0].replace("arakoon", "arakoon-restored"))
+        operator.settle(3, "arakoon-restored-0", f"{NODES},app.kubernetes.io/instance=arakoon-restored")
+        expect("Nothing was restored" in operator.sh("kubectl logs arakoon-restored-0 -c restore"), "it restored again")
+        operator.passed("replaced the volume of its first node", counters)
+
+
+def issue_certificates(operator: Operator, values: list[str]) -> None:
+    """Stands in for cert-manager: each of the chart's authorities signs the names that its Certificates ask for."""
+    rendered = rendering.objects([*values, "tls.certManager.enabled=true"], "--namespace", operator.namespace)
+    specs = [it["spec"] for it in rendered if it["kind"] == "Certificate"]
+    authorities = {it["metadata"]["name"]: it["spec"].get("ca") for it in rendered if it["kind"] == "Issuer"}
+    for spec in sorted(specs, key=lambda it: "isCA" not in it):
+        name, request = spec["secretName"], "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+        request += f" -subj /CN={spec['commonName']} -keyout {name}.key -out {name}.crt"
+        if spec.get("isCA"):
+            operator.sh(request)
+            continue
+        issuer = authorities[spec["issuerRef"]["name"]]["secretName"]
+        usages = ",".join(it.replace(" auth", "Auth") for it in spec["usages"] if it.endswith(" auth"))
+        operator.sh(f"""
+            {request} -CA {issuer}.crt -CAkey {issuer}.key -addext basicConstraints=CA:FALSE \\
+                -addext extendedKeyUsage={usages} -addext 'subjectAltName=DNS:{",DNS:".join(spec["dnsNames"])}'
+            kubectl create secret generic {name} --from-file=tls.crt={name}.crt,tls.key={name}.key,ca.crt={issuer}.crt
+        """)
+
+
+def test_zones(operator: Operator) -> None:
+    issue_certificates(operator, [*rendering.ZONES, "tls.enabled=true"])
+    values = blocks("Run in two data centers", "yaml")[0]
+    operator.sh(f"helm install arakoon docs/deploy/chart -f - --set tls.enabled=true {QUICK} --wait", values)
+    follow_notes(operator)
+    for name, _, _, zone, *_ in operator.members("arakoon-east-0"):
+        machine = operator.sh(f"kubectl get pod {name} -o jsonpath={{.spec.nodeName}}")
+        expect(machine.startswith(zone), f"{name} of the zone {zone} runs on {machine}")
+    with Counters(operator.target(has_tls=True)) as counters:
+        operator.passed("installed two zones and a witness, with TLS", counters)
+        operator.sh(f"{UPGRADE} --set settings.lease=3s --wait")
+        operator.sh("kubectl delete pod arakoon-witness-0")
+        operator.settle(5, "arakoon-east-0")
+        operator.passed("updated the nodes and the witness", counters)
+        operator.sh(f"{UPGRADE} --set replicaCount=6 --wait")
+        operator.settle(7, "arakoon-east-0")
+        operator.passed("grew to three nodes in each zone", counters)
+        operator.refusal(f"{UPGRADE} --set 'zones={{east,south}}'")
+        expect("first add" in operator.sh("kubectl logs job/arakoon-members"), "the hook gives no reason")
+        operator.passed("was refused other zones", counters)
+
+
+def test_manifest(operator: Operator) -> None:
+    show = ["git", "-C", str(PROJECT), "show", f"{RELEASED_COMMIT}:docs/deploy/kubernetes.yaml"]
+    released = subprocess.run(show, capture_output=True, text=True, check=False).stdout
+    if not released:
+        print(f"chart, manifest: SKIPPED: the repository lacks the commit {RELEASED_COMMIT}")
+        return
+    if not operator.lab.released:
+        print("chart, manifest: REDUCED: ARAKOON_RELEASED is not set, so the old pods run today's program")
+    operator.sh("kubectl create secret generic arakoon --from-literal=password=test-password")
+    operator.sh("kubectl apply -f -; kubectl rollout status statefulset/arakoon", released)
+    target = operator.target()
+    target.call("SET greeting hello")
+    operator.sh(blocks("0.4.0", page="docs/changelog.md")[0])
+
+    def has_switched() -> bool:
+        return "arakoon-proxy" in operator.sh("kubectl get endpointslice -l kubernetes.io/service-name=arakoon -o yaml")
+
+    eventually("the Service leads to the new proxies", has_switched)
+    with Counters(target) as counters:
+        operator.sh("kubectl rollout status statefulset/arakoon")
+        operator.settle(3)
+        expect(target.call("GET greeting") == "hello", "the data is gone")
+        operator.passed("applied the file over the released one", counters)
+
+
+PARTS: dict[str, Callable[[Operator], None]] = {
+    "lifecycle": test_lifecycle,
+    "single": test_single,
+    "backup": test_backup,
+    "zones": test_zones,
+    "manifest": test_manifest,
+}
+
+
+def run_part(lab: Lab, name: str, test: Callable[[Operator], None]) -> bool:
+    operator = Operator(lab, name)
+    try:
+        test(operator)
+        print(f"chart, {name}: ok", flush=True)
+        return True
+    except (Failure, OSError, subprocess.TimeoutExpired) as failure:
+        print(f"chart, {name}: FAILED: {failure}", operator.sh("kubectl get pods -o wide"), sep="\n")
+        for pod in lab.pods.values():
+            for container in (
+                [*pod.init, *pod.main] if pod.metadata["namespace"] == name and not pod.stop.is_set() else []
+            ):
+                lines = container.log.read_text().splitlines()[-8:]
+                print(f"The end of the log of {pod.name}, {container.state}:", *lines, sep="\n    ", flush=True)
+        return False
+    finally:
+        with contextlib.suppress(Failure):
+            operator.sh(
+                f"kubectl uncordon -l topology.kubernetes.io/zone; kubectl delete namespace {name} --wait=false"
+            )

@@ -1,0 +1,1 @@
+"""What the commands share: servers, connections and simulated machines."""
