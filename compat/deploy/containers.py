@@ -19,6 +19,8 @@ from lib.machines import STEP_SECONDS_MAX, Failure, Machine, Network, expect, ru
 
 PROJECT = Path(__file__).resolve().parents[2]
 DEPLOY = PROJECT / "docs" / "deploy"
+# The commit of the only release from which a rolling upgrade works.
+LAST_RELEASE = (PROJECT / "tests/fixtures/releases.txt").read_text().split()[-1]
 PASSWORD = "test-password"
 KUBERNETES_NAMESPACE = "shop"
 

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from deploy.guests.shell import from_manual
-from lib.machines import STEP_SECONDS_MAX, Machine, eventually, expect
 from deploy.stand_ins import Manager, allow_ssh
+from lib.machines import STEP_SECONDS_MAX, Machine, eventually, expect
 
 # The stand-in for systemd needs these keys.
 REDIS_KEYS = "\nUser=redis\nGroup=redis\nStateDirectory=redis\nStateDirectoryMode=750\nEnvironmentFile=/dev/null\n"

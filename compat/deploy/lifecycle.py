@@ -23,8 +23,8 @@ from typing import Any
 
 from deploy.growth import at, refuses
 from deploy.guests.shell import from_manual
-from lib.machines import STEP_SECONDS_MAX, Failure, Machine, eventually, expect
 from deploy.stand_ins import Manager, allow_ssh
+from lib.machines import STEP_SECONDS_MAX, Failure, Machine, eventually, expect
 
 SUBNET = "10.0.9"
 BACKUP, APPLICATION, DESK = f"{SUBNET}.10", f"{SUBNET}.20", f"{SUBNET}.100"
@@ -178,7 +178,7 @@ def replace(site: Site) -> None:
 
 
 def join_by_hand(site: Site) -> None:
-    """Replaces a machine with the steps that `member replace` prints, as the manual of 0.7.0 had it."""
+    """Replaces a machine with the steps that `member replace` prints."""
     hosts = site.shuffled()
     old, new, name = hosts[0], hosts[3], f"n{100 * site.writes}"
     servers = ",".join(f"{host}:4000" for host in site.nodes)

@@ -16,11 +16,12 @@ from collections.abc import Callable
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from way_back import has_everything, info, wait_for
+
 from lib.cluster import target_directory
 from lib.launcher import LOOPBACK, Cluster, Redis
-from speed.compare.link import FAR_HOST, Link, Quality
 from lib.pipelined import Client, Command
-from way_back import has_everything, info, wait_for
+from speed.compare.link import FAR_HOST, Link, Quality
 
 VALUE_BYTES = 1000
 BATCH_KEYS = 1000

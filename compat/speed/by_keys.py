@@ -11,11 +11,11 @@ from typing import Any
 
 from lib.cluster import ask
 from lib.launcher import Cluster
+from lib.processes import resident_bytes, settle
 from speed.experiments import Setting, say
 from speed.load import BASIC_WORKLOADS, VALUE_BYTES, ArakoonBench, Workload, execute
 from speed.overview.sides import Side
 from speed.overview.turns import Schedule, in_turns, rounded
-from lib.processes import resident_bytes, settle
 
 MANY_KEYS, FEW_KEYS = 10_000_000, 100_000
 START_SECONDS_MAX = 1800

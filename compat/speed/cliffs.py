@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from lib.launcher import Node, Redis, Server
+from lib.pipelined import Command, Error
 from speed.calls import Call, fields, generate
 from speed.experiments import Setting, say
-from lib.pipelined import Command, Error
 from speed.shapes import CALLS_MAX, CONSUMERS, KEY, KEYSPACE, SHAPES, Shape
 from speed.threads import Stopwatch, wait_until_quiet
 

@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from lib.launcher import Node
-from speed.experiments import Setting, say
 from lib.pipelined import Command
 from lib.processes import cpu_seconds, settle, written_bytes
+from speed.experiments import Setting, say
 
 MEMORY = "1GiB"
 HASHES, FIELDS, WRITES = 12_000, 500, 300_000

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from lib.cluster import ask
+from lib.processes import install
 from speed import queries, text_costs, texts
 from speed.experiments import KEYS, Setting, say
-from lib.processes import install
 from speed.queries import create_index, fill, running_cluster, wait_for_flushes
 
 # The lowest acceptable ratios to the plain rate.

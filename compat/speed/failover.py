@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Counts through a proxy while the master of three nodes is killed. No number may be lost or repeated."""
 
-import sys
 import argparse
 import contextlib
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path

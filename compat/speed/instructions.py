@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any
 
 from lib.launcher import Node, Redis, Server
+from lib.pipelined import Command, in_chunks
 from speed.by_type import TWO_CALLS
 from speed.callgrind import Callgrind
 from speed.documents import HASH_INDEX
 from speed.experiments import Setting, say
 from speed.libraries import BULLMQ
 from speed.load import VALUE_BYTES
-from lib.pipelined import Command, in_chunks
 from speed.recorded import Recorded, loads_named
 
 RECORDED = Recorded("instructions", "Instructions for each command.")

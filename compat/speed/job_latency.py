@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from lib.launcher import Cluster
+from lib.pipelined import Client, encode
 from speed.compare.servers import slow_syncs
 from speed.experiments import Setting, say
-from lib.pipelined import Client, encode
 
 SYNC_MS, WORKERS, JOBS = 2, 40, 200
 # The pause before each push, in which all nodes finish the previous job.

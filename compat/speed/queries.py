@@ -12,11 +12,11 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, BinaryIO
 
 from clients.clients import PLACE, once
+from lib import wire
 from lib.cluster import ask
 from lib.launcher import Cluster
-from lib import wire
-from speed.experiments import Setting, say
 from lib.processes import settle
+from speed.experiments import Setting, say
 
 INDEX = "index"
 FEW, MANY = 100_000, 1_000_000

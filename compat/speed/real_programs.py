@@ -10,9 +10,9 @@ from typing import Any
 
 from clients.clients import python_program
 from lib.launcher import Redis
+from lib.pipelined import Client
 from speed.experiments import Setting, say
 from speed.libraries import BULLMQ, Program, pinned
-from lib.pipelined import Client
 from speed.report import mark
 from speed.threads import Stopwatch, wait_until_quiet
 

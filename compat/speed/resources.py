@@ -12,8 +12,8 @@ from typing import Any
 
 from lib.cluster import ask
 from lib.launcher import Cluster
-from speed.experiments import Setting, say
 from lib.wire import command, connect, exchange
+from speed.experiments import Setting, say
 
 GROUP_MIB, DATA_MB = 1024, 5000
 # The size of a value, and the part of the data that values of this size make up.

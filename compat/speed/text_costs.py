@@ -12,9 +12,9 @@ from pathlib import Path
 from typing import Any
 
 from lib.launcher import Node
-from speed.experiments import Setting, say
 from lib.pipelined import Command
 from lib.processes import cpu_seconds
+from speed.experiments import Setting, say
 from speed.queries import INDEX, Searcher, median_times
 from speed.texts import build_index, fts5_timer, start_node, timer
 

@@ -12,8 +12,8 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from lib.launcher import Node
 from lib import wire
+from lib.launcher import Node
 from speed.experiments import Setting, say
 from speed.queries import DIMENSIONS, HITS, INDEX, VECTORS, Searcher, create_index, fill, median_times, read_reply, row
 

@@ -10,9 +10,9 @@ import time
 from typing import Any
 
 from lib.launcher import HAProxy
+from lib.processes import cpu_seconds, settle
 from speed.experiments import KEYS, Setting, say
 from speed.load import BASIC_WORKLOADS, ArakoonBench
-from lib.processes import cpu_seconds, settle
 
 # The lowest acceptable ratios to HAProxy, by command.
 TARGETS = {"get": 0.8, "set": 0.7}

@@ -9,9 +9,9 @@ from typing import Any
 
 from lib.cluster import ask
 from lib.launcher import Redis
+from lib.processes import settle
 from speed.experiments import Setting, say
 from speed.load import VALUE_BYTES, execute
-from lib.processes import settle
 
 KEYS = 1_000_000
 # The most seconds that a million keys may take.

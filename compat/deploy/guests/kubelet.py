@@ -1,7 +1,7 @@
 """Follows the chart's README with a real kubelet and containerd in the guest.
 
-The control plane runs on the host, as do the stand-ins of `compat/deploy/kube` for DNS and kube-proxy. The pods are on the
-guest's bridge, so the host reaches them.
+The control plane runs on the host, as do the stand-ins of `compat/deploy/kube` for DNS and kube-proxy. The pods are
+on the guest's bridge, so the host reaches them.
 """
 
 import json

@@ -12,7 +12,16 @@ from deploy.containers import PROJECT
 from deploy.guests.container import contained
 from deploy.guests.debian import FILES
 from deploy.guests.shell import Shell, from_manual, passed, wait_until
-from deploy.guests.systemd import DIAGNOSIS, MACHINES, master, package, start_machines, test_backup, test_single_node, unit
+from deploy.guests.systemd import (
+    DIAGNOSIS,
+    MACHINES,
+    master,
+    package,
+    start_machines,
+    test_backup,
+    test_single_node,
+    unit,
+)
 from deploy.kube.clients import Counters, Target
 from lib.machines import Network, expect
 

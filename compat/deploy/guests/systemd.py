@@ -9,16 +9,12 @@ import os
 import tempfile
 from pathlib import Path
 
-from deploy.containers import PROJECT
+from deploy.containers import LAST_RELEASE, PROJECT
 from deploy.guests.debian import FILES, PRISTINE
 from deploy.guests.shell import PAUSE_SECONDS, Shell, booted, from_manual, passed, wait_until
 from deploy.kube.clients import Counters, Target
 from lib.machines import Network, expect, run
 
-# The release of ARAKOON_RELEASED, whose package is built by its own script.
-RELEASED_COMMIT = "d479a79f"
-# The last release whose manual installs without bundles, which that package lacks.
-MANUAL_COMMIT = "a6e22a35"
 MACHINES = {f"n{number}": Shell(f"10.0.0.{number}") for number in [1, 2, 3]}
 MACHINE_UNIT = f"""[Service]
 ExecStartPre=mkdir -p /srv/%i/root /srv/%i/upper /srv/%i/work
@@ -47,7 +43,7 @@ def package(tree: Path, variable: str, directory: Path) -> None:
 def prepare(files: Path) -> None:
     package(PROJECT, "ARAKOON_PROGRAM", files / "target/debian")
     with tempfile.TemporaryDirectory() as tree:
-        run("bash", "-o", "pipefail", "-c", 'git -C "$0" archive "$1" | tar -x -C "$2"', PROJECT, RELEASED_COMMIT, tree)
+        run("bash", "-o", "pipefail", "-c", 'git -C "$0" archive "$1" | tar -x -C "$2"', PROJECT, LAST_RELEASE, tree)
         package(Path(tree), "ARAKOON_RELEASED", files / "released")
 
 
@@ -74,13 +70,14 @@ def start_machines(desk: Shell) -> None:
 
 
 def set_up_cluster(desk: Shell) -> Target:
-    """Installs three nodes, a backup and a proxy of the earlier release, and returns the way to that proxy."""
+    """Installs three nodes, a backup and a proxy of the last release, and returns the way to that proxy."""
     for machine in [desk, *MACHINES.values()]:
         machine.sh(f"cp {FILES}/released/*.deb .\n{from_manual('install.md', 'redis-tools curl')}")
-    desk.sh(from_manual("install.md", "arakoon init", MANUAL_COMMIT))
-    master(desk)
-    desk.sh(from_manual("install.md", "enable --now arakoon-proxy", MANUAL_COMMIT).replace("10.0.0.20", desk.address))
-    desk.sh(from_manual("install.md", "enable --now arakoon-backup", MANUAL_COMMIT).replace("10.0.0.10", desk.address))
+    # The desk is also the backup's machine and the application's, so one bundle starts both services.
+    for words in ["init --id", "<bundles/10.0.0.10"]:
+        script = from_manual("install.md", words, LAST_RELEASE)
+        desk.sh(script.replace("10.0.0.10", desk.address).replace("10.0.0.20", desk.address))
+        master(desk)
     passed(f"set up three nodes of {desk.sh('arakoon --version')} with TLS, a backup and a proxy")
     return Target(desk.address, desk.sh("cat password.txt"))
 

@@ -29,6 +29,7 @@ class Lab:
         os.umask(0o022)
         self.network = Network(scratch)
         self.program, self.released = program, released
+        self.released_version = run(released, "--version").split()[-1] if released else ""
         self.numbers = itertools.count(256)
         self.pods: dict[str, Pod] = {}
         (scratch / "resolv.conf").write_text(resolver("default"))
@@ -89,7 +90,7 @@ class Lab:
 
     def program_of(self, image: str) -> Path:
         expect(not image.endswith(":missing"), f"the image {image} cannot be pulled")
-        return self.released if self.released and image.endswith(":0.3.0") else self.program
+        return self.released if self.released and image.endswith(f":{self.released_version}") else self.program
 
     def update_pod(self, pod: Object, exists: bool) -> None:
         metadata = pod["metadata"]

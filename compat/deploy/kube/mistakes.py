@@ -6,14 +6,13 @@ import random
 from collections.abc import Callable
 from dataclasses import replace
 
-from deploy.containers import PROJECT
+from deploy.containers import LAST_RELEASE, PROJECT
 from deploy.kube.clients import Counters
 from deploy.kube.scenarios import NODES, QUICK, UPGRADE, Operator, blocks
 from lib.machines import Failure, eventually, expect
 
 SMALL = f"{QUICK},proxy.replicaCount=1,proxy.stopDelaySeconds=0,settings.log_segment=4MiB"
 INSTALL = f"helm install arakoon docs/deploy/chart {SMALL}"
-RELEASED_COMMIT = "d479a79f"
 STEPS = 12
 
 # Each key has the values that must work.
@@ -195,10 +194,10 @@ def test_repairs(operator: Operator) -> None:
 def test_refusals(operator: Operator) -> None:
     """The release begins with the released chart, if the repository has that."""
     try:
-        operator.sh(f"git -C {PROJECT} archive --prefix=released/ {RELEASED_COMMIT}:docs/deploy/chart | tar -x")
+        operator.sh(f"git -C {PROJECT} archive --prefix=released/ {LAST_RELEASE}:docs/deploy/chart | tar -x")
         chart = "./released"
     except Failure:
-        print(f"chart, refusals: REDUCED: the repository lacks the commit {RELEASED_COMMIT}")
+        print(f"chart, refusals: REDUCED: the repository lacks the commit {LAST_RELEASE}")
         chart = "docs/deploy/chart"
     operator.sh(f"helm install arakoon {chart} {SMALL} --wait")
     operator.sh("helm upgrade arakoon docs/deploy/chart --reuse-values")

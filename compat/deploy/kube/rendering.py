@@ -190,8 +190,6 @@ def check() -> None:
     updates = [[], [*for_nodes, f"proxy.imageTag={version}"]]
     before, after = (render(values, "--show-only=templates/proxies.yaml") for values in updates)
     expect(before == after, "an update of the nodes replaces the proxies")
-    old_image = render(["backup.to=s3://a/b", "image.tag=0.4.0"], "--show-only=templates/backup.yaml")
-    expect("--http" not in old_image, "the backup of 0.4.0 gets a flag that it lacks")
     for password in ["", "given"]:
         secrets = objects([f"auth.password={password}"], "--show-only=templates/secret.yaml")
         (secret,) = (it for it in secrets if it["metadata"]["name"] == "arakoon")

@@ -9,7 +9,7 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime
 
-from deploy.containers import PROJECT, parse_yaml
+from deploy.containers import LAST_RELEASE, PROJECT, parse_yaml
 from deploy.kube import alerts, rendering
 from deploy.kube.clients import Counters, Target
 from deploy.kube.lab import Lab
@@ -19,7 +19,6 @@ UPGRADE = "helm upgrade arakoon docs/deploy/chart --reset-then-reuse-values"
 # The delay is for DNS caches, which the test cluster lacks.
 QUICK = "--set readinessDelaySeconds=1"
 NODES = "-l app.kubernetes.io/name=arakoon"
-RELEASED_COMMIT = "047b05e6"
 
 
 def blocks(heading: str, language: str = "sh", page: str = "docs/deploy/chart/README.md") -> list[str]:
@@ -315,10 +314,10 @@ def test_zones(operator: Operator) -> None:
 
 
 def test_manifest(operator: Operator) -> None:
-    show = ["git", "-C", str(PROJECT), "show", f"{RELEASED_COMMIT}:docs/deploy/kubernetes.yaml"]
+    show = ["git", "-C", str(PROJECT), "show", f"{LAST_RELEASE}:docs/deploy/kubernetes.yaml"]
     released = subprocess.run(show, capture_output=True, text=True, check=False).stdout
     if not released:
-        print(f"chart, manifest: SKIPPED: the repository lacks the commit {RELEASED_COMMIT}")
+        print(f"chart, manifest: SKIPPED: the repository lacks the commit {LAST_RELEASE}")
         return
     if not operator.lab.released:
         print("chart, manifest: REDUCED: ARAKOON_RELEASED is not set, so the old pods run today's program")
@@ -326,12 +325,7 @@ def test_manifest(operator: Operator) -> None:
     operator.sh("kubectl apply -f -; kubectl rollout status statefulset/arakoon", released)
     target = operator.target()
     target.call("SET greeting hello")
-    operator.sh(blocks("0.4.0", page="docs/changelog.md")[0])
-
-    def has_switched() -> bool:
-        return "arakoon-proxy" in operator.sh("kubectl get endpointslice -l kubernetes.io/service-name=arakoon -o yaml")
-
-    eventually("the Service leads to the new proxies", has_switched)
+    operator.sh("kubectl apply -f docs/deploy/kubernetes.yaml; kubectl rollout status deployment/arakoon-proxy")
     with Counters(target) as counters:
         operator.sh("kubectl rollout status statefulset/arakoon")
         operator.settle(3)

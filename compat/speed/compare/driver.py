@@ -12,8 +12,8 @@ from dataclasses import dataclass, field, fields
 from functools import partial
 from typing import Any, Self
 
-from speed.compare.client import Client, RequestError
 from lib.pipelined import Command
+from speed.compare.client import Client, RequestError
 
 RETRY_SECONDS = 0.1
 # The role of the requests before and after the run, whose errors do not count.

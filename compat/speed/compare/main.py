@@ -24,12 +24,12 @@ from pathlib import Path
 
 from lib.cluster import PROJECT, target_directory
 from lib.launcher import DEFAULT_ENGINE, ENGINES
+from lib.processes import install
 from speed.compare import figures
 from speed.compare.figures import Difference, Figures
 from speed.compare.groups import programs, traffic
 from speed.compare.situation import CYCLE, Situation, draw
 from speed.experiments import say
-from lib.processes import install
 
 MINUTES = 20
 # The runs of a situation that confirm a difference. With fewer, chance would do so among thousands of figures.

@@ -19,12 +19,12 @@ from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
 
+from lib.processes import cpu_seconds, settle
 from speed.compare import figures
 from speed.compare.driver import Addresses, Driver, Group, Schedule
 from speed.compare.groups.observers import Observers
 from speed.compare.servers import Servers
 from speed.compare.situation import SECONDS_BEFORE_FAULT, Situation, draw
-from lib.processes import cpu_seconds, settle
 
 REPLY_SECONDS_MAX = 60
 SETTLE_SECONDS_MAX = 2

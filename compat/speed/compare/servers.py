@@ -6,12 +6,12 @@ from pathlib import Path
 
 from lib.cluster import PROJECT, ask
 from lib.launcher import Cluster, Proxy
+from lib.pipelined import Client, encode
 from speed.compare.driver import Addresses
 from speed.compare.groups import traffic
 from speed.compare.link import FAR_HOST, SILENCE, Link, Quality
 from speed.compare.situation import Fault, Situation
 from speed.fixed_rate.machine import Limits, Machine, execute
-from lib.pipelined import Client, encode
 
 # The nodes do not join the machine's control group, so its memory has no effect.
 COLD_DISK = Limits(memory_mib=1024, disk_gib=2, disk_mb_per_second=125, disk_operations_per_second=3000)

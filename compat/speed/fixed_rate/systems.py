@@ -10,7 +10,16 @@ from collections.abc import Callable
 from pathlib import Path
 
 from lib.cluster import ask, free_ports
-from lib.launcher import ENGINES, Process, Proxy, free_addresses, kvrocks_command, node_command, node_section, redis_command
+from lib.launcher import (
+    ENGINES,
+    Process,
+    Proxy,
+    free_addresses,
+    kvrocks_command,
+    node_command,
+    node_section,
+    redis_command,
+)
 from speed.fixed_rate.machine import Machine, poll
 
 # Returns whether a background task has finished.

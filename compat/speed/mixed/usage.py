@@ -7,8 +7,8 @@ from collections import defaultdict
 from collections.abc import Iterable
 from pathlib import Path
 
-from speed.fixed_rate.machine import Machine
 from lib.processes import TICKS_PER_SECOND, wanted_and_stolen_ticks
+from speed.fixed_rate.machine import Machine
 
 # Amounts by name. Those of threads are "read NAME" and "wrote NAME" in bytes, and "ran NAME" and "runnable NAME" in
 # seconds.

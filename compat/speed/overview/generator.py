@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from lib.cluster import build_crate
+from lib.pipelined import Command, encode
 from speed.experiments import KEYS
 from speed.load import VALUE_BYTES
 from speed.overview.sides import THREE_REDIS, Side
-from lib.pipelined import Command, encode
 
 # The generator replaces this with a random number of twelve digits.
 RANDOM = "__rand_int__"

@@ -2,12 +2,12 @@
 
 from contextlib import ExitStack, closing
 
+from lib.pipelined import Client, Command
 from speed.experiments import Setting
 from speed.overview import sides
 from speed.overview.generator import KEY, SET, VALUE, Load
 from speed.overview.sides import ARAKOON, ONE_REDIS, PROXY
 from speed.overview.turns import Findings, Schedule, Series, in_turns, rounded
-from lib.pipelined import Client, Command
 from speed.report import Table, mark
 
 PIPELINE = 100

@@ -9,8 +9,8 @@ import threading
 import time
 from collections.abc import Iterator
 
-from lib.launcher import Cluster
 from lib import wire
+from lib.launcher import Cluster
 from speed.experiments import Setting, say
 from speed.overview.turns import Findings, Schedule
 from speed.report import Table

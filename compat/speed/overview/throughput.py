@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from lib.cluster import build_crate
+from lib.pipelined import Client, Command, in_chunks
 from speed.by_type import TWO_CALLS
 from speed.experiments import KEYS, Setting
 from speed.load import VALUE_BYTES, execute
@@ -14,7 +15,6 @@ from speed.overview import sides
 from speed.overview.generator import KEY, RANDOM, SET, VALUE, Load
 from speed.overview.sides import ARAKOON, ETCD, KVROCKS, ONE_REDIS, THREE_REDIS, Side
 from speed.overview.turns import Findings, Schedule, Series, in_turns, rounded
-from lib.pipelined import Client, Command, in_chunks
 from speed.report import Table
 
 # etcd would need most of its part's time to write more keys.

@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from lib.processes import wanted_and_stolen_ticks
 from speed.experiments import say
 from speed.load import STOLEN_MAX
 from speed.overview.sides import Side
-from lib.processes import wanted_and_stolen_ticks
 from speed.report import Table
 
 # Servers count as idle while they use less than this share of a core together.

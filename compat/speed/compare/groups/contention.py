@@ -4,10 +4,10 @@ import asyncio
 from dataclasses import dataclass
 from functools import partial
 
+from lib.pipelined import Command
 from speed.compare.client import Client
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import COUNTER, HASH, MARKER, QUEUE
-from lib.pipelined import Command
 
 RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end"
 LOCK_MS = 2000

@@ -3,10 +3,10 @@
 from dataclasses import dataclass
 from functools import partial
 
+from lib.pipelined import Command
 from speed.compare.client import Client
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import HASH, QUEUE
-from lib.pipelined import Command
 
 RATE = 100
 # A worker asks again after this time, as those of most libraries do.

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
+from lib.pipelined import Command, encode
 from speed.compare.client import Client, RequestError
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import COUNTER, HASH, MARKER
-from lib.pipelined import Command, encode
 
 # What a stuck client's pipeline may contain, after the read that fills its socket.
 REQUESTS: list[list[Command]] = [

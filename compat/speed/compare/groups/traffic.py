@@ -6,10 +6,10 @@ import random
 from dataclasses import dataclass
 from functools import partial
 
+from lib.pipelined import Command, in_chunks
 from speed import by_type, pipelines
 from speed.compare.client import Client
 from speed.compare.driver import Driver, Group, choice
-from lib.pipelined import Command, in_chunks
 
 LARGE_BYTES_PER_SECOND = 6_000_000
 COLD_KEYS, COLD_VALUE_BYTES = 40_000, 1000

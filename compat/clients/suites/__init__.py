@@ -1,0 +1,1 @@
+"""What `compat/clients/client-suites` adds to the libraries' own tests."""
