@@ -120,7 +120,8 @@ mod writer;
 
 pub(crate) use bloom::{BLOCK_BYTES, BloomBlocks, needs_buffers};
 pub use cluster::{
-    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, V1, V2, V3, V4, V5, V6, V7, V8, V9,
+    CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, SERVING_VERSION, V1, V2, V3, V4, V5,
+    V6, V7, V8, V9, V10,
 };
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
