@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use arakoon_state::store::{Engine, Ingest, SledEngine};
+use arakoon_state::store::{Engine, Ingest, Runs};
 use bytes::Bytes;
 use test_support::{Cluster, eventually};
 
@@ -128,7 +128,7 @@ fn corruption_found_by_a_compaction_triggers_a_store_rebuild() {
     let damaged = 1;
     cluster.stop(damaged);
     let store = cluster.dir(damaged).join("store");
-    let engine = SledEngine::open(store.clone(), 1 << 20, 0).expect("open the engine");
+    let engine = Runs::open(store.clone(), 1 << 20, &Default::default()).expect("open the engine");
     // Bulk-load rows that no client reads, into separate SSTables, until there are enough SSTables
     // to trigger a compaction.
     let row = |row: u32| {

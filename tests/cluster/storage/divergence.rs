@@ -1,6 +1,6 @@
 //! A node whose store has silently lost a key.
 
-use arakoon_state::store::{Engine, EngineRows, SledEngine};
+use arakoon_state::store::{Engine, EngineRows, Runs};
 use bytes::Bytes;
 use test_support::{Cluster, eventually};
 
@@ -23,7 +23,8 @@ fn with_damaged_master_and(settings: &str) -> Cluster {
         cluster.report(DAMAGED)?.number("keys").filter(|it| *it == 1)
     });
     cluster.stop(DAMAGED);
-    let engine = SledEngine::open(cluster.dir(DAMAGED).join("store"), 1 << 20, 0).expect("open");
+    let engine =
+        Runs::open(cluster.dir(DAMAGED).join("store"), 1 << 20, &Default::default()).expect("open");
     let mut rows = Vec::new();
     let mut collect = |row: &[u8], _| {
         rows.extend(row.ends_with(b"lost").then(|| (Bytes::copy_from_slice(row), None)));
