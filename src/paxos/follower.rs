@@ -289,7 +289,6 @@ impl Replica {
         self.lower_lease_bound(lease_us);
         let granted = self.may_vote();
         if granted {
-            // A leader of an older release serves reads for the whole lease.
             let read_lease_us = read_lease_us.unwrap_or(lease_us);
             self.following.granted.extend(ballot, self.now_us, lease_us, read_lease_us);
         }

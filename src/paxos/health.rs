@@ -41,7 +41,7 @@ pub(super) struct LeaderHealth {
 }
 
 impl Replica {
-    /// Sets the peers that are connected and understand probes. No other node is sent one.
+    /// Sets the peers that are connected. No other node is sent one.
     pub fn set_probed_peers(&mut self, peers: NodeSet) {
         self.probed_peers = peers;
     }

@@ -186,20 +186,6 @@ impl Membership {
         let own_id = self.own_id;
         self.ids().filter(move |id| *id != own_id)
     }
-
-    /// Returns a hash of the members' names and zones, in order. Nodes of cluster version 0 compare
-    /// this value in the handshake, so the algorithm must not change.
-    pub fn fingerprint(&self) -> u64 {
-        let mut hasher = blake3::Hasher::new();
-        for member in &self.members {
-            for part in [member.name.as_str(), member.zone.as_deref().unwrap_or("")] {
-                hasher.update(&(part.len() as u64).to_le_bytes());
-                hasher.update(part.as_bytes());
-            }
-        }
-        let hash = hasher.finalize();
-        u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes"))
-    }
 }
 
 #[cfg(test)]

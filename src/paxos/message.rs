@@ -33,8 +33,7 @@ pub enum Message {
         /// node that asked. That incarnation may not have the right to vote yet.
         newest: Incarnation,
         /// The position just before the first entry of the sender's log. For a sender that has not
-        /// joined a cluster, the position is zero unless `arakoon recover` was run. Nodes of
-        /// cluster version 0 send `None`.
+        /// joined a cluster, the position is zero unless `arakoon recover` was run.
         base: Option<Position>,
     },
     /// Announces that the cluster has been bootstrapped, after all members reported that they had
@@ -82,7 +81,7 @@ pub enum Message {
         chosen: Index,
         /// The sender's replicated clock, by which keys expire; see [`super::Replica::set_time`].
         time_ms: u64,
-        /// The ballot of the entry at `chosen`. Nodes of cluster version 0 send `None`.
+        /// The ballot of the entry at `chosen`.
         chosen_ballot: Option<Ballot>,
         /// The ballot of the entry at `base`. Only a node that cannot lead sends it, because a
         /// candidate that lacks that entry cannot leave the election to such a node.
@@ -159,8 +158,7 @@ pub enum Message {
         chosen: Index,
         /// A witness needs only the entries after this index. It is `None` without witnesses.
         witness_needs_after: Option<Index>,
-        /// The duration of the requested read lease, at most `lease_us`. Nodes below cluster version 4
-        /// send `None`, which means `lease_us`.
+        /// The duration of the requested read lease, at most `lease_us`. `None` means `lease_us`.
         read_lease_us: Option<u64>,
     },
     /// The reply to [`Message::Heartbeat`].
@@ -177,17 +175,13 @@ pub enum Message {
         /// Whether the acknowledgement of `index` counts toward a quorum. This repeats the `vote`
         /// flag of [`Message::Accepted`], because that message may have been lost.
         vote: bool,
-        /// Whether the sender's disk completes its syncs in time. Nodes of cluster version 0 send
-        /// `None`.
+        /// Whether the sender's disk completes its syncs in time.
         disk_is_healthy: Option<bool>,
-        /// Whether the sender has many chosen entries left to apply. Nodes below cluster version 2
-        /// send `None`.
+        /// Whether the sender has many chosen entries left to apply.
         is_catching_up: Option<bool>,
-        /// Whether the sender's store has stopped applying entries. Nodes below cluster version 3
-        /// send `None`.
+        /// Whether the sender's store has stopped applying entries.
         store_has_stalled: Option<bool>,
-        /// The duration of the read lease, copied from the request. Nodes below cluster version 4 send
-        /// `None`, and are bound for the whole lease.
+        /// The duration of the read lease, copied from the request. `None` means the whole lease.
         read_lease_us: Option<u64>,
     },
     /// Tells a follower to fetch a snapshot, because the entries it needs have been compacted.

@@ -87,7 +87,7 @@ impl Replica {
     }
 
     /// Returns whether `node` has shown after `since_us` that it could commit with every required zone.
-    /// While a voter runs a release that cannot take part in a survey, every node is assumed to.
+    /// While a voter responds but has no connection for a survey, every node is assumed to.
     pub fn could_take_over(&self, node: NodeId, since_us: u64) -> bool {
         !self.can_survey()
             || plants(Bug::HandoverUnproved)
@@ -118,7 +118,7 @@ impl Replica {
         })
     }
 
-    /// Returns whether every voter that responds to this leader understands surveys.
+    /// Returns whether every voter that responds to this leader is connected for surveys.
     pub(super) fn can_survey(&self) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         let voters = self.members.list.voters();

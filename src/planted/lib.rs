@@ -269,6 +269,10 @@ pub enum Bug {
     SkipNotConfirmed,
     /// The lowest bit of the result of an exponentiation in a script depends on the node.
     ScriptUsesLocalRounding,
+    /// A node serves clients although its data has not been raised to the serving version.
+    ServesBeforeRaise,
+    /// The raise to the serving version waits until every member is connected.
+    RaiseWaitsForEveryMember,
     /// The cluster version is upgraded although a learner (a non-voting member) does not support
     /// the new version.
     GateIgnoresLearner,

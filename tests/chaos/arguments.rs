@@ -26,7 +26,7 @@ Examples:
   ARAKOON_PROGRAM=target/release/arakoon cargo test --test chaos -- --seconds 600
 
 A seed selects the faults and the operator's actions, but does not repeat a run, because the timing
-of processes, the kernel and clients varies. If ARAKOON_RELEASED names the program of 0.3.0 or later,
+of processes, the kernel and clients varies. If ARAKOON_RELEASED names the program of the last release,
 the nodes begin with it, and the operator upgrades them.
 
 The runner needs root and the Debian packages iproute2, nftables, faketime and util-linux. It works
@@ -190,7 +190,6 @@ impl Arguments {
     /// Returns the storage engine of a node.
     pub fn engine_of(&self, member_id: usize) -> &'static str {
         match (&*self.engine, member_id) {
-            ("both", 1) if test_support::released_program().is_some() => "fjall",
             ("sled-rows", _) | ("both", 1) => "sled-rows",
             _ => "sled",
         }

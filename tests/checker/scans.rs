@@ -38,9 +38,6 @@ struct Scan {
     invoked_us: u64,
     /// The completion time of the first SCAN call, by which the scan had definitely begun.
     began_us: Option<u64>,
-    /// Whether the cluster version was at least 1 when the scan began. From that version on, keys
-    /// record when they were created.
-    upgraded: bool,
     seen: BTreeSet<u32>,
     /// The cursor for the next SCAN call, or `None` once the scan has ended.
     cursor: Option<String>,
@@ -53,8 +50,6 @@ struct Scan {
 pub struct Scans {
     keys: BTreeMap<(u32, u32), KeyHistory>,
     scans: Vec<Scan>,
-    /// Whether all running nodes are known to have applied cluster version 1.
-    pub upgraded: bool,
     /// The number of scans that ran to completion.
     pub completed: usize,
     /// The number of scans that ended because the node did not recognize the cursor.
@@ -68,7 +63,6 @@ impl Scans {
             group,
             invoked_us: now_us,
             began_us: None,
-            upgraded: self.upgraded,
             seen: BTreeSet::new(),
             cursor: Some("0".to_owned()),
             cursor_connection: None,
@@ -213,9 +207,7 @@ impl Scans {
                 return violation("scan", format!("scan {scan} of group {group} saw {key:?}"));
             };
             let history = self.keys.get(&(group, member));
-            if self.scans[scan].upgraded
-                && history.is_some_and(|history| history.set_invoked_us > began_us)
-            {
+            if history.is_some_and(|history| history.set_invoked_us > began_us) {
                 let what = format!("scan {scan}, begun by {began_us}, saw {member}: {history:?}");
                 return violation("scan", what);
             }

@@ -4,7 +4,6 @@
 use std::collections::VecDeque;
 
 use arakoon_replication::node::Outcome;
-use arakoon_state::keyspace::ClusterRecord;
 use bytes::{Bytes, BytesMut};
 use fastrand::Rng;
 use resp::Reply;
@@ -149,7 +148,6 @@ impl World {
             Some(connection) => connection,
             None => self.open_connection(client, &mut out),
         };
-        self.history.scans.upgraded = self.is_upgraded();
         for _ in 0..[1, 1, 1, 1, 2, 4][self.rng.usize(..6)] {
             let World { plan, now_us, clients, history, rng, .. } = self;
             let workload_state = &mut clients[client].workload_state;
@@ -183,16 +181,6 @@ impl World {
         if !self.plan.has(Feature::Proxy) {
             self.after(TIMEOUT_US, Event::ClientTimeout { client, round });
         }
-    }
-
-    /// Returns whether every running node has applied the upgrade to cluster version 1, from which
-    /// on keys record their creation time. If so, every current or future master has applied it
-    /// too.
-    fn is_upgraded(&self) -> bool {
-        let mut running = self.machines.iter().filter_map(|machine| machine.process.as_ref());
-        running.all(|process| {
-            ClusterRecord::read_version(&process.store.read()).is_ok_and(|version| version >= 1)
-        })
     }
 
     fn open_connection(&mut self, client: usize, out: &mut BytesMut) -> usize {

@@ -281,6 +281,10 @@ impl Backend for Turn<'_> {
         self.node.follows()
     }
 
+    fn awaits_raise(&self) -> bool {
+        self.node.awaits_raise()
+    }
+
     fn read_barrier(&self) -> Option<arakoon_replication::node::ReadBarrier> {
         self.confirms_logins.then(|| self.node.read_barrier()).flatten()
     }
@@ -450,7 +454,7 @@ impl World {
     }
 
     pub fn accept(&mut self, node: usize, connection: usize) {
-        if self.machines[node].runs_witness() {
+        if self.machines[node].runs_witness() || self.machines[node].writes_old_data() {
             return self.refuse_connection(connection);
         }
         let Some(process) = self.process(node) else { return };

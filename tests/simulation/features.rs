@@ -112,7 +112,7 @@ impl Feature {
             Feature::Import => {
                 !is_data && !matches!(other, Feature::Users | Feature::Upgrade | Feature::Disaster)
             }
-            // A script cannot call their commands before the upgrade.
+            // Their scripts would need commands that old data may lack.
             Feature::Filters => other == Feature::Upgrade,
             // It expects three voters, and that its writes succeed.
             Feature::Pipelines => !matches!(other, Feature::Proxy | Feature::Publish),
@@ -146,7 +146,7 @@ impl Feature {
     fn test(self, world: &mut World) -> Box<dyn FeatureTest> {
         match self {
             Feature::Proxy => Box::new(Script(World::begin_proxy)),
-            Feature::Upgrade => Box::new(Script(World::begin_upgrade)),
+            Feature::Upgrade => Box::new(crate::upgrade::UpgradeTest),
             Feature::Members => Box::new(Script(World::begin_member_changes)),
             Feature::Clients => Box::<clients::ClientsTest>::default(),
             Feature::Retries => Box::<exactly_once::RetriesTest>::default(),

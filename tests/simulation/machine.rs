@@ -26,7 +26,7 @@ use arakoon_replication::transaction_log::{Options, TransactionLog};
 use arakoon_service::server::events;
 use arakoon_service::server::users::Users;
 use arakoon_state::disk::{Disk, SimulatedDisk};
-use arakoon_state::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::{CLUSTER_VERSION, SERVING_VERSION, V2};
 use arakoon_state::store::{
     EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions,
 };
@@ -237,6 +237,11 @@ impl Machine {
         self.process.as_ref().is_some_and(|it| it.status.membership.own().is_witness())
     }
 
+    /// Returns whether the machine has a program before the last release; see `old_data.rs`.
+    pub fn writes_old_data(&self) -> bool {
+        self.version < SERVING_VERSION
+    }
+
     pub fn wall_ms(&self, true_us: u64) -> u64 {
         (WALL_START_MS + true_us / 1000).saturating_add_signed(self.wall_offset_ms)
     }
@@ -311,6 +316,10 @@ impl Machine {
         let OpenedNode { log, snapshots, store, mut applier, mut start, .. } = opened;
         start.user_seed = crate::users::seed_of(plan);
         let users = Users::new(AuthConfig::default(), start.user_seed.clone());
+        if self.version < V2 {
+            // Such a program stores no users.
+            start.user_seed = Arc::default();
+        }
         // Opening a log syncs its contents.
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;

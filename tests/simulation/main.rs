@@ -28,6 +28,7 @@ mod mixed;
 mod models;
 mod node_work;
 mod object_store;
+mod old_data;
 mod operated;
 mod order;
 mod outages;

@@ -25,6 +25,7 @@ impl World {
     /// become durable later, in order.
     pub fn save(&mut self, node: usize, saves: Vec<Save>) {
         self.check_raises(&saves);
+        self.watch_for_raise(node, &saves);
         self.lists.note_logged(&saves);
         let Some(process) = self.process(node) else { return };
         if process.failed.is_some() {

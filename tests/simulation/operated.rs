@@ -50,7 +50,6 @@ fn under_faults(seed: u64, first: Feature, rng: &mut Rng) -> Plan {
     }
     Plan {
         users: features.contains(&Feature::Users).then_some(FirstUsers::Config),
-        oldest_version: arakoon_state::keyspace::V3,
         faults_us: 8_000_000,
         ..crate::mixed::plan_with(seed, &features)
     }

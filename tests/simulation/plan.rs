@@ -181,7 +181,8 @@ pub struct Plan {
     /// How long all nodes must have supported a higher cluster version before the cluster upgrades
     /// to it.
     pub raise_after_us: u64,
-    /// The highest cluster version of the old binary, in a run with [`Feature::Upgrade`].
+    /// The highest cluster version of the old binary, in a run with [`Feature::Upgrade`]. Below that of
+    /// the last release, the upgrade is not a rolling one; see `old_data.rs`.
     pub oldest_version: u16,
     pub panics: Panics,
     /// How the first users are created, in a run with [`Feature::Users`].
@@ -261,9 +262,9 @@ impl Plan {
             saves_wait: seed % 2 == 1,
             ingests: true,
             raise_after_us: if seed % 21 == 6 { 2_000_000 } else { 0 },
-            oldest_version: arakoon_state::keyspace::V1,
-            // Inject no panics into runs that test an upgrade or disaster recovery. The old release
-            // crashes on a panicking command, and `arakoon recover` refuses to continue after one.
+            oldest_version: arakoon_state::keyspace::SERVING_VERSION,
+            // Inject no panics into runs that test an upgrade or disaster recovery. `arakoon recover`
+            // refuses to continue after one.
             panics: if matches!(seed % 7, 3 | 6) { Panics::Nowhere } else { Panics::of_seed(seed) },
             users: None,
             expires_sessions: false,

@@ -22,6 +22,8 @@ pub const BUGS: &[Bug] = &[
     Bug::MasterKnownByAddress,
     Bug::LateBytesReachNextStream,
     Bug::AbandonedRoundStaysOpen,
+    Bug::ServesBeforeRaise,
+    Bug::RaiseWaitsForEveryMember,
     Bug::GateIgnoresLearner,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
@@ -210,7 +212,10 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             (plan.clients, plan.think_us, plan.faults_us) = (1, 200_000, 40_000_000);
             Plan { raise_after_us: 3_000_000, restart_us_max: 5_000_000, ..plan }.only(&[])
         }
-        Bug::GateIgnoresLearner | Bug::ScriptBypassesVersionGate | Bug::OldNodeLoadsNewSnapshot => {
+        Bug::ServesBeforeRaise | Bug::RaiseWaitsForEveryMember | Bug::ScriptBypassesVersionGate => {
+            crate::old_data::plan(seed)
+        }
+        Bug::GateIgnoresLearner | Bug::OldNodeLoadsNewSnapshot => {
             plan.features.insert(Feature::Upgrade);
             Plan { kept_entries_max: 0, ..plan }
         }

@@ -44,13 +44,20 @@ pub fn plan(seed: u64) -> Plan {
         .with_features(&[Feature::Search])
 }
 
-/// Returns the parameters of a run in which an upgrade converts the index while the clients use it.
+/// Returns the parameters of a run in which the raise of old data converts the index while the clients use it.
 pub fn conversion_plan(seed: u64) -> Plan {
-    // The clients raise the version themselves, so that their next queries meet the conversion.
     let oldest_version =
         [arakoon_state::keyspace::V3, arakoon_state::keyspace::V4][seed as usize / 2 % 2];
     Plan { oldest_version, raise_after_us: 2_000_000, ..plan(seed) }
         .with_features(&[Feature::Search, Feature::Upgrade])
+}
+
+/// Returns the commands, each with its database, by which an old program fills the index.
+pub fn old_index(rng: &mut Rng) -> Vec<(u8, String)> {
+    let colour = COLOURS[rng.usize(..COLOURS.len())];
+    let set = format!("HSET d{} colour {colour} v 55", rng.usize(..DOCUMENTS));
+    let scripts = [MANY_WORDS, SLOW_CONVERSION].map(|script| format!("EVAL {script} 0"));
+    [CREATE.to_owned(), set].into_iter().chain(scripts).map(|line| (6, line)).collect()
 }
 
 /// Returns the commands of a random change in database 6. Other features leave it and the next alone.
@@ -98,7 +105,10 @@ impl FeatureTest for SearchTest {
             *actor = world.poll_search_client(actor.take());
         }
         if world.converts_index() && !world.is_upgrade_complete() {
+            world.require_progress(2, "the old data is not raised");
+            // The first queries must meet the conversion.
             self.unconverted_at_us = world.now_us;
+            return world.poll_after(1_000);
         }
         if world.now_us < world.plan.faults_us.max(self.unconverted_at_us) + TIMEOUT_US {
             return world.poll_after(POLL_US);
@@ -196,14 +206,11 @@ impl World {
         let (own, mark) = (format!("dx{}", link.connection), format!("m{}", self.rng.u32(..)));
         lines.extend(["EXEC".to_owned(), format!("HSET {own} mark {mark}")]);
         lines.extend([search(format!("@mark:{{{mark}}}")), format!("EXISTS {own}")]);
-        if converts {
-            let at = lines.iter().position(|line| line == "MULTI").expect("a transaction");
-            lines.splice(at..at, [format!("EVAL {SLOW_CONVERSION} 0"), "AK.UPGRADE".to_owned()]);
-        } else if self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
+        if !converts && self.plan.seed.is_multiple_of(4) && self.rng.u8(..16) == 0 {
             let fillers: String = (0..FILLERS).map(|number| format!(" d.{number} 1")).collect();
             lines.splice(..0, [format!("MSETNX{fillers}"), "FT.DROPINDEX i".to_owned()]);
         }
-        if swaps && (is_alone || converts) {
+        if swaps && is_alone {
             lines.insert(0, format!("EVAL {MANY_WORDS} 0"));
         }
         lines.insert(0, "SELECT 6".to_owned());

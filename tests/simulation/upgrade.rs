@@ -1,7 +1,7 @@
 //! Rolling upgrades: machines run binaries of different cluster versions, and an operator upgrades
 //! and downgrades them.
 //!
-//! An old binary is the same code with a lower maximum cluster version. Its connections are
+//! The old binary is the same code with the last release's cluster version. Its connections are
 //! modelled with the real `PeerVersions`: a connection opens with the first message that gets
 //! through, and closes when a process ends.
 
@@ -10,25 +10,20 @@ use std::collections::BTreeSet;
 use arakoon_replication::node::Input;
 use arakoon_replication::node::snapshot::SnapshotFileError;
 use arakoon_replication::node::startup::StartError;
-use arakoon_replication::node::{Submission, TrackingClients};
 use arakoon_replication::paxos::{Entry, Incarnation, NodeId, Save, Value};
 use arakoon_replication::peers::{CountedVersion, PeerVersions};
-use arakoon_state::command::batch::{self, Batch, Item};
-use arakoon_state::keyspace::{CLUSTER_VERSION, V1, View};
+use arakoon_state::command::batch::{Batch, Item};
+use arakoon_state::keyspace::{CLUSTER_VERSION, SERVING_VERSION};
 use arakoon_state::store::MemoryEngine;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
+use crate::features::{FeatureTest, Next};
 use crate::machine::Machine;
 use crate::plan::Plan;
 use crate::world::{Event, World};
 
 /// The text that ends every error about a binary being too old for its data.
 const TOO_OLD: &str = "upgrade this node";
-/// The database for [`PROBE`]. The simulated clients do not use it.
-const PROBE_DATABASE: u8 = 9;
-/// A script that calls a command which version 1 does not have, and stores the resulting
-/// error.
-const PROBE: &str = "return redis.call('set', 'probe', redis.pcall('ak.upgrade').err)";
 
 /// The state of a run with a rolling upgrade.
 pub struct Upgrade {
@@ -42,21 +37,34 @@ pub struct Upgrade {
 
 /// Returns the payload of a log entry if the entry raises the cluster version above that of the old
 /// binary.
-fn raise_in(entry: &Entry, old: u16) -> Option<&Bytes> {
+pub fn raise_in(entry: &Entry, old: u16) -> Option<&Bytes> {
     let Value::Batch(bytes) = &entry.value else { return None };
     let first = Batch::open(bytes).ok()?.next_item().ok()??;
     matches!(first, Item::Cluster(record) if record.version > old).then_some(bytes)
 }
 
 /// Returns the cluster version that a machine's process has applied.
-fn cluster_version(machine: &Machine) -> u16 {
+pub fn cluster_version(machine: &Machine) -> u16 {
     let cluster = machine.process.as_ref().and_then(|it| it.applier.applied().cluster);
     cluster.map_or(0, |(_, version)| version)
 }
 
+pub struct UpgradeTest;
+
+impl FeatureTest for UpgradeTest {
+    fn set_up(&mut self, world: &mut World) -> Next {
+        world.begin_upgrade();
+        Next::Done
+    }
+
+    fn check(&mut self, world: &mut World) {
+        world.check_old_writes();
+    }
+}
+
 impl World {
     /// Installs the old binary on every machine.
-    pub fn begin_upgrade(&mut self) {
+    fn begin_upgrade(&mut self) {
         let member_count = 0..self.plan.member_count;
         self.machines.iter_mut().for_each(|machine| machine.version = self.plan.oldest_version);
         self.upgrade = Some(Upgrade {
@@ -73,6 +81,9 @@ impl World {
     /// Performs the operator's next random action, such as upgrading or downgrading a node. Once
     /// the faults are over, every machine gets the new binary.
     pub fn operate(&mut self) {
+        if self.plan.oldest_version < SERVING_VERSION {
+            return self.operate_on_old_data();
+        }
         if self.healed {
             return (0..self.plan.member_count)
                 .for_each(|node| self.install_program(node, CLUSTER_VERSION));
@@ -97,37 +108,17 @@ impl World {
                 self.machines[node].version = self.plan.oldest_version;
             }
             5 => self.input(node, Input::RaiseVersion(CLUSTER_VERSION)),
-            _ => self.submit_probe(node),
+            _ => {}
         }
         let delay_us = self.rng.u64(..1_000_000);
         self.after(delay_us, Event::Operator);
     }
 
-    fn install_program(&mut self, node: usize, version: u16) {
+    pub fn install_program(&mut self, node: usize, version: u16) {
         if std::mem::replace(&mut self.machines[node].version, version) != version {
             self.note(node, "program installed", (version.into(), 0));
             self.crash(node, false);
         }
-    }
-
-    fn submit_probe(&mut self, node: usize) {
-        let machine = &self.machines[node];
-        if cluster_version(machine) < V1 || self.plan.oldest_version > V1 {
-            return;
-        }
-        let mut items = BytesMut::new();
-        batch::encode_command(&mut items, PROBE_DATABASE, &["eval", PROBE, "0"].map(Bytes::from));
-        let submission = Submission {
-            scripts: Vec::new(),
-            items: items.freeze(),
-            count: 1,
-            charge: 0,
-            remainder: None,
-            read_at_us: machine.clock.now_us(self.now_us),
-            tracking_clients: TrackingClients::default(),
-            respond: Box::new(drop),
-        };
-        self.input(node, Input::Submission(submission));
     }
 
     /// Returns the version that `node` believes each member runs, indexed by member id.
@@ -151,7 +142,8 @@ impl World {
         let refuses = |here: usize, other: usize| {
             let peers = &upgrade.peers[here];
             peers.set_cluster_version(cluster_version(&self.machines[here]));
-            peers.reason_to_refuse("", self.machines[other].version).is_some()
+            !self.machines[here].writes_old_data()
+                && peers.reason_to_refuse("", self.machines[other].version).is_some()
         };
         let is_refused = refuses(from, to) || refuses(to, from);
         let link = &mut upgrade.links[to][from];
@@ -190,14 +182,14 @@ impl World {
         is_too_old
     }
 
-    /// Checks that a higher cluster version is proposed only while every machine has the new
+    /// Checks that the newest cluster version is proposed only while every machine has the new
     /// binary.
     pub fn check_raises(&mut self, saves: &[Save]) {
         let Some(upgrade) = &mut self.upgrade else { return };
         let raises = saves
             .iter()
             .flat_map(|save| &save.entries)
-            .filter_map(|it| raise_in(it, self.plan.oldest_version));
+            .filter_map(|it| raise_in(it, SERVING_VERSION));
         let proposed = raises.filter(|batch| upgrade.raises.insert((*batch).clone())).count();
         let old = self.machines.iter().find(|machine| machine.version == self.plan.oldest_version);
         if let Some(old) = old.filter(|_| proposed > 0) {
@@ -207,26 +199,19 @@ impl World {
     }
 
     /// Checks that the binary of `node` supports the cluster version of its data. Also checks that
-    /// no script could call a command of the new cluster version before the upgrade.
+    /// it does not serve old data.
     pub fn check_version_of_state(&mut self, node: usize) {
         let machine = &self.machines[node];
         let (Some(_), Some(process)) = (&self.upgrade, &machine.process) else { return };
         let version = cluster_version(machine);
-        // A corrupt store makes the read fail. Other checks cover that case.
-        let probe = || {
-            let rows = process.store.read();
-            let stored = View::open(&rows, PROBE_DATABASE, 0, 0).ok()?.find(b"probe").ok()??;
-            Some(String::from_utf8_lossy(&stored.content()).into_owned())
-        };
         let what = match () {
             () if version > machine.version => {
                 format!("the old program has a state of version {version}")
             }
-            () if version > self.plan.oldest_version => return,
-            () => match probe().filter(|error| !error.contains("Unknown Redis command")) {
-                Some(error) => format!("a script got {error:?} from a command that is too new"),
-                None => return,
-            },
+            () if version >= SERVING_VERSION => return,
+            () if machine.writes_old_data() => return self.check_old_script(node),
+            () if process.status.serving_until_us > 0 => format!("it serves at version {version}"),
+            () => return,
         };
         self.violate("version gate", format!("n{}: {what}", node + 1));
     }

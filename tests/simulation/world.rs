@@ -83,6 +83,10 @@ pub enum Event {
     ProxyTick,
     /// The simulated operator performs the next step of a rolling upgrade.
     Operator,
+    /// This node, or every node, crashes during the raise of old data.
+    InterruptRaise {
+        node: usize,
+    },
     /// The simulated operator may request a change of the members.
     ChangeMembers,
     /// The nodes dial the members to which they have no connection.
@@ -202,6 +206,7 @@ pub struct World {
     pub tests: Tests,
     pub counts: Counts,
     pub upgrade: Option<Upgrade>,
+    pub old_data: crate::old_data::OldData,
     pub lists: Lists,
     pub changes: Changes,
     pub users: crate::users::Scenario,
@@ -287,6 +292,7 @@ impl World {
             tests: Tests::default(),
             counts: Counts::new(),
             upgrade: None,
+            old_data: Default::default(),
             lists: Lists::new(&plan),
             changes: Changes::default(),
             users: Default::default(),
@@ -530,6 +536,7 @@ impl World {
             Event::Fault(fault) => self.inject_fault(fault),
             Event::ProxyTick => self.proxy_tick(),
             Event::Operator => self.operate(),
+            Event::InterruptRaise { node } => self.interrupt_raise(node),
             Event::ChangeMembers => self.change_members(),
             Event::Dial => self.dial(),
             Event::DiskFreed { node } => self.free_disk(node),

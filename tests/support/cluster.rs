@@ -478,22 +478,16 @@ impl Cluster {
 
     /// Waits until all nodes vote, have caught up, and know the master and the cluster's identity.
     pub fn wait_until_healthy(&self) {
-        // A node of the first release keeps the cluster from getting an identity.
-        let under_test = [program(), planted_program()];
-        let gets_identity =
-            self.nodes.iter().all(|node| under_test.contains(&node.process.program));
         for member in 0..self.nodes.len() {
             self.wait_until_caught_up(member);
             // A replica gets entries at once, but names the master only after its next heartbeat.
             eventually("the node knows the master", || {
                 (!self.report(member)?.text("master_address").is_empty()).then_some(())
             });
-            // A new master serves before it has logged the identity and the cluster version.
-            if gets_identity {
-                eventually("the cluster has an identity", || {
-                    (!self.report(member)?.text("cluster_identity").is_empty()).then_some(())
-                });
-            }
+            // A replica applies the entry with the identity and the cluster version after the master.
+            eventually("the cluster has an identity", || {
+                (!self.report(member)?.text("cluster_identity").is_empty()).then_some(())
+            });
         }
     }
 

@@ -307,21 +307,6 @@ fn eight_nodes_are_too_many() {
 }
 
 #[test]
-fn the_fingerprint_covers_names_and_order_but_not_addresses() {
-    let fingerprint =
-        |config: &Config| config.membership("n1").expect("n1 is listed").fingerprint();
-    let demo = parse(DEMO).expect("the demo is valid");
-    let moved =
-        parse(&DEMO.replace("4001", "4009").replace("500ms", "1s")).expect("a valid config");
-    assert_eq!(fingerprint(&demo), fingerprint(&moved));
-    let renamed = parse(&DEMO.replace("\"n2\"", "\"n3\"")).expect("a valid config");
-    assert_ne!(fingerprint(&demo), fingerprint(&renamed));
-    let mut swapped = demo.clone();
-    swapped.nodes.swap(0, 1);
-    assert_ne!(fingerprint(&demo), fingerprint(&swapped));
-}
-
-#[test]
 fn enable_debug_command_is_read() {
     assert_eq!(parse(DEMO).expect("the demo is valid").cluster.debug_command, Allowed::No);
     let with = |word: &str| DEMO.replace("id = ", &format!("enable_debug_command = {word}\nid = "));

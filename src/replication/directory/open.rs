@@ -13,7 +13,7 @@ use super::{ClusterIdentity, data_directory, lost_log};
 use crate::config::{Engine, OnZoneLoss, ReplicaReads};
 use crate::directory::ServerOptions;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{CLUSTER_VERSION, Identity};
+use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION};
 use crate::node::disaster_recovery::NewCluster;
 use crate::node::startup::{self, LostLog, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock};
@@ -43,6 +43,12 @@ fn incarnation_at(now_ms: u64) -> Incarnation {
 pub fn created_ms(directory: &Path) -> Option<u64> {
     let identity = TransactionLog::read_identity(&RealDisk, &directory.join("log")).ok()??;
     Some(identity.incarnation.0 >> 20)
+}
+
+/// Returns whether the node's data must be raised before it is served. It changes nothing on disk.
+pub fn has_old_data(options: &ServerOptions) -> bool {
+    let version = TransactionLog::read_cluster_version(&RealDisk, &options.node().dir.join("log"));
+    !options.membership.own().is_witness() && version.is_some_and(|it| it < SERVING_VERSION)
 }
 
 /// Returns whether a standalone node can start with all entries up to `index`. A copy of a running

@@ -32,15 +32,13 @@ pub enum PeerMessage {
         ballot: paxos::Ballot,
         /// The replicated clock's time, in milliseconds since the epoch.
         stamp_ms: u64,
-        /// The unresponsive nodes that keep the master from acknowledging writes. `None` from nodes
-        /// of cluster version 0.
+        /// The unresponsive nodes that keep the master from acknowledging writes.
         missing_voters: Option<Vec<paxos::NodeId>>,
-        /// The other voters that respond to the master. `None` from nodes below cluster version 2.
+        /// The other voters that respond to the master.
         responsive_voters: Option<Vec<paxos::NodeId>>,
-        /// The members that answer heartbeats but store no entries. `None` from nodes below cluster
-        /// version 3.
+        /// The members that answer heartbeats but store no entries.
         stalled: Option<Vec<paxos::NodeId>>,
-        /// The cluster version, which a witness cannot learn from the log. `None` likewise.
+        /// The cluster version, which a witness cannot learn from the log. `None` at version 0.
         cluster_version: Option<u16>,
     },
     /// The sender has this snapshot. The receiver compares the hash with its own.
@@ -55,13 +53,12 @@ pub enum PeerMessage {
     },
     /// The reply to a snapshot request.
     SnapshotChunk(SnapshotChunk),
-    /// Asks the leader to hand over to the sender. Nodes of older versions ignore this message.
+    /// Asks the leader to hand over to the sender.
     AskForMastership {
         /// The ballot of the leader that is asked to hand over.
         ballot: paxos::Ballot,
     },
-    /// Tells the master that the replicated clock is far from the sender's wall clock. Nodes send
-    /// this message only when every node supports it.
+    /// Tells the master that the replicated clock is far from the sender's wall clock.
     WallClock {
         /// The replicated clock minus the sender's wall clock, in ms.
         ahead_ms: i64,
@@ -100,10 +97,9 @@ pub enum PeerMessage {
         snapshot: Option<SnapshotId>,
     },
     /// Tells a node without data that the cluster has users, so that it serves no client until it
-    /// has applied them. Users need cluster version 2, so no older node gets this message.
+    /// has applied them.
     HasUsers,
-    /// From the master: tells a node without data that the cluster has no users. Only nodes that
-    /// support cluster version 2 get this message.
+    /// From the master: tells a node without data that the cluster has no users.
     HasNoUsers {
         /// The receiver's incarnation. It keeps a message from before the loss of the receiver's
         /// data, which may be outdated, from opening the node.
@@ -122,27 +118,24 @@ pub enum PeerMessage {
         /// replicas.
         granted: Option<(paxos::Ballot, ReadIndex)>,
     },
-    /// Asks for a [`PeerMessage::Report`]. Only nodes that support cluster version 2 get this message.
+    /// Asks for a [`PeerMessage::Report`].
     ReportRequest,
     /// The sender's description of itself, for the receiver's status page.
     Report {
         /// The description, as a JSON object.
         json: Bytes,
     },
-    /// The sender's condition (`driver/conditions.rs`). Only nodes that support cluster version 4 get
-    /// this message.
+    /// The sender's condition (`driver/conditions.rs`).
     Condition(Condition),
     /// Like [`PeerMessage::SnapshotDigest`], from a node whose data is an unconfirmed copy
-    /// (`driver/divergence.rs`). Only nodes that support cluster version 4 get this message.
+    /// (`driver/divergence.rs`).
     CopyDigest(SnapshotId),
-    /// The wall clock of a node that does not know the replicated clock (`clock/agreement.rs`). Only
-    /// nodes that support cluster version 5 get this message.
+    /// The wall clock of a node that does not know the replicated clock (`clock/agreement.rs`).
     WallTime {
         /// The time in milliseconds since the epoch.
         wall_ms: u64,
     },
-    /// Tells the master how many subscribers the sender has for some channels or patterns. It needs
-    /// cluster version 5.
+    /// Tells the master how many subscribers the sender has for some channels or patterns.
     Subscribers {
         /// The number of the sender's earlier reports. Report 0 replaces them all.
         number: u64,
@@ -151,7 +144,7 @@ pub enum PeerMessage {
     },
     /// From the master: it has missed a [`PeerMessage::Subscribers`], and needs all counts again.
     SubscribersMissed,
-    /// Like [`PeerMessage::Publish`], for several messages. It needs cluster version 5.
+    /// Like [`PeerMessage::Publish`], for several messages.
     PublishBatch {
         /// The id that the receiver must echo in [`PeerMessage::ReceivedBatch`], if any.
         number: Option<u64>,
@@ -165,8 +158,7 @@ pub enum PeerMessage {
         /// The number of subscriptions that received each message.
         receivers: Vec<u64>,
     },
-    /// Tells the master whether to send the pub/sub messages that need no reply. It needs cluster
-    /// version 5.
+    /// Tells the master whether to send the pub/sub messages that need no reply.
     WantsMessages {
         /// The number of this report.
         number: u64,
@@ -178,7 +170,7 @@ pub enum PeerMessage {
         /// The number of that report.
         number: u64,
     },
-    /// Tells the master which keys the sender's clients have read. It needs cluster version 5.
+    /// Tells the master which keys the sender's clients have read.
     KeysUsed {
         /// The number of the sender's earlier reports, or a higher one if keys are left out.
         number: u64,
@@ -187,7 +179,7 @@ pub enum PeerMessage {
     },
     /// From the master: it has applied this entry, whose messages and other effects are next for the
     /// receiver's subscribers. The receiver's consensus loop gets it too, and so learns that the entry is
-    /// chosen. It needs cluster version 5.
+    /// chosen.
     PublishLogged {
         /// The ballot of the entry.
         ballot: paxos::Ballot,
@@ -207,10 +199,10 @@ pub enum PeerMessage {
         messages: Vec<(bool, Bytes, Bytes)>,
     },
     // A new variant belongs here. Those below have fixed first bytes, and must stay last.
-    /// An encoded report for the subscription table, which the master logs. It needs cluster version 6.
+    /// An encoded report for the subscription table, which the master logs.
     #[serde(skip)]
     Subscriptions(Bytes),
-    /// Tells the master about the scopes of the subscription table. It needs cluster version 7.
+    /// Tells the master about the scopes of the subscription table.
     #[serde(skip)]
     Scopes {
         /// The table has the sender's subscriptions for the scopes up to this revision.
@@ -218,8 +210,7 @@ pub enum PeerMessage {
         /// The scopes whose counts the sender's clients have needed since its last message.
         needed: Vec<Scope>,
     },
-    /// The settings that clients of proxies have changed: the version, name and value of each. Only a node
-    /// whose profile has the key `settings` gets this message.
+    /// The settings that clients of proxies have changed: the version, name and value of each.
     #[serde(skip)]
     Parameters(Vec<(u64, String, String)>),
 }
@@ -320,29 +311,10 @@ mod tests {
     }
 
     #[test]
-    fn a_stamp_of_any_release_decodes_without_the_later_fields() {
-        let lack = Some(vec![paxos::NodeId(1)]);
-        for (missing_voters, missing_bytes) in [(None, 4), (lack.clone(), 3), (lack, 2)] {
-            let stamp = stamp(missing_voters);
-            let frame = stamp.encode();
-            assert_eq!(PeerMessage::decode(&frame[..frame.len() - missing_bytes]), Some(stamp));
-        }
-    }
-
-    #[test]
-    fn a_promise_of_cluster_version_0_decodes_without_the_chosen_ballot() {
-        let promise = PeerMessage::Paxos(paxos::Message::Promise {
-            ballot: paxos::Ballot::ZERO,
-            accepted: paxos::Ballot::ZERO,
-            last: paxos::Position::default(),
-            base: paxos::Index(300),
-            chosen: paxos::Index(400),
-            time_ms: 7,
-            chosen_ballot: None,
-            base_ballot: None,
-        });
-        let frame = promise.encode();
-        let (older, added) = frame.split_at(frame.len() - 2);
-        assert_eq!((added, PeerMessage::decode(older)), (&[0, 0][..], Some(promise)));
+    fn a_message_decodes_without_its_last_optional_field_and_with_an_unknown_one() {
+        let stamp = stamp(Some(vec![paxos::NodeId(1)]));
+        let frame = stamp.encode();
+        assert_eq!(PeerMessage::decode(&frame[..frame.len() - 1]).as_ref(), Some(&stamp));
+        assert_eq!(PeerMessage::decode(&[&frame[..], &[1, 7]].concat()), Some(stamp));
     }
 }

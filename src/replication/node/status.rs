@@ -181,6 +181,8 @@ pub struct Status {
     pub catch_up: Option<CatchUp>,
     /// The cluster's identity and its cluster version.
     pub cluster: Option<(Identity, u16)>,
+    /// Whether the node's data has a cluster version below `SERVING_VERSION`, so that it serves no client.
+    pub awaits_raise: bool,
     /// The cluster versions that the members support.
     pub versions: MemberVersions,
     /// While the node waits for bootstrap: the members that it has not heard from.
@@ -208,6 +210,12 @@ impl Status {
     /// Returns whether this node has stopped storing entries, as it or the master has noticed.
     pub fn is_stalled(&self) -> bool {
         self.disk_has_stalled || self.stalled.contains(self.membership.own_id())
+    }
+
+    /// Returns whether the node [awaits the raise](Status::awaits_raise) with data of an older release. A
+    /// node that has begun empty, and so at version 0, is merely catching up.
+    pub fn has_old_data(&self) -> bool {
+        self.awaits_raise && (self.cluster.is_some() || self.applied > Index(1))
     }
 
     /// Returns the number of chosen entries that this node has not both synced and applied.

@@ -1,12 +1,15 @@
 //! Decides when the master upgrades the cluster version.
 //!
-//! After an upgrade, no node can be rolled back to an older release. So every member, learners
+//! A node serves no client below [`SERVING_VERSION`], so the raise to that version is due at once. It
+//! needs only a quorum, because the handshake refuses every peer that supports less.
+//!
+//! After any later raise, no node can be rolled back to the last release. So every member, learners
 //! included, must be connected and support the new version. Once that holds, a new cluster upgrades
 //! at once, and so does a cluster in which a client asks for it. Any other cluster waits until all
-//! members have supported the version for the longest time that any of their configs sets. The upgrade
-//! to version 1 never waits, because it gives the cluster its identity.
+//! members have supported the version for the longest time that any of their configs sets.
 
-use crate::keyspace::V1;
+use crate::keyspace::SERVING_VERSION;
+use crate::planted::{Bug, plants};
 
 /// The version settings that come from a node's executable and config.
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +69,7 @@ pub(super) struct VersionGate {
     /// The highest cluster version that a client has asked for.
     requested: u16,
     /// Whether the cluster is new, and may therefore upgrade without waiting. It is new if this
-    /// node has led it while it had no data, and no member is limited to cluster version 0.
+    /// node has led it while it had no data, and no member runs an older release.
     is_new_cluster: bool,
 }
 
@@ -87,8 +90,9 @@ impl VersionGate {
         self.settings.highest
     }
 
-    pub fn members(&self) -> &MemberVersions {
-        &self.members
+    /// Returns the lowest cluster version at which this node serves.
+    pub fn lowest_served(&self) -> u16 {
+        SERVING_VERSION.min(self.settings.highest)
     }
 
     /// Returns what is known about the versions in a cluster whose version is `current`.
@@ -121,7 +125,8 @@ impl VersionGate {
         // does not take effect unexpectedly later.
         self.requested = self.requested.min(agreed);
         self.is_new_cluster |= leads_empty_cluster;
-        self.is_new_cluster &= !self.members.highest.contains(&Some(0));
+        self.is_new_cluster &=
+            self.members.highest.iter().flatten().all(|it| *it >= self.settings.highest);
         let waited_us = now_us - self.agreed_since_us;
         let delays_us = self.settings.raise_after_us.zip(self.others_delay_us);
         self.members.raise_in_us =
@@ -137,10 +142,12 @@ impl VersionGate {
     pub fn due(&self, current: u16) -> Option<u16> {
         let agreed = self.members.agreed();
         let has_waited = self.members.raise_in_us == Some(0);
-        let version = match has_waited || (self.is_new_cluster && current == 0) {
+        let wanted = match has_waited || self.is_new_cluster {
             true => agreed,
-            false => agreed.min(self.requested.max(V1)),
+            false => agreed.min(self.requested),
         };
+        let waits_for_all = plants(Bug::RaiseWaitsForEveryMember) && agreed == 0;
+        let version = if waits_for_all { wanted } else { wanted.max(self.lowest_served()) };
         (version > current).then_some(version)
     }
 }
@@ -149,11 +156,13 @@ impl VersionGate {
 mod tests {
     use super::*;
 
+    const OLD: u16 = SERVING_VERSION;
+    const NEW: u16 = OLD + 1;
     const WAIT_US: u64 = 600;
-    const ALL_NEW: [Option<u16>; 3] = [Some(2); 3];
+    const ALL_NEW: [Option<u16>; 3] = [Some(NEW); 3];
 
     fn gate(raise_after_us: Option<u64>) -> VersionGate {
-        VersionGate::new(VersionSettings { highest: 2, raise_after_us })
+        VersionGate::new(VersionSettings { highest: NEW, raise_after_us })
     }
 
     fn due(
@@ -169,52 +178,53 @@ mod tests {
     #[test]
     fn an_upgraded_cluster_waits_for_uninterrupted_agreement() {
         let gate = &mut gate(Some(WAIT_US));
-        assert_eq!(due(gate, [Some(2), Some(2), Some(1)], 1, 5000), None);
-        assert_eq!(due(gate, ALL_NEW, 1, 6000), None);
-        assert_eq!(due(gate, [Some(2), None, Some(2)], 1, 6000 + WAIT_US), None);
-        assert_eq!(due(gate, ALL_NEW, 1, 7000), None);
-        assert_eq!(due(gate, ALL_NEW, 1, 7000 + WAIT_US - 1), None);
-        assert_eq!(due(gate, ALL_NEW, 1, 7000 + WAIT_US), Some(2));
-        assert_eq!(due(gate, ALL_NEW, 2, 9000), None);
+        assert_eq!(due(gate, [Some(NEW), Some(NEW), Some(OLD)], OLD, 5000), None);
+        assert_eq!(due(gate, ALL_NEW, OLD, 6000), None);
+        assert_eq!(due(gate, [Some(NEW), None, Some(NEW)], OLD, 6000 + WAIT_US), None);
+        assert_eq!(due(gate, ALL_NEW, OLD, 7000), None);
+        assert_eq!(due(gate, ALL_NEW, OLD, 7000 + WAIT_US - 1), None);
+        assert_eq!(due(gate, ALL_NEW, OLD, 7000 + WAIT_US), Some(NEW));
+        assert_eq!(due(gate, ALL_NEW, NEW, 9000), None);
     }
 
     #[test]
     fn the_longest_delay_of_any_config_counts() {
         let gate = &mut gate(Some(0));
         gate.set_others_delay(Some(WAIT_US));
-        assert_eq!(due(gate, ALL_NEW, 1, 1), None);
-        assert_eq!(due(gate, ALL_NEW, 1, 1 + WAIT_US), Some(2));
+        assert_eq!(due(gate, ALL_NEW, OLD, 1), None);
+        assert_eq!(due(gate, ALL_NEW, OLD, 1 + WAIT_US), Some(NEW));
         gate.set_others_delay(None);
-        assert_eq!(due(gate, ALL_NEW, 1, u64::MAX), None);
+        assert_eq!(due(gate, ALL_NEW, OLD, u64::MAX), None);
     }
 
     #[test]
-    fn version_1_does_not_wait() {
+    fn the_serving_version_waits_for_no_member_and_no_delay() {
         let gate = &mut gate(None);
-        assert_eq!(due(gate, [Some(2), Some(0), Some(2)], 0, 1), None);
-        assert_eq!(due(gate, [Some(2), Some(1), Some(2)], 0, 2), Some(1));
-        assert_eq!(due(gate, ALL_NEW, 0, 3), Some(1));
-        assert_eq!(due(gate, ALL_NEW, 1, u64::MAX), None);
+        assert_eq!(due(gate, [Some(NEW), None, Some(OLD)], 0, 1), Some(OLD));
+        assert_eq!(due(gate, ALL_NEW, OLD - 1, 2), Some(OLD));
+        assert_eq!(due(gate, ALL_NEW, OLD, u64::MAX), None);
     }
 
     #[test]
     fn a_new_cluster_takes_the_agreed_version_unless_an_old_node_bootstrapped_it() {
-        for (third, expected) in [(None, 2), (Some(2), 2), (Some(0), 1)] {
+        for (third, first, second) in
+            [(Some(NEW), NEW, Some(NEW)), (None, OLD, Some(NEW)), (Some(OLD), OLD, None)]
+        {
             let gate = &mut gate(Some(WAIT_US));
-            gate.observe([Some(2), Some(2), third].into_iter(), true, 1);
-            assert_eq!(due(gate, ALL_NEW, 0, 2), Some(expected), "{third:?}");
+            gate.observe([Some(NEW), Some(NEW), third].into_iter(), true, 1);
+            assert_eq!((gate.due(0), due(gate, ALL_NEW, OLD, 2)), (Some(first), second));
         }
     }
 
     #[test]
     fn a_request_is_met_at_once_or_forgotten() {
         let gate = &mut gate(None);
-        gate.request(2);
-        assert_eq!(due(gate, [Some(2), None, Some(1)], 1, 1), None);
-        let obstacles = gate.members().obstacles(2, ["a", "b", "c"].into_iter());
-        assert_eq!(obstacles.as_deref(), Some("b is not connected and c supports only version 1"));
-        assert_eq!(due(gate, ALL_NEW, 1, 2), None);
-        gate.request(2);
-        assert_eq!(due(gate, ALL_NEW, 1, 3), Some(2));
+        gate.request(NEW);
+        assert_eq!(due(gate, [Some(NEW), None, Some(OLD)], OLD, 1), None);
+        let obstacles = gate.report(OLD).obstacles(NEW, ["a", "b", "c"].into_iter());
+        assert_eq!(obstacles.as_deref(), Some("b is not connected and c supports only version 9"));
+        assert_eq!(due(gate, ALL_NEW, OLD, 2), None);
+        gate.request(NEW);
+        assert_eq!(due(gate, ALL_NEW, OLD, 3), Some(NEW));
     }
 }

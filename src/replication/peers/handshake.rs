@@ -36,8 +36,7 @@ pub enum Channel {
     Bulk,
     /// Heartbeats and their replies.
     Heartbeat,
-    /// The requests of a client of the dialer's proxy. Such a connection carries no frames, and only a node
-    /// that supports cluster version 4 knows it.
+    /// The requests of a client of the dialer's proxy. Such a connection carries no frames.
     Proxy,
 }
 
@@ -63,14 +62,14 @@ impl Channel {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub(super) cluster_id: String,
-    pub(super) fingerprint: u64,
+    /// No node reads this field. It keeps the positions of the others.
+    pub(super) unused: u64,
     pub(super) from: NodeId,
     pub(super) from_name: String,
     pub(super) incarnation: Incarnation,
     pub(super) to: NodeId,
     pub(super) channel: Channel,
-    /// The dialer's description of its cluster. Nodes that support only cluster version 0 send
-    /// `None`.
+    /// The dialer's description of its cluster. Without it, the dialer is refused.
     pub(super) description: Option<ClusterDescription>,
     pub(super) introduction: Option<Introduction>,
 }
@@ -79,8 +78,7 @@ pub(super) struct Hello {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Reply {
     pub(super) verdict: Verdict,
-    /// The acceptor's description of its cluster. Nodes that support only cluster version 0 send
-    /// `None`.
+    /// The acceptor's description of its cluster. Without it, the acceptor is refused.
     pub(super) description: Option<ClusterDescription>,
     /// The acceptor introduces itself only to a dialer that it accepts.
     pub(super) introduction: Option<Introduction>,
@@ -104,7 +102,7 @@ impl Hello {
     ) -> Hello {
         Hello {
             cluster_id: membership.cluster_name().to_owned(),
-            fingerprint: membership.fingerprint(),
+            unused: 0,
             from: membership.own_id(),
             from_name: membership.own().name.clone(),
             incarnation: introduction.incarnation,
@@ -178,12 +176,6 @@ impl Hello {
                 self.from_name,
                 membership.name(self.to),
                 membership.own().name
-            ));
-        }
-        if self.description.is_none() && self.fingerprint != membership.fingerprint() {
-            return Some(format!(
-                "the config of {} lists different nodes or zones; compare the config files",
-                self.from_name
             ));
         }
         None

@@ -36,8 +36,7 @@ pub enum AddressProblem {
     SecondProcess,
 }
 
-/// A node's description of its cluster, sent in the handshake. Nodes of cluster version 0 send
-/// none.
+/// A node's description of its cluster, sent in the handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterDescription {
     /// The highest cluster version that the node supports, `keyspace::CLUSTER_VERSION`.

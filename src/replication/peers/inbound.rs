@@ -21,6 +21,7 @@ use super::handshake::{Channel, Hello, Reply, Verdict, receive_hello, reply};
 use super::handshake_slots::{HandshakeSlots, Slot};
 use super::handshake_state::{HandshakeState, REPEAT_HANDSHAKE_AFTER, introduction, version_of};
 use super::tls::no_member;
+use crate::keyspace::SERVING_VERSION;
 use crate::net::tasks;
 use crate::net::{LogLimit, Stream, is_closed};
 use crate::paxos::Incarnation;
@@ -203,7 +204,9 @@ impl Inbound {
         let is_own_cluster = hello.cluster_id == membership.cluster_name();
         // A removed member may still have its certificate, so it is not believed.
         let tls = self.config.tls.as_ref();
+        let version = version_of(hello.description.as_ref());
         let is_believed = is_own_cluster
+            && version >= SERVING_VERSION
             && !tls.is_some_and(|tls| tls.names_a_removed_member(&stream, &membership));
         if let Some(theirs) = hello.description.as_ref().filter(|_| is_believed)
             && self.handshake_state.has_newer_list(theirs)
@@ -224,7 +227,6 @@ impl Inbound {
         if hello.claims_for_other_cluster(&membership, self.handshake_state.identity()) {
             self.handshake_state.note_claim(&hello.from_name);
         }
-        let version = version_of(hello.description.as_ref());
         let reason = hello
             .reason_to_refuse(&membership, self.handshake_state.identity())
             .or_else(|| self.handshake_state.versions.reason_to_refuse(&hello.from_name, version))

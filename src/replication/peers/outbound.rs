@@ -205,7 +205,7 @@ impl Outbound {
         // the member's directory. The operator must name it with `member update`, unless the cluster
         // cannot commit that change without it.
         let may_be_member = |link: &Link| {
-            link.introduction.as_ref().is_none_or(|it| it.has_entries)
+            link.introduction.as_ref().is_some_and(|it| it.has_entries)
                 || (self.config.standing)().lacks_members
         };
         link.filter(may_be_member).ok_or(error)
@@ -299,36 +299,31 @@ impl Outbound {
             }
             reply => reply?,
         };
+        // An older release accepts the connection, so the dialer must check the version too. A refusal
+        // without a description may come from a newer protocol, and has its own reason.
+        let version = version_of(description.as_ref());
+        let is_known = description.is_some() || verdict == Verdict::Accepted;
+        let too_old = self.handshake_state.versions.reason_to_refuse(name, version);
+        if let Some(reason) = too_old.filter(|_| is_known) {
+            return Err(self.record_refusal(&reason, None));
+        }
         if let Some(theirs) =
             description.as_ref().filter(|it| self.handshake_state.has_newer_list(it))
         {
             (self.on_other_members)(theirs.clone());
         }
-        // A peer that runs an old release accepts the connection even if it does not support the
-        // cluster version. So this node, which opened the connection, must check the version too.
-        let version = version_of(description.as_ref());
-        let verdict = match (verdict, self.handshake_state.versions.reason_to_refuse(name, version))
-        {
-            (Verdict::Accepted, Some(reason)) => Verdict::Refused(reason),
-            (verdict, _) => verdict,
-        };
         match verdict {
             Verdict::Accepted => {
                 self.handshake_state.set_refusal(self.to, None);
                 let address = address.to_owned();
                 Ok(Link { stream, address, incarnation, identity, description, introduction })
             }
-            Verdict::Refused(reason) => {
-                self.record_refusal(&reason, description);
-                Err(io::Error::new(
-                    io::ErrorKind::PermissionDenied,
-                    format!("handshake refused: {reason}"),
-                ))
-            }
+            Verdict::Refused(reason) => Err(self.record_refusal(&reason, description)),
         }
     }
 
-    fn record_refusal(&self, reason: &str, description: Option<ClusterDescription>) {
+    /// Records that the handshake was refused, and returns the error for that.
+    fn record_refusal(&self, reason: &str, description: Option<ClusterDescription>) -> io::Error {
         // Member ids depend on the order of the members that the cluster stored at bootstrap. A
         // node that has not joined a cluster yet may have a config that lists the same members in
         // another order. In that case, pass the stored order to the callback instead of recording
@@ -341,9 +336,11 @@ impl Outbound {
             && let Some(reordered) = membership.reordered(&description.members)
             && reordered != *membership
         {
-            return (self.on_other_members)(description);
+            (self.on_other_members)(description);
+        } else {
+            self.handshake_state.set_refusal(self.to, Some(reason.to_owned()));
         }
-        self.handshake_state.set_refusal(self.to, Some(reason.to_owned()));
+        io::Error::new(io::ErrorKind::PermissionDenied, format!("handshake refused: {reason}"))
     }
 
     /// Serves `link` and the connections that replace it, until one ends without a successor.

@@ -52,14 +52,14 @@ impl Profile {
     }
 }
 
-/// A node's description of itself in a handshake. Releases up to 0.2.0 send none.
+/// A node's description of itself in a handshake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Introduction {
     pub(super) incarnation: Incarnation,
     /// Whether the node's log has reached any entry.
     pub(super) has_entries: bool,
     pub(super) profile: Profile,
-    /// A random number that changes when the node restarts. Releases up to 0.5.0 send none.
+    /// A random number that changes when the node restarts.
     pub(super) run_id: Option<u64>,
 }
 

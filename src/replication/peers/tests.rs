@@ -13,6 +13,7 @@ use super::frame::{put_frame, read_frame};
 use super::handshake::{Hello, Reply, Verdict, receive_hello, reply, send_hello};
 use super::handshake_state::{HandshakeState, introduction};
 use super::*;
+use crate::keyspace::SERVING_VERSION;
 use crate::paxos::{Incarnation, Member, Membership, NodeId};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -48,6 +49,16 @@ async fn refusal(stream: &mut TcpStream, hello: &Hello) -> Option<String> {
     }
 }
 
+fn accepted() -> Reply {
+    let description = ClusterDescription {
+        version: SERVING_VERSION,
+        identity: None,
+        members: vec![],
+        list: None,
+    };
+    Reply { verdict: Verdict::Accepted, description: Some(description), introduction: None }
+}
+
 async fn wait_for(condition: impl Fn() -> bool) {
     let reached = async {
         while !condition() {
@@ -73,7 +84,7 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
     let config = PeersConfig {
         proxy_links: tokio::sync::mpsc::channel(1).0,
         membership: Arc::new(Membership::new("test".to_owned(), nodes, NodeId(0))),
-        version: 1,
+        version: SERVING_VERSION,
         identity: None,
         queue_bytes_max: 4 * 1024 * 1024,
         tls: None,
@@ -199,7 +210,7 @@ async fn mismatched_handshakes_are_refused_with_a_reason() {
     let hello = hello(&ours, NodeId(0), Channel::Protocol);
     for (hello, reason) in [
         (Hello { cluster_id: "other".into(), ..hello.clone() }, "belongs to the cluster"),
-        (Hello { fingerprint: 8, description: None, ..hello.clone() }, "different nodes or zones"),
+        (Hello { description: None, ..hello.clone() }, "n2 runs a release before 0.9.0"),
         (Hello { from_name: "n9".into(), ..hello.clone() }, "has no peer named"),
         (Hello { from: NodeId(200), ..hello.clone() }, "has no peer named"),
         (Hello { from: NodeId(0), from_name: "n1".into(), ..hello.clone() }, "has no peer named"),
@@ -279,12 +290,7 @@ async fn a_stuck_peer_does_not_delay_other_peers() {
         loop {
             let (mut stream, _) = stuck.accept().await.expect("accepts");
             receive_hello(&mut stream, &mut BytesMut::new()).await.expect("a hello");
-            reply(
-                &mut stream,
-                &Reply { verdict: Verdict::Accepted, description: None, introduction: None },
-            )
-            .await
-            .expect("sent");
+            reply(&mut stream, &accepted()).await.expect("sent");
             held.push(stream);
         }
     });
@@ -321,12 +327,7 @@ async fn frames_stay_whole_and_in_order_after_a_partial_write() {
             let (mut stream, _) = late.accept().await.expect("accepts");
             let mut buffer = BytesMut::new();
             let hello = receive_hello(&mut stream, &mut buffer).await.expect("a hello");
-            reply(
-                &mut stream,
-                &Reply { verdict: Verdict::Accepted, description: None, introduction: None },
-            )
-            .await
-            .expect("sent");
+            reply(&mut stream, &accepted()).await.expect("sent");
             if hello.channel == Channel::Protocol {
                 return (stream, buffer);
             }
@@ -506,7 +507,7 @@ async fn a_connection_carries_frames_until_its_successor_is_ready() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_version_counts_only_while_its_node_is_connected() {
     let (mut nodes, _) = start_all(2).await;
-    assert_eq!(nodes[0].peers.versions().of(NodeId(1)), Some(1));
+    assert_eq!(nodes[0].peers.versions().of(NodeId(1)), Some(SERVING_VERSION));
     nodes.pop();
     wait_for(|| nodes[0].peers.versions().of(NodeId(1)).is_none()).await;
 }
@@ -514,11 +515,26 @@ async fn a_version_counts_only_while_its_node_is_connected() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_raise_disconnects_an_older_node_in_both_directions() {
     let (nodes, _) = start_all(2).await;
-    nodes[0].peers.versions().set_cluster_version(2);
-    let expected = "the cluster is at version 2, but n2 supports only version 1; upgrade n2";
+    nodes[0].peers.versions().set_cluster_version(SERVING_VERSION + 1);
+    let expected = "the cluster is at version 10, but n2 supports only version 9; upgrade n2";
     for (node, other) in nodes.iter().zip([NodeId(1), NodeId(0)]) {
         wait_for(|| node.peers.refusal(other).as_deref() == Some(expected)).await;
         wait_for(|| node.peers.versions().of(other).is_none()).await;
         assert!(!node.peers.status(other).sending);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_release_before_the_last_is_refused_and_keeps_old_data_from_being_opened() {
+    let (mut listeners, config) = listeners(3).await;
+    let older = PeersConfig { version: SERVING_VERSION - 1, ..config.clone() };
+    let _older = start(&older, 2, listeners.pop().expect("three listeners"));
+    let expected = "n3 runs a release before 0.9.0 (cluster version 8)";
+    let reason = reason_not_to_start(&config.membership, None).await.expect("a reason");
+    assert!(reason.starts_with(expected), "{reason}");
+
+    let newer = start(&config, 1, listeners.pop().expect("three listeners"));
+    wait_for(|| newer.peers.refusal(NodeId(2)).is_some_and(|it| it.starts_with(expected))).await;
+    assert_eq!(newer.peers.versions().of(NodeId(2)), None);
+    assert_eq!(reason_not_to_start(&config.membership, None).await, None);
 }

@@ -140,8 +140,7 @@ impl Peers {
             .is_some_and(|queues| queues[channel.position()].push(frame))
     }
 
-    /// Opens a connection for this node's proxy to a member that supports cluster version 4. It still works
-    /// after [`Peers::shutdown`].
+    /// Opens a connection for this node's proxy to a member. It still works after [`Peers::shutdown`].
     pub async fn dial_for_proxy(&self, to: NodeId) -> std::io::Result<Stream> {
         let incarnation = *self.incarnation.borrow();
         proxy_links::dial(&self.config, &self.handshake_state, incarnation, to).await

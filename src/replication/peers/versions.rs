@@ -9,6 +9,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::keyspace::SERVING_VERSION;
 use crate::paxos::NodeId;
 use crate::planted::{Bug, plants};
 
@@ -32,10 +33,11 @@ pub struct CountedVersion {
 }
 
 impl PeerVersions {
-    /// Creates the state for cluster version 0, without any connections.
+    /// Creates the state without any connections. Whatever the data's version is, peers must support
+    /// [`SERVING_VERSION`].
     pub fn new(member_count: usize) -> PeerVersions {
         let open = (0..member_count).map(|_| Open::default()).collect();
-        PeerVersions { cluster: watch::Sender::new(0), open }
+        PeerVersions { cluster: watch::Sender::new(SERVING_VERSION), open }
     }
 
     /// Records the cluster version that this node has applied. The version never decreases.
@@ -47,6 +49,9 @@ impl PeerVersions {
     /// is higher. An old release checks the cluster version only in log entries, so it would
     /// install a newer snapshot and then apply entries with outdated semantics.
     pub fn reason_to_refuse(&self, name: &str, version: u16) -> Option<String> {
+        if version < SERVING_VERSION {
+            return Some(runs_older_release(name, version));
+        }
         let cluster = *self.cluster.borrow();
         if plants(Bug::OldNodeLoadsNewSnapshot) {
             return None;
@@ -82,6 +87,14 @@ impl PeerVersions {
     pub fn of(&self, node: NodeId) -> Option<u16> {
         self.open.get(usize::from(node.0))?.lock().iter().copied().min()
     }
+}
+
+/// Returns the reason to refuse a node that supports less than [`SERVING_VERSION`].
+pub(super) fn runs_older_release(name: &str, version: u16) -> String {
+    format!(
+        "{name} runs a release before 0.9.0 (cluster version {version}), which cannot work with this one; \
+         upgrade all nodes to 0.9.0 first, or stop them all and start them with the new program"
+    )
 }
 
 impl Drop for CountedVersion {

@@ -103,13 +103,17 @@ pub fn readiness_without_disk(node: Option<&Observation>) -> Verdict {
     // A stalled consensus loop leaves a status that still names a master.
     let follows = status.master.is_some() && node.now_us < status.followed_until_us + node.lease_us;
     match status.role {
-        Role::Master | Role::Leader => mastership(Some(node)),
         Role::Joining => Err("the node waits for its cluster"),
+        _ if status.has_old_data() => Err("the cluster version of the node's data must be raised"),
+        Role::Master | Role::Leader => mastership(Some(node)),
         _ if status.is_replaced => Err("the node runs on an outdated directory"),
         _ if status.conflict.is_some() => Err("the node's log contradicts the master's"),
         _ if !follows || !node.reaches_master => Err("the node is not in contact with a master"),
         _ if status.catch_up.is_some() => Err("the node is fetching a snapshot"),
-        _ if !status.has_caught_up || status.lag_entries() > LAG_ENTRIES_MAX => {
+        _ if !status.has_caught_up
+            || status.awaits_raise
+            || status.lag_entries() > LAG_ENTRIES_MAX =>
+        {
             Err("the node is catching up with the master")
         }
         _ if own.is_joining() => Err("the node is joining the cluster"),

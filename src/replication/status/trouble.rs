@@ -1,6 +1,7 @@
 //! Explains in one sentence why a node or its cluster cannot work normally. INFO, `arakoon status`
 //! and the log all show this sentence.
 
+use crate::keyspace::SERVING_VERSION;
 use crate::node::{Refusal, Role, Status, write_timeout_us};
 use crate::paxos::{Membership, NodeId};
 
@@ -82,12 +83,20 @@ pub fn trouble(
     if let Some(Refusal::NoReplicas(reason)) = &status.write_refusal {
         return Some(format!("updates cannot be acknowledged: {reason}"));
     }
+    let raise = || format!("OLD DATA: it serves nothing below cluster version {SERVING_VERSION}");
+    // Only a master of the last release serves at that version.
+    if status.has_old_data() && status.master.is_some() && status.has_caught_up {
+        return Some(format!("{}; send AK.UPGRADE to the master", raise()));
+    }
     is_leaderless(status, now_us, lease_us).then(|| {
         let silent: Vec<NodeId> = membership.other_ids().filter(|it| !is_connected(*it)).collect();
         let reason = refusal().unwrap_or_else(|| match silent.is_empty() {
             true => "no node was elected".to_owned(),
             false => format!("{} cannot be reached", names(silent)),
         });
-        format!("follows no master: {reason}")
+        match status.has_old_data() {
+            true => format!("{}, and the raise needs a master: {reason}", raise()),
+            false => format!("follows no master: {reason}"),
+        }
     })
 }

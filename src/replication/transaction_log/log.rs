@@ -76,6 +76,12 @@ impl TransactionLog {
         recovery::read_identity(disk, directory)
     }
 
+    /// Returns the cluster version that the log in `directory` has recorded, without changing anything.
+    /// It is `None` if there is no readable log.
+    pub fn read_cluster_version(disk: &dyn Disk, directory: &Path) -> Option<u16> {
+        recovery::read_cluster_version(disk, directory)
+    }
+
     /// Durably creates an empty log with the default state.
     ///
     /// # Errors
@@ -345,6 +351,20 @@ impl TransactionLog {
             log.active.cluster_version = version;
             log.begin_small_segment()
         })
+    }
+
+    /// Works like [`TransactionLog::require_cluster_version`], but does nothing while the disk has no
+    /// room for a segment. The log then goes on in the active one, so that clients can delete data.
+    ///
+    /// # Errors
+    /// See [`TransactionLog::append_all`].
+    pub fn mark_if_room(&mut self, version: u16) -> Result<(), LogError> {
+        let is_full =
+            || self.disk.bytes_free(&self.directory).is_ok_and(|it| it < 2 * SMALL_SEGMENT_BYTES);
+        match version <= self.active.cluster_version || is_full() {
+            true => Ok(()),
+            false => self.require_cluster_version(version),
+        }
     }
 
     /// Starts a new segment if the active one is damaged, so that a compaction can remove that. While

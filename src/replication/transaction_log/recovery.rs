@@ -53,6 +53,12 @@ pub(super) fn read_identity(
     Ok(Some(header.identity))
 }
 
+/// Returns the cluster version that the last segment requires, if there is one and it can be read.
+pub(super) fn read_cluster_version(disk: &dyn Disk, directory: &Path) -> Option<u16> {
+    let last = *segment_ids(disk, directory).ok()?.last()?;
+    Some(read_header(disk, directory, last).ok()?.0.cluster_version)
+}
+
 fn read_header(
     disk: &dyn Disk,
     directory: &Path,

@@ -559,6 +559,21 @@ fn a_cluster_version_begins_a_segment_whose_format_all_later_ones_keep() {
 }
 
 #[test]
+fn a_full_disk_delays_the_mark_of_a_version_and_keeps_the_log_working() {
+    let disk = SimulatedDisk::new(1);
+    let mut log = create(&disk);
+    let segments = || segment_ids(&disk, Path::new(DIRECTORY)).unwrap().len();
+    disk.set_capacity(Some(0));
+    log.mark_if_room(2).unwrap();
+    log.append(&save(1, 1, 1, 100)).unwrap();
+    log.sync().unwrap();
+    assert_eq!(segments(), 1);
+    disk.set_capacity(None);
+    log.mark_if_room(2).unwrap();
+    assert_eq!(segments(), 2);
+}
+
+#[test]
 fn the_open_files_do_not_grow_with_the_log() {
     let directory = tempfile::tempdir().unwrap();
     let (disk, path) = (Arc::new(RealDisk), directory.path().canonicalize().unwrap());

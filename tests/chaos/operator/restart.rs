@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use anyhow::Context;
-use arakoon_state::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::{CLUSTER_VERSION, SERVING_VERSION};
 use resp::Reply;
 use test_support::{program, released_program};
 
@@ -16,8 +16,6 @@ use crate::injector::{RunResult, Stop};
 
 /// The highest lag that the operator takes to be "near 0".
 const LAG_MAX: u64 = 50;
-/// These releases lack commands that the clients use.
-const TOO_OLD: [&str; 2] = ["arakoon 0.1.", "arakoon 0.2."];
 
 impl Operator<'_> {
     /// Restarts one node at a time, and the master last. The others must serve without each.
@@ -52,8 +50,8 @@ impl Operator<'_> {
         };
         let output = Command::new(&released).arg("--version").output();
         let version = output.context("cannot run ARAKOON_RELEASED")?.stdout;
-        if TOO_OLD.iter().any(|old| version.starts_with(old.as_bytes())) {
-            println!("REDUCED: the chaos run upgrades only from 0.3.0 and later");
+        if !version.starts_with(format!("arakoon 0.{SERVING_VERSION}.").as_bytes()) {
+            println!("REDUCED: the chaos run upgrades only from the last release");
             return Ok(false);
         }
         for member_id in self.cluster().members.clone() {

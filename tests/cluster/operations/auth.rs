@@ -2,17 +2,10 @@
 
 use std::io::Write;
 use std::net::TcpStream;
-use std::path::PathBuf;
-use std::process::Command;
 
-use tempfile::TempDir;
-use test_support::{
-    Access, Client, Cluster, REPLY_TIMEOUT, eventually, program, released_program, report_skipped,
-    run, text,
-};
+use test_support::{Access, Client, Cluster, REPLY_TIMEOUT, eventually, text};
 
 use super::recover::recover;
-use super::upgrade::wait_for_version;
 
 const FILE: &str = "[auth]\npassword_env = \"TEST_PASSWORD\"\nusers_file = \"users.acl\"";
 
@@ -179,79 +172,6 @@ fn recovery_keeps_the_users_unless_it_is_asked_to_reset_them() {
         expect(&cluster, master, cluster.access(), "GET key", "\"yes\"");
         expect(&cluster, master, &Access::default(), "GET key", "-NOAUTH");
     }
-}
-
-/// Returns the released program if it is one of the two with the number 0.1.0.
-fn release_without_users() -> Option<PathBuf> {
-    let is_first = |program: &PathBuf| {
-        run(Command::new(program).arg("--version")).stdout.starts_with(b"arakoon 0.1.")
-    };
-    let released = released_program().filter(is_first);
-    if released.is_none() {
-        report_skipped("set ARAKOON_RELEASED to the program of a release 0.1.0");
-    }
-    released
-}
-
-#[test]
-fn each_node_enforces_its_config_while_an_old_node_blocks_the_seeding() {
-    let Some(released) = release_without_users() else { return };
-    let dir = TempDir::new().expect("create a directory");
-    let mut cluster = Cluster::start_with_program(dir, 3, "", &released);
-    super::recover::set(&cluster, "key");
-    cluster.wait_until_healthy();
-    // The old node keeps running with the config that it has read, and accepts any password.
-    let old = cluster.replica();
-    let (admin, ann) = (login("default", "secret"), login("ann", "ann-secret"));
-    write_file(&cluster, "users.acl", "user ann on >ann-secret ~a +@all");
-    cluster.set_environment(&[("TEST_PASSWORD", "secret")]);
-    cluster.set_settings(FILE);
-    cluster.set_access(admin.clone());
-    for member in (0..3).filter(|member| *member != old) {
-        cluster.switch_program(member, &program());
-    }
-    cluster.stop(old);
-    let (master, script) = (cluster.master(), "EVAL return(redis.call('set',ARGV[1],1)) 0");
-    expect(&cluster, master, &Access::default(), "GET key", "-NOAUTH");
-    expect(&cluster, master, &ann, "SET a 1", "+OK");
-    expect(&cluster, master, &ann, "SET b 1", "-NOPERM");
-    expect(
-        &cluster,
-        master,
-        &ann,
-        &format!("{script} b"),
-        "-TRYAGAIN EVAL needs cluster version 2",
-    );
-    expect(&cluster, master, &admin, "ACL DELUSER ann", "needs cluster version 2");
-
-    cluster.set_program(old, &program());
-    cluster.start_node(old);
-    wait_for_version(&cluster, master, 2);
-    expect(&cluster, master, &ann, &format!("{script} a"), "+OK");
-    expect(&cluster, master, &ann, &format!("{script} b"), "ACL failure in script");
-}
-
-#[test]
-fn the_writes_of_a_user_that_only_the_masters_config_has_do_not_raise_the_version() {
-    let Some(released) = release_without_users() else { return };
-    let dir = TempDir::new().expect("create a directory");
-    let mut cluster = Cluster::start_with_program(dir, 2, "", &released);
-    super::recover::set(&cluster, "key");
-    cluster.stop_all();
-    write_file(&cluster, "users.acl", "user ann on >ann-secret ~* +@all");
-    for (node, auth) in [(1, ""), (0, "[auth]\nusers_file = \"users.acl\"")] {
-        cluster.set_settings(&format!("upgrade_after = \"never\"\n{auth}"));
-        cluster.set_program(node, &program());
-        cluster.start_node(node);
-        eventually("the node has read its config", || cluster.report(node));
-    }
-    wait_for_version(&cluster, 0, 1);
-    eventually("the user can write", || {
-        cluster.call(0, &["CLUSTER", "FAILOVER"]).ok()?;
-        (ask(&cluster, 0, &login("ann", "ann-secret"), "SET a b") == "+OK").then_some(())
-    });
-    expect(&cluster, 0, &login("ann", "ann-secret"), "INCR a", "not an integer");
-    assert_eq!(cluster.report(0).and_then(|it| it.number("cluster_version")), Some(1));
 }
 
 #[test]

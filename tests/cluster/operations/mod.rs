@@ -8,6 +8,8 @@ mod logging;
 pub mod membership;
 mod monitoring;
 mod name_servers;
+mod old_data;
+mod queue_load;
 mod raising;
 mod readiness;
 pub mod recover;

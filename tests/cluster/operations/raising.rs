@@ -9,15 +9,11 @@ use super::upgrade::wait_for_version;
 #[test]
 fn the_masters_config_alone_does_not_raise_the_version() {
     let Some(released) = released_program() else {
-        return report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
+        return report_skipped("set ARAKOON_RELEASED to the program of the last release");
     };
     let dir = TempDir::new().expect("create a directory");
     let mut cluster = Cluster::start_with_program(dir, 2, "", &released);
     super::recover::set(&cluster, "key");
-    let report = eventually("a report", || cluster.report(cluster.master()));
-    if report.number("cluster_version") == Some(CLUSTER_VERSION.into()) {
-        return report_skipped("ARAKOON_RELEASED already has the highest cluster version");
-    }
     cluster.stop_all();
     for (node, delay) in [(0, "0s"), (1, "never")] {
         cluster.set_settings(&format!("upgrade_after = \"{delay}\""));

@@ -1,15 +1,18 @@
 //! Cluster versions on real nodes: bootstrap, rolling upgrade, rollback, and the refusal of an old
 //! binary.
 //!
-//! `ARAKOON_RELEASED` names the binary of an earlier release; `.ci/soak` builds one for each
-//! release. Tests that need this binary report that they are skipped if it is not given.
+//! `ARAKOON_RELEASED` names the binary of the last release, or for one test that of an older one;
+//! `.ci/soak` builds them. Tests that need such a binary report that they are skipped without it.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use arakoon_state::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::{CLUSTER_VERSION, SERVING_VERSION};
 use tempfile::TempDir;
 use test_support::{Cluster, eventually, program, released_program, report_skipped, run};
+
+use super::queue_load::QueueLoad;
+use crate::proxy::subscribers::start_proxy;
 
 /// Waits until a node has applied this cluster version.
 pub fn wait_for_version(cluster: &Cluster, member_id: usize, version: u16) {
@@ -26,7 +29,21 @@ fn wait_for_status(cluster: &Cluster, text: &str) {
     });
 }
 
-/// A cluster that was bootstrapped by an earlier release, with a counter key that detects lost
+/// Returns the released program if it is the last release, or else if it is an older one, as `is_last` asks.
+fn released(is_last: bool) -> Option<PathBuf> {
+    let last = format!("arakoon 0.{SERVING_VERSION}.");
+    let fits = |program: &PathBuf| {
+        run(Command::new(program).arg("--version")).stdout.starts_with(last.as_bytes()) == is_last
+    };
+    let released = released_program().filter(fits);
+    if released.is_none() {
+        let which = if is_last { "the last release" } else { "a release before the last" };
+        report_skipped(&format!("set ARAKOON_RELEASED to the program of {which}"));
+    }
+    released
+}
+
+/// A cluster that was bootstrapped by the last release, with a counter key that detects lost
 /// writes.
 struct Upgrading {
     cluster: Cluster,
@@ -36,10 +53,7 @@ struct Upgrading {
 
 impl Upgrading {
     fn start() -> Option<Upgrading> {
-        let Some(released) = released_program() else {
-            report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
-            return None;
-        };
+        let released = released(true)?;
         let dir = TempDir::new().expect("create a directory");
         let cluster = Cluster::start_with_program(dir, 3, "", &released);
         let mut upgrading = Upgrading { cluster, released, acknowledged: 0 };
@@ -66,12 +80,13 @@ impl Upgrading {
         }
     }
 
-    /// Returns the cluster version of the earlier release. Call it before any node is upgraded.
-    fn released_version(&self) -> u16 {
-        let report = eventually("a report", || self.cluster.report(self.cluster.master()));
-        // INFO has the version only from version 2 on. Hashes came with version 1.
-        let has_hashes = || self.cluster.redis_cli(self.cluster.master(), &["hlen", "none"]) == "0";
-        report.number("cluster_version").unwrap_or_else(|| has_hashes().into()) as u16
+    /// Gives all nodes `program`, the master last, and lets jobs pass after each restart.
+    fn roll_under_load(&mut self, program: &Path, queues: &QueueLoad) {
+        let master = self.cluster.master();
+        for member_id in self.cluster.all_but(master).into_iter().chain([master]) {
+            self.cluster.switch_program(member_id, program);
+            queues.await_jobs();
+        }
     }
 
     fn upgrade_command(&self) -> String {
@@ -92,7 +107,6 @@ fn a_new_cluster_has_the_highest_version() {
 #[test]
 fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
     let Some(mut it) = Upgrading::start() else { return };
-    let released_version = it.released_version();
     // Upgrade the master last, as the manual says. Kill the master in each iteration, so that the
     // old and new releases take over from each other.
     for _ in 0..3 {
@@ -107,12 +121,8 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
         it.cluster.wait_until_healthy();
         it.write();
     }
-    // A cluster of version 0 moves to version 1 without any delay. Every other upgrade starts only
-    // after ten minutes.
-    (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, released_version.max(1)));
-    if released_version < CLUSTER_VERSION {
-        wait_for_status(&it.cluster, &format!("Upgrade: version {CLUSTER_VERSION} begins in 9m"));
-    }
+    (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, SERVING_VERSION));
+    wait_for_status(&it.cluster, &format!("Upgrade: version {CLUSTER_VERSION} begins in 9m"));
     assert_eq!(it.upgrade_command(), CLUSTER_VERSION.to_string());
     it.write();
 }
@@ -120,29 +130,18 @@ fn old_and_new_nodes_serve_together_and_take_over_from_each_other() {
 #[test]
 fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     let Some(mut it) = Upgrading::start() else { return };
-    let released_version = it.released_version();
-    // A cluster at version 0 moves to version 1 as soon as its last node is upgraded. In that case,
-    // leave one node on the old release, so that the others can still be rolled back.
-    let is_version_0 = released_version == 0;
-    let upgraded = if is_version_0 { 0..2 } else { 0..3 };
-    it.roll(upgraded.clone(), program());
-    it.roll(upgraded, it.released.clone());
-    if released_version == CLUSTER_VERSION {
-        // There is no raise, so a rollback is never refused.
-        return;
-    }
+    it.roll(0..3, program());
+    it.roll(0..3, it.released.clone());
 
     it.roll(0..2, program());
-    let obstacle = format!("n3 supports only version {released_version}");
+    let obstacle = format!("n3 supports only version {SERVING_VERSION}");
     wait_for_status(
         &it.cluster,
         &format!("Upgrade: version {CLUSTER_VERSION} is blocked because {obstacle}."),
     );
     // The cluster version must not be raised while a node is down. Even if that node was upgraded,
     // it may restart with the old binary.
-    if !is_version_0 {
-        it.roll(2..3, program());
-    }
+    it.roll(2..3, program());
     it.cluster.stop(2);
     eventually("the raise is refused", || {
         let expected = format!(
@@ -169,4 +168,52 @@ fn a_rollback_works_until_the_raise_and_is_refused_after_it() {
     assert_eq!(it.cluster.exit_status(2), None);
     assert_eq!(eventually("a report", || it.cluster.report(2)).number("last_index"), Some(0));
     it.roll(2..3, program());
+}
+
+#[test]
+fn queues_lose_no_job_and_see_no_error_during_an_upgrade_a_rollback_and_the_raise() {
+    let Some(mut it) = Upgrading::start() else { return };
+    let released = it.released.clone();
+    let proxies = [&released, &program()].map(|program| start_proxy(program, &it.cluster));
+    let queues = QueueLoad::start(&proxies);
+    queues.await_jobs();
+    for program in [&program(), &released, &program()] {
+        it.roll_under_load(program, &queues);
+        (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, SERVING_VERSION));
+    }
+    eventually("the raise", || (it.upgrade_command() == CLUSTER_VERSION.to_string()).then_some(()));
+    (0..3).for_each(|member_id| wait_for_version(&it.cluster, member_id, CLUSTER_VERSION));
+    queues.await_jobs();
+    queues.stop_and_check();
+}
+
+#[test]
+fn an_older_release_is_refused_and_needs_a_stop_of_all_nodes() {
+    let Some(older) = released(false) else { return };
+    let dir = TempDir::new().expect("create a directory");
+    let mut cluster = Cluster::start_with_program(dir, 3, "", &older);
+    super::recover::set(&cluster, "key");
+    cluster.stop(0);
+    let checksums = |cluster: &Cluster| {
+        let arguments = ["-type", "f", "-exec", "cksum", "{}", "+"];
+        run(Command::new("find").arg(cluster.dir(0)).args(arguments)).stdout
+    };
+    let before = checksums(&cluster);
+    cluster.set_program(0, &program());
+    let (exit, output) = cluster.refuses_to_start(0);
+    assert!(!exit.success() && output.contains("upgrade all nodes to 0.9.0 first"), "{output}");
+    assert!(!before.is_empty() && checksums(&cluster) == before, "the directory has changed");
+
+    // The third node returns with the old program.
+    cluster.stop(1);
+    cluster.stop(2);
+    cluster.set_program(1, &program());
+    (0..2).for_each(|member_id| cluster.start_node(member_id));
+    (0..2).for_each(|member_id| wait_for_version(&cluster, member_id, SERVING_VERSION));
+    cluster.start_node(2);
+    let refusal = "n3 runs a release before 0.9.0";
+    cluster.wait_for_log(0, refusal);
+    wait_for_status(&cluster, refusal);
+    cluster.switch_program(2, &program());
+    assert_eq!(cluster.redis_cli(cluster.master(), &["exists", "key"]), "1");
 }

@@ -14,7 +14,7 @@ mod scripts;
 mod sharing;
 mod silence;
 mod sockets;
-mod subscribers;
+pub mod subscribers;
 
 use test_support::{Client, Proxy, WAIT_TIMEOUT, eventually, text};
 

@@ -13,7 +13,7 @@ use test_support::{
 
 use super::{Proxy, ask, connect};
 
-pub(super) fn start_proxy(program: &Path, cluster: &Cluster) -> Proxy {
+pub fn start_proxy(program: &Path, cluster: &Cluster) -> Proxy {
     let (address, nodes) = (format!("127.0.0.1:{}", free_ports(1)), cluster.addresses().join(","));
     let mut command = Command::new(program);
     command.args(["proxy", "--listen", &address, "--connect", &nodes, "--timeout", "1m"]);

@@ -107,9 +107,9 @@ fn flushall_frees_the_store_across_restarts() {
 }
 
 #[test]
-fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() {
+fn the_last_release_opens_a_store_with_value_files_or_a_later_generation() {
     let Some(released) = released_program() else {
-        return report_skipped("set ARAKOON_RELEASED to the program of an earlier release");
+        return report_skipped("set ARAKOON_RELEASED to the program of the last release");
     };
     for engine in ["sled", "fjall"] {
         let dir = TempDir::new().expect("create a directory");
@@ -117,12 +117,6 @@ fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() 
         let config = std::fs::read_to_string(cluster.file()).expect("read the config");
         std::fs::write(cluster.file(), config.replace("sled", engine)).expect("write the config");
         write(&cluster, 0..100);
-        let Some(version) = cluster.report(0).expect("a report").number("cluster_version_max")
-        else {
-            return test_support::report_reduced(
-                "a single node cannot go back to the first release",
-            );
-        };
         cluster.switch_program(0, &program());
         write(&cluster, 100..300);
         cluster.switch_program(0, &released);
@@ -134,7 +128,5 @@ fn an_earlier_release_rebuilds_a_store_with_value_files_or_a_later_generation() 
         cluster.switch_program(0, &released);
         assert_eq!(cluster.redis_cli(cluster.master(), &["dbsize"]), "3", "{engine}");
         read(&cluster, 0, 1000..1003);
-        // The releases from cluster version 4 on open such a store as it is.
-        assert!(version >= 4 || !cluster.dir(0).join("store/generation").exists(), "{engine}");
     }
 }

@@ -403,7 +403,7 @@ fn state_at(
     &OldState { store, applied, unconfirmed, .. }: &OldState,
     cluster: &NewCluster,
 ) -> Result<FrozenState, StoreError> {
-    // The cluster version is kept, because the new cluster's nodes may run an older release. The
+    // The cluster version is kept, because only an entry of the new cluster can raise it. The
     // master raises the version once it has heard from all nodes.
     let version = ClusterRecord::read_version(&store.read())?;
     let record =

@@ -7,7 +7,6 @@
 use std::collections::BTreeMap;
 
 use super::Driver;
-use crate::keyspace::V4;
 use crate::node::condition::{Condition, DiskSpace};
 use crate::node::environment::{Environment, HandOverRequest};
 use crate::node::message::PeerMessage;
@@ -69,9 +68,7 @@ impl Driver {
         if own != sent || (own != Condition::default() && is_due) {
             self.conditions.sent = (own, self.now_us);
             for node in self.others() {
-                if environment.peer_version(node) >= Some(V4) {
-                    environment.send(node, PeerMessage::Condition(own));
-                }
+                environment.send(node, PeerMessage::Condition(own));
             }
         }
         let oldest_us = self.now_us.saturating_sub(REPORT_LEASES * self.lease_us());

@@ -13,18 +13,9 @@ impl Driver {
         delays.try_fold(0, |longest, delay| Some(longest.max(delay?)))
     }
 
-    /// Returns whether no member with data is known to lack an `[auth]` table.
-    pub(super) fn others_have_auth(&self, environment: &dyn Environment) -> bool {
-        let mut with_data = self.membership.iter().filter(|(_, member)| !member.is_witness());
-        with_data.all(|(node, _)| {
-            node == self.node() || environment.peer_profile(node).is_none_or(|it| it.has_auth)
-        })
-    }
-
     /// Checks that this node's roles and zones may become the first member list. No connected member's
     /// file may contradict them. A witness discards its data, so a list with one also needs the files of
-    /// a majority, and, unless an operator has asked for the change, the witness's own file. A
-    /// witness of an earlier release cannot describe its file, and only needs to be connected.
+    /// a majority, and, unless an operator has asked for the change, the witness's own file.
     pub(super) fn check_first_list(
         &self,
         is_requested: bool,
@@ -45,13 +36,12 @@ impl Driver {
             confirming.push(node);
         }
         let is_confirmed = |node: NodeId| {
-            let has_answered = node == self.node() || environment.peer_version(node).is_some();
-            2 * confirming.len() > members.count() && (is_requested || has_answered)
+            2 * confirming.len() > members.count() && (is_requested || confirming.contains(&node))
         };
         match members.iter().find(|(node, it)| it.is_witness() && !is_confirmed(*node)) {
             Some((_, witness)) => Err(format!(
                 "too few nodes confirm that {} is a witness, as the config file of {own} says; start \
-                 or upgrade the others",
+                 the others",
                 witness.name
             )),
             None => Ok(()),

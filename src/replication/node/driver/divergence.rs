@@ -14,7 +14,6 @@
 use std::fmt::Write;
 
 use super::Driver;
-use crate::keyspace::V4;
 use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::{PeerMessage, SnapshotId};
 use crate::node::snapshot::SnapshotComparison;
@@ -183,7 +182,7 @@ impl Driver {
         for name in self.snapshots.recent().chain(removed) {
             self.divergence.comparison.note(node, name, is_copy);
             for other in self.others() {
-                let message = match is_copy && environment.peer_version(other) >= Some(V4) {
+                let message = match is_copy {
                     true => PeerMessage::CopyDigest(name),
                     false => PeerMessage::SnapshotDigest(name),
                 };

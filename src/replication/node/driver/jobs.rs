@@ -10,7 +10,7 @@ use bytes::BytesMut;
 
 use super::Driver;
 use crate::command::batch;
-use crate::keyspace::{JobOrder, OWED_ENTRIES_MAX, V5};
+use crate::keyspace::{JobOrder, OWED_ENTRIES_MAX};
 use crate::node::apply::Debtors;
 use crate::node::environment::Environment;
 use crate::paxos::NodeSet;
@@ -35,15 +35,12 @@ impl Driver {
 
     /// Returns the nodes whose disks keep this master from running the jobs that add data.
     pub(super) fn nodes_without_room(&self, environment: &dyn Environment) -> NodeSet {
-        // Below version 5, the jobs that delete pause too. That is better only than a full disk here.
-        let has_orders = self.cluster_version() >= V5;
-        let must_evict = !has_orders && self.eviction.holds_writes();
-        if !self.applied.jobs.adds_data || self.lead.is_none() || must_evict {
+        if !self.applied.jobs.adds_data || self.lead.is_none() {
             return NodeSet::EMPTY;
         }
         let full = self.conditions.nodes(|condition| condition.disk.is_short());
         let is_tight = self.conditions.disk.is_short() || environment.is_disk_tight();
-        let others = full.iter().filter(|node| has_orders && self.is_data_voter(*node));
+        let others = full.iter().filter(|node| self.is_data_voter(*node));
         others.chain(is_tight.then(|| self.node())).collect()
     }
 
@@ -53,16 +50,14 @@ impl Driver {
     }
 
     /// Ensures that no reply waits for a clock entry that may never come.
-    pub(super) fn watch_repayment(&mut self, environment: &dyn Environment) {
+    pub(super) fn watch_repayment(&mut self) {
         if self.applied.jobs.entries_owed() <= OWED_ENTRIES_MAX
             || self.apply_queue.dispatched() > self.applied.index
         {
             self.repayment.progress_us = self.now_us;
         }
-        let is_running = self.takes_writes()
-            && self.now_us < self.repayment.progress_us + STALLED_US
-            // Below version 5, no job runs while one of them must pause.
-            && (self.cluster_version() >= V5 || self.nodes_without_room(environment).is_empty());
+        let is_running =
+            self.takes_writes() && self.now_us < self.repayment.progress_us + STALLED_US;
         if std::mem::replace(&mut self.repayment.is_running, is_running) != is_running {
             self.repayment.debtors.set_repaying(is_running);
         }
@@ -76,7 +71,7 @@ impl Driver {
         admits_writes: bool,
         environment: &mut dyn Environment,
     ) -> Option<u16> {
-        let (jobs, has_orders) = (self.applied.jobs, self.cluster_version() >= V5);
+        let jobs = self.applied.jobs;
         let hurries = self.clock_entries.is_owed(jobs.entries_owed());
         // Clock entries pause for the sake of writes, unless those wait for their evictions.
         let may_propose = self.clock_entries.may_propose(self.now_us)
@@ -86,21 +81,14 @@ impl Driver {
         }
         let has_room = admits_writes && self.nodes_without_room(environment).is_empty();
         // The further entries for a debt delete only, or they would speed up what adds data.
-        let only_deletes = jobs.adds_data && !(has_room && (may_propose || !has_orders));
+        let only_deletes = jobs.adds_data && !(has_room && may_propose);
         let due_ms = match only_deletes {
-            true if !has_orders => {
-                if admits_writes && jobs.deletion_due_ms.is_some_and(|ms| ms <= self.stamp_ms()) {
-                    self.require_version(V5, environment);
-                }
-                return None;
-            }
             true => jobs.deletion_due_ms?,
             false => self.applied.earliest_deadline_ms?,
         };
-        let late_ms =
-            self.stamp_ms().checked_sub(due_ms).or((hurries && has_orders).then_some(0))?;
+        let late_ms = self.stamp_ms().checked_sub(due_ms).or(hurries.then_some(0))?;
         let keys_max = self.clock_entries.expired_keys_max();
-        match has_orders && (hurries || only_deletes) {
+        match hurries || only_deletes {
             true => batch::encode_jobs(items, JobOrder { keys_max, hurries, only_deletes }),
             false => batch::encode_clock(items, keys_max),
         }

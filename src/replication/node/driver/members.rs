@@ -5,7 +5,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Driver, write_timeout_us};
-use crate::keyspace::V2;
 use crate::node::environment::{Environment, HandOverRequest};
 use crate::node::member_request::{ChangeError, MemberRequest};
 use crate::node::refusal::Refusal;
@@ -263,14 +262,6 @@ impl Driver {
         }
         if self.pauses_writes() || self.stopping() {
             return Err(busy());
-        }
-        // The raise cannot be undone, so it comes after the checks that can refuse the change.
-        if !self.require_version(V2, environment) {
-            let names = self.membership.iter().map(|(_, member)| member.name.as_str());
-            return Err(match self.versions.gate.members().obstacles(V2, names) {
-                Some(obstacles) => Obstacle::Lasting(ChangeError::NeedsVersion(obstacles)),
-                None => busy(),
-            });
         }
         let position = self.replica.propose_members(next).map_err(|refused| match refused {
             ChangeRefused::NotLeader | ChangeRefused::Busy => busy(),

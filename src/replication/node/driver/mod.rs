@@ -51,7 +51,6 @@ use self::users::UserSeeding;
 use self::versions::Versions;
 use crate::command::delete_only;
 use crate::command::users::Seed;
-use crate::keyspace::{V2, V3};
 use crate::node::apply::AppliedCounts;
 use crate::node::clock::{StampClock, WallClockReports, WallTimes};
 use crate::node::condition::DiskSpace;
@@ -265,6 +264,7 @@ impl Driver {
             has_users: applied.has_users,
             catch_up: None,
             cluster: applied.cluster,
+            awaits_raise: true,
             versions: MemberVersions::default(),
             bootstrap_missing: Vec::new(),
             missing_voters: Vec::new(),
@@ -390,7 +390,7 @@ impl Driver {
         self.advance_members(environment);
         self.propose(environment);
         self.dispatch(environment);
-        self.watch_repayment(environment);
+        self.watch_repayment();
         self.advance_replica_reads(environment);
         self.advance_handover(environment);
         self.request_chunks(environment);
@@ -478,15 +478,9 @@ impl Driver {
 
     /// Notes which nodes are connected, and tells a newly connected one what it must know early.
     fn track_peers(&mut self, environment: &mut dyn Environment) {
-        let (mut connected, mut probed) = (NodeSet::EMPTY, NodeSet::EMPTY);
-        for node in self.others() {
-            let Some(version) = environment.peer_version(node) else { continue };
-            connected.insert(node);
-            if version >= V3 {
-                probed.insert(node);
-            }
-        }
-        self.replica.set_probed_peers(probed);
+        let connected: NodeSet =
+            self.others().filter(|node| environment.peer_version(*node).is_some()).collect();
+        self.replica.set_probed_peers(connected);
         for node in connected.without(std::mem::replace(&mut self.connected, connected)).iter() {
             self.report_wall_time(node, environment);
             self.divergence.announce_soon();
@@ -595,9 +589,6 @@ impl Driver {
             PeerMessage::Paxos(message) if self.lacks_wall_time(from, &message, environment) => {}
             PeerMessage::Paxos(message) => {
                 self.answer_about_users(from, incarnation, &message, environment);
-                if let Message::Accept { ballot, chosen, .. } = message {
-                    self.note_accept(from, ballot, chosen);
-                }
                 // The leader is handing over or resigning, so a successor is expected soon.
                 let released = matches!(message, Message::Release { .. });
                 if released && self.replica.leader() == Some(from) {
@@ -613,10 +604,6 @@ impl Driver {
                 stalled,
                 cluster_version,
             } => {
-                // Only a master sends this message, and an older release cannot have users.
-                if environment.peer_version(from).is_some_and(|version| version < V2) {
-                    self.note_no_users(environment);
-                }
                 let follows = self.replica.leader() == Some(from);
                 if follows && ballot == self.replica.state().promised {
                     self.missing_voters = missing_voters.unwrap_or_default();
@@ -626,7 +613,7 @@ impl Driver {
                     self.responsive_voters =
                         voters.iter().filter(|it| named.contains(it)).collect();
                     self.stalled = stalled.into_iter().flatten().collect();
-                    self.versions.note_announced(cluster_version.unwrap_or(0));
+                    self.versions.note_announced(cluster_version);
                     self.clock.observe(stamp_ms, self.now_us);
                     self.note_masters_time(ballot, stamp_ms.saturating_mul(1000));
                     self.master_ballot = self.replica.state().promised;
@@ -680,6 +667,9 @@ impl Driver {
             "applied {applied:?} after {:?}",
             self.applied
         );
+        if self.awaits_raise() {
+            self.versions.raised_at = applied.index;
+        }
         let before = std::mem::replace(&mut self.applied, applied).index;
         if let Some(lead) =
             self.lead.filter(|it| before < it.establish && it.establish <= applied.index)

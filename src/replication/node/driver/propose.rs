@@ -8,7 +8,6 @@ use bytes::{Bytes, BytesMut};
 use super::proposals::LARGE_BATCH_BYTES;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
-use crate::keyspace::{V4, V5, V9};
 use crate::node::apply::AppliedCounts;
 use crate::node::environment::Environment;
 use crate::node::eviction::Demand;
@@ -37,6 +36,10 @@ impl Driver {
         if self.lead.is_none() {
             return;
         }
+        // Nothing holds this raise back, not even a full disk, because deletions wait for it too.
+        if self.awaits_raise() && self.has_taken_over() {
+            self.propose_raise(environment);
+        }
         if !self.serves() {
             // If the lease expired under load, the next heartbeat usually renews it. So wait for
             // half the lease duration before refusing the queued writes.
@@ -51,26 +54,15 @@ impl Driver {
         if self.pauses_writes() {
             return;
         }
-        // Propose any cluster version upgrade before client writes, so that even a new cluster's
-        // first write runs under the newest version.
-        if !self.stopping() {
-            self.propose_raise(environment);
-        }
-        if !self.propose_seed(environment) {
-            return;
-        }
-        if self.applied.cluster.is_some_and(|(_, version)| version >= V4) {
-            self.proposals.script_slots.get_or_insert_default();
-        }
+        // Both come before client writes, which are applied with the rights of the stored users.
+        self.propose_raise(environment);
+        self.propose_seed(environment);
+        self.proposals.script_slots.get_or_insert_default();
         // During a write stall, a job that adds data gets its turn together with the clients.
         let admits_writes = environment.admits_writes();
         while self.may_propose(environment) {
             let (stamp_us, seed) = (self.stamp_us(), self.random.u64(..));
-            let has_microseconds = self.cluster_version() >= V5;
-            let seal = |count, items: &[Bytes]| match has_microseconds {
-                true => batch::seal_in_us(stamp_us, seed, count, items),
-                false => batch::seal(stamp_us / 1000, seed, count, items),
-            };
+            let seal = |count, items: &[Bytes]| batch::seal_in_us(stamp_us, seed, count, items);
             let Some(arrived_us) = self.proposals.oldest_arrival_us() else { break };
             let Some((payload, mut waiters, deadline_us)) = self.proposals.next_batch(seal) else {
                 break;
@@ -103,8 +95,7 @@ impl Driver {
 
     /// Adds the blocked clients that the next entry may serve to its payload and its waiters.
     fn with_standby(&self, payload: Bytes, waiters: &mut Vec<Waiter>) -> Bytes {
-        let list = || self.counts.list_blocked(&self.proposals.arrivals, self.applied.index.0);
-        match (self.cluster_version() >= V9).then(list).flatten() {
+        match self.counts.list_blocked(&self.proposals.arrivals, self.applied.index.0) {
             Some(listed) => listed.add_to(&payload, waiters),
             None => payload,
         }
@@ -134,7 +125,6 @@ impl Driver {
 
     /// Returns a new offset of the replicated clock from real time, once a majority agrees on one.
     fn correction_ms(&mut self, environment: &dyn Environment) -> Option<i64> {
-        self.applied.cluster?;
         let (own_ms, known_ms) = (self.ahead_of_wall_ms(environment), self.applied.ahead_ms);
         let (member_count, now_us) = (self.replica.members().voters().len(), self.now_us);
         let ahead_ms = self.wall_clocks.look(own_ms, known_ms, member_count, now_us)?;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::Driver;
 use super::proposals::write_timeout_us;
-use crate::keyspace::{Identity, V2};
+use crate::keyspace::Identity;
 use crate::node::clock::REPORTED_OFFSET_MS;
 use crate::node::environment::Environment;
 use crate::node::refusal::Refusal;
@@ -13,13 +13,21 @@ use crate::node::status::{Role, Status};
 use crate::paxos::{Index, NodeId, NodeSet, Rank};
 use crate::planted::{Bug, plants};
 
+const AWAITS_RAISE: Refusal = Refusal::Loading("the cluster version must be raised first");
+
 impl Driver {
-    pub(super) fn established(&self) -> bool {
+    /// Returns whether this node leads, and has a usable state with all entries of earlier leaders.
+    pub(super) fn has_taken_over(&self) -> bool {
         self.applied.skipped.is_none()
             && !self.replaces_store()
             && self.lead.is_some_and(|lead| {
                 self.applied.index >= lead.establish || plants(Bug::ServesBeforeEstablished)
             })
+    }
+
+    /// Returns whether this node serves clients while it has its lease.
+    pub(super) fn established(&self) -> bool {
+        self.has_taken_over() && !self.awaits_raise()
     }
 
     pub(super) fn serves(&self) -> bool {
@@ -52,6 +60,7 @@ impl Driver {
             return match self.established() {
                 false if self.applied.skipped.is_some() => Refusal::UNCONFIRMED,
                 false if self.replaces_store() => Refusal::Loading("the store is being rebuilt"),
+                false if self.awaits_raise() => AWAITS_RAISE,
                 true => Refusal::ClusterDown("the master has lost contact with a quorum"),
                 false => Refusal::TryAgain("the new master is not ready yet"),
             };
@@ -64,6 +73,7 @@ impl Driver {
             None if self.replica.state().members.is_empty() => {
                 Refusal::Loading("the node is waiting for its cluster")
             }
+            None if self.awaits_raise() => AWAITS_RAISE,
             None if self.succession.expects_successor(self.now_us) => {
                 Refusal::TryAgain("leadership is being transferred")
             }
@@ -148,7 +158,7 @@ impl Driver {
         };
         let serving_from = match self.lead {
             _ if plants(Bug::ServesBeforeEstablished) => Index(0),
-            Some(lead) => lead.establish,
+            Some(lead) => lead.establish.max(self.versions.raised_at),
             None => Index(0),
         };
         // This node does not know the replicated clock until it has synchronized with a master.
@@ -233,9 +243,10 @@ impl Driver {
                 true => self
                     .membership
                     .list()
-                    .map(|list| (Identity(list.identity), self.versions.announced().max(V2))),
+                    .map(|list| (Identity(list.identity), self.versions.announced())),
                 false => self.applied.cluster,
             },
+            awaits_raise: self.awaits_raise(),
             versions: self.versions.gate.report(self.cluster_version()),
             bootstrap_missing: self.replica.bootstrap_missing(),
             missing_voters: self.missing_voters.clone(),

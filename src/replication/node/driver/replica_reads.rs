@@ -20,7 +20,6 @@ use std::collections::VecDeque;
 
 use self::barriers::Barriers;
 use super::{Driver, write_timeout_us};
-use crate::keyspace::{V2, V6};
 use crate::node::clock::StampFloor;
 use crate::node::environment::Environment;
 use crate::node::message::PeerMessage;
@@ -32,7 +31,7 @@ use crate::planted::{Bug, plants};
 /// The most requests of replicas that wait for the read lease, or for the master to apply their read
 /// index.
 const UNSENT_MAX: usize = 1024;
-/// Marks a time in a reply as microseconds. Only nodes that support cluster version 6 get those.
+/// Marks a time in a reply as microseconds.
 const IN_MICROSECONDS: u64 = 1 << 63;
 
 #[derive(Debug, Default)]
@@ -111,10 +110,7 @@ impl Driver {
         let Some((ballot, mut read_index)) = granted else {
             return round.finish(&Err(self.refusal()));
         };
-        let stamp_us = match read_index.stamp_ms.checked_sub(IN_MICROSECONDS) {
-            Some(stamp_us) => stamp_us,
-            None => read_index.stamp_ms.saturating_mul(1000),
-        };
+        let stamp_us = read_index.stamp_ms & !IN_MICROSECONDS;
         read_index.stamp_ms = stamp_us / 1000;
         self.note_masters_time(ballot, stamp_us);
         self.replica.note_chosen(ballot, read_index.index);
@@ -173,12 +169,7 @@ impl Driver {
             reads.asked = reads.queued.take();
         }
         let Some(round) = &mut reads.asked else { return };
-        // A master of an older release does not know the request, so the client is redirected.
-        let can_reply = |leader: &NodeId| {
-            *leader != self.settings.node
-                && environment.peer_version(*leader).is_none_or(|it| it >= V2)
-        };
-        match self.replica.leader().filter(can_reply) {
+        match self.replica.leader().filter(|leader| *leader != self.settings.node) {
             Some(leader) if self.now_us >= round.resend_at_us => {
                 round.resend_at_us = self.now_us + self.settings.resend_us();
                 environment.send(leader, PeerMessage::ReadIndexRequest { id: round.id });
@@ -228,10 +219,7 @@ impl Driver {
         for (from, mut id) in requests {
             let read_index = ReadIndex {
                 index: self.replica.chosen(),
-                stamp_ms: match environment.peer_version(from).unwrap_or(self.cluster_version()) {
-                    V6.. => IN_MICROSECONDS | self.stamp_us(),
-                    _ => self.stamp_ms(),
-                },
+                stamp_ms: IN_MICROSECONDS | self.stamp_us(),
                 expires_keys: self.status.write_refusal.is_none(),
             };
             if !self.serves_replica_reads {

@@ -2,7 +2,6 @@
 //! which report how far their wall clocks are from it.
 
 use super::{Driver, Leadership};
-use crate::keyspace::{V5, V6};
 use crate::node::clock::{
     SLEW_OFFSET_MS_MAX, UNREPORTED_MS_MAX, WallClockReports, possibly_reached, reached_by_majority,
 };
@@ -16,8 +15,7 @@ const WALL_MS_MAX: u64 = 253_402_300_799_000;
 /// How long an election waits for a voter whose clock would decide the time after a stop. A later jump
 /// also shortens the TTLs that clients have set meanwhile.
 const DECIDING_VOTER_WAIT_US: u64 = 10_000_000;
-/// Marks the wall clock of a node that keeps a time which is in doubt. Only nodes that support cluster version 6
-/// get the mark.
+/// Marks the wall clock of a node that keeps a time which is in doubt.
 const IN_DOUBT: u64 = 1 << 63;
 
 /// Returns whether `later_ms` is too far ahead of `earlier_ms` for slewing.
@@ -88,11 +86,9 @@ impl Driver {
     /// Returns what the wall clock of each voter shows, as far as it has reported that since a stop.
     fn wall_times_ms(&self, environment: &dyn Environment) -> Vec<Option<u64>> {
         let own_ms = environment.wall_ms();
-        let clock_ms = |node| match environment.peer_version(node) {
-            _ if node == self.node() || plants(Bug::JumpTrustsOneClock) => Some(own_ms),
-            // An older release does not report its clock.
-            Some(..V5) => Some(own_ms),
-            _ => self.wall_times.of(node, self.now_us),
+        let clock_ms = |node| match node == self.node() || plants(Bug::JumpTrustsOneClock) {
+            true => Some(own_ms),
+            false => self.wall_times.of(node, self.now_us),
         };
         self.replica.members().voters().iter().map(clock_ms).collect()
     }
@@ -159,14 +155,10 @@ impl Driver {
 
     /// Tells `to` this node's wall clock, unless this node is sure of the replicated clock.
     pub(super) fn report_wall_time(&self, to: NodeId, environment: &mut dyn Environment) {
-        if self.keeps_time() && !self.doubts_time() {
+        if self.keeps_time() && !self.doubts_time() || environment.peer_version(to).is_none() {
             return;
         }
-        let mark = match environment.peer_version(to) {
-            Some(V6..) if self.keeps_time() => IN_DOUBT,
-            Some(V5..) => 0,
-            _ => return,
-        };
+        let mark = if self.keeps_time() { IN_DOUBT } else { 0 };
         environment.send(to, PeerMessage::WallTime { wall_ms: environment.wall_ms() | mark });
     }
 
@@ -180,7 +172,6 @@ impl Driver {
     ) -> bool {
         matches!(message, Message::Promise { time_ms: 0, .. })
             && !self.keeps_time()
-            && environment.peer_version(from).is_none_or(|version| version >= V5)
             && (self.wall_times.of(from, self.now_us).is_none()
                 || self.awaits_deciding_voter(environment))
     }

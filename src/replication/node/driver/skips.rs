@@ -20,7 +20,7 @@ use bytes::BytesMut;
 
 use super::Driver;
 use crate::command::batch;
-use crate::keyspace::{Skipped, V2};
+use crate::keyspace::Skipped;
 use crate::node::environment::Environment;
 use crate::node::message::{PeerMessage, SnapshotId};
 use crate::paxos::{Index, NodeId, Value};
@@ -109,12 +109,13 @@ impl Driver {
         // Wait until the whole log is applied. A command in a remaining entry could panic too,
         // which would change the set of commands to skip.
         let is_settled = self.applied.index >= self.replica.last().index;
-        if is_settled
-            && is_agreed
-            && (is_own || self.skips.confirms_any)
-            && self.require_version(V2, environment)
-        {
-            return self.confirm(skipped, environment);
+        if is_settled && is_agreed && (is_own || self.skips.confirms_any) {
+            // Old cluster versions have no confirmation. The raise comes only now, because until then
+            // the operator may prefer to go back to the program that wrote the entries.
+            return match self.awaits_raise() {
+                true => self.propose_raise(environment),
+                false => self.confirm(skipped, environment),
+            };
         }
         let applied = self.applied.index;
         self.skips.stuck_since.take_if(|(index, _)| *index != applied);

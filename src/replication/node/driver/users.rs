@@ -8,7 +8,7 @@ use bytes::BytesMut;
 use super::Driver;
 use crate::command::batch;
 use crate::command::users::Seed;
-use crate::keyspace::{Seeded, V2, V3};
+use crate::keyspace::Seeded;
 use crate::node::environment::Environment;
 use crate::node::message::PeerMessage;
 use crate::paxos::{Incarnation, Message, NodeId, Value};
@@ -18,59 +18,24 @@ pub(super) struct UserSeeding {
     seed: Arc<Seed>,
     /// The parts that `seed` fills, which are compared in every step.
     parts: Seeded,
-    /// The cluster version that `seed` needs.
-    min_version: u16,
-    /// Whether the log has said that writes wait for `min_version`.
-    has_reported_wait: bool,
     /// Whether the server has been told that the cluster has no users.
     has_reported_none: bool,
 }
 
 impl UserSeeding {
     pub(super) fn new(seed: Arc<Seed>) -> UserSeeding {
-        UserSeeding {
-            parts: seed.parts(),
-            min_version: seed.min_version(),
-            seed,
-            has_reported_wait: false,
-            has_reported_none: false,
-        }
+        UserSeeding { parts: seed.parts(), seed, has_reported_none: false }
     }
 }
 
 impl Driver {
-    /// Proposes the config's users unless they are seeded, after the upgrade that they need. The
-    /// caller has checked that this node is the master.
-    ///
-    /// Returns whether client writes may be proposed. They wait while that upgrade is in flight,
-    /// because sessions name these users in the log as soon as it is applied. A script that
-    /// came between the upgrade and the seed would run with the rights of an open `default`.
-    pub(super) fn propose_seed(&mut self, environment: &mut dyn Environment) -> bool {
-        let is_at_v3 = self.applied.cluster.is_some_and(|(_, version)| version >= V3);
-        let parts = if is_at_v3 { self.users.parts } else { self.users.parts.before_v3() };
-        if self.applied.seeded.covers(parts) {
-            // An upgrade to version 3 can leave more to seed.
-            self.lead.iter_mut().for_each(|lead| lead.has_seeded = false);
-            return true;
-        }
-        if self.lead.is_some_and(|lead| lead.has_seeded) {
-            return true;
-        }
-        // The raise cannot be undone, so the `[auth]` table of only some nodes does not cause it.
-        let may_raise = self.cluster_version() >= V2 || self.others_have_auth(environment);
-        if !(may_raise && self.require_version(self.users.min_version, environment)) {
-            // From version 2 on, the log checks rights against the stored users, who are missing.
-            if self.cluster_version() >= V2 {
-                if !std::mem::replace(&mut self.users.has_reported_wait, true) {
-                    tracing::warn!(
-                        "writes wait for cluster version 3, because the users of [auth] have rules \
-                         for JSON or search; upgrade all members, or remove those rules"
-                    );
-                }
-                return false;
-            }
-            let is_raising = self.lead.is_some_and(|lead| self.applied.index < lead.raise);
-            return !is_raising && !self.versions.is_raising(self.now_us);
+    /// Proposes the config's users unless they are seeded. The caller has checked that this node is
+    /// the master, and has proposed no client's write yet: sessions already name these users, and an
+    /// earlier script would run with the rights of an open `default`.
+    pub(super) fn propose_seed(&mut self, environment: &mut dyn Environment) {
+        let is_proposed = self.lead.is_some_and(|lead| lead.has_seeded);
+        if is_proposed || self.applied.seeded.covers(self.users.parts) {
+            return;
         }
         tracing::info!(users = self.users.seed.users().len(), "seeding the users from [auth]");
         let mut items = BytesMut::new();
@@ -79,7 +44,6 @@ impl Driver {
         self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         self.lead.iter_mut().for_each(|lead| lead.has_seeded = true);
         self.flush(environment);
-        true
     }
 
     /// Tells `node` whether the cluster has users, if its `message` shows that it may not know. Only
@@ -104,7 +68,7 @@ impl Driver {
         if may_not_know
             && !self.applied.has_users
             && self.serves()
-            && environment.peer_version(node).is_some_and(|version| version >= V2)
+            && environment.peer_version(node).is_some()
         {
             self.replica.want_read_lease(self.now_us);
             if self.has_read_lease() {

@@ -1,14 +1,19 @@
 //! The consensus loop's part in cluster version upgrades: it tracks the versions that the members
 //! support, proposes upgrades, and records the version in the transaction log.
+//!
+//! Old data is replayed, raised, and only then served. Below the serving version a node votes and
+//! applies entries, but a leader proposes nothing except the raise. The raise is an ordinary entry, so
+//! a crash loses nothing. It is never done offline, because a node alone does not know which of its
+//! last entries are chosen.
 
 use bytes::BytesMut;
 
 use super::Driver;
 use crate::command::batch;
-use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity};
+use crate::keyspace::{CLUSTER_VERSION, ClusterRecord, Identity, SERVING_VERSION};
 use crate::node::environment::Environment;
 use crate::node::version_gate::{VersionGate, VersionSettings};
-use crate::paxos::Value;
+use crate::paxos::{Index, Value};
 use crate::planted::{Bug, plants};
 use crate::transaction_log::CLUSTER_VERSION_MAX;
 
@@ -19,35 +24,43 @@ pub(super) struct Versions {
     /// The versions that the members support, and the upgrade that is due.
     pub(super) gate: VersionGate,
     /// The highest cluster version that a master has announced to this node.
-    announced: u16,
+    announced: Option<u16>,
     /// The cluster version last recorded in the transaction log. Recording it keeps older releases
     /// from opening the log.
     in_log: u16,
-    /// An upgrade counts as in flight until this time, so that no further one is proposed.
-    raising_until_us: u64,
+    /// The applied index at which this process found its data raised to the serving version; 0 if
+    /// it started with such data.
+    pub(super) raised_at: Index,
 }
 
 impl Versions {
     pub(super) fn new(settings: VersionSettings) -> Versions {
-        Versions { gate: VersionGate::new(settings), announced: 0, in_log: 0, raising_until_us: 0 }
+        Versions {
+            gate: VersionGate::new(settings),
+            announced: None,
+            in_log: 0,
+            raised_at: Index(0),
+        }
     }
 
-    /// Returns the highest cluster version that a master has announced to this node.
+    /// Returns the cluster version for a witness, which cannot learn it from the log.
     pub(super) fn announced(&self) -> u16 {
-        self.announced
+        self.announced.unwrap_or(SERVING_VERSION)
     }
 
-    pub(super) fn note_announced(&mut self, version: u16) {
+    pub(super) fn note_announced(&mut self, version: Option<u16>) {
         self.announced = self.announced.max(version);
-    }
-
-    /// Returns whether this node has proposed an upgrade that may still be in flight.
-    pub(super) fn is_raising(&self, now_us: u64) -> bool {
-        now_us < self.raising_until_us
     }
 }
 
 impl Driver {
+    /// Returns whether this node's data has a cluster version at which it does not serve.
+    pub(super) fn awaits_raise(&self) -> bool {
+        !self.is_witness
+            && self.cluster_version() < self.versions.gate.lowest_served()
+            && !plants(Bug::ServesBeforeRaise)
+    }
+
     pub(super) fn cluster_version(&self) -> u16 {
         self.applied.cluster.map_or(0, |(_, version)| version)
     }
@@ -75,32 +88,20 @@ impl Driver {
         });
         // Only entries that carry commands set the replicated clock. If it is still 0, no such
         // entry was applied.
-        let leads_empty_cluster = self.established() && self.applied.stamp_ms == 0;
+        let leads_empty_cluster = self.has_taken_over() && self.applied.stamp_ms == 0;
         if self.cluster_version() < own {
             self.versions.gate.set_others_delay(self.others_raise_after_us(environment));
         }
         self.versions.gate.observe(highest, leads_empty_cluster, self.now_us);
     }
 
-    /// Returns whether the cluster version is at least `version`. If not, the leader proposes the
-    /// upgrade as soon as all members support that version.
-    pub(super) fn require_version(
-        &mut self,
-        version: u16,
-        environment: &mut dyn Environment,
-    ) -> bool {
-        if self.cluster_version() < version {
-            self.versions.gate.request(version);
-            self.propose_raise(environment);
-        }
-        self.cluster_version() >= version
-    }
-
     /// Proposes the entry that upgrades the cluster version, if one is due. The first such entry
-    /// also gives the cluster its identity. The caller has checked that this node leads.
+    /// also gives the cluster its identity. The caller has checked that this node leads, and
+    /// has applied its first entry.
     pub(super) fn propose_raise(&mut self, environment: &mut dyn Environment) {
+        let is_in_flight = self.lead.is_some_and(|lead| self.applied.index < lead.raise);
         let due = self.versions.gate.due(self.cluster_version());
-        let Some(version) = due.filter(|_| !self.versions.is_raising(self.now_us)) else {
+        let Some(version) = due.filter(|_| !is_in_flight && !self.stopping()) else {
             return;
         };
         tracing::info!(
@@ -116,7 +117,6 @@ impl Driver {
         let position =
             self.replica.propose(Value::Batch(payload)).expect("the caller has checked leadership");
         self.lead.iter_mut().for_each(|lead| lead.raise = position.index);
-        self.versions.raising_until_us = self.now_us + 2 * self.settings.lease_us;
         self.flush(environment);
     }
 }

@@ -4,7 +4,7 @@
 //! All writes that arrive during one sync are written and synced together (group commit).
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, MutexGuard};
@@ -54,6 +54,8 @@ pub(super) struct LogWriter {
     /// See [`UNDELETED_BYTES_MAX`].
     undeleted_bytes_max: u64,
     awaits_deletions: AtomicBool,
+    /// The cluster version that the log records as soon as the disk has room for that.
+    cluster_version: AtomicU16,
     /// See [`LogWriter::behind`].
     snapshots: Option<SnapshotDirectory>,
 }
@@ -83,6 +85,7 @@ impl LogWriter {
             released: AtomicU64::new(0),
             undeleted_bytes_max: UNDELETED_BYTES_MAX,
             awaits_deletions: AtomicBool::new(false),
+            cluster_version: AtomicU16::new(0),
             snapshots: None,
         }
     }
@@ -167,7 +170,7 @@ impl LogWriter {
     }
 
     /// Queues a job that records the cluster version needed to read the log; see
-    /// [`TransactionLog::require_cluster_version`].
+    /// [`TransactionLog::mark_if_room`].
     pub fn mark(&self, cluster_version: u16) {
         self.jobs.push(Job::Mark(cluster_version));
     }
@@ -231,16 +234,15 @@ impl LogWriter {
     ) -> Result<(), LogError> {
         let mut saves = Vec::new();
         let (mut compact, mut damaged) = (None, None);
-        let mut cluster_version = 0;
         for job in jobs {
             match job {
                 Job::Save(more) => saves.extend(more),
                 Job::Compact(below) => compact = compact.max(Some(below)),
                 Job::DropDamaged(below) => damaged = Some(below),
-                Job::Mark(version) => cluster_version = version,
+                Job::Mark(version) => self.cluster_version.store(version, Ordering::Relaxed),
             }
         }
-        log.require_cluster_version(cluster_version)?;
+        log.mark_if_room(self.cluster_version.load(Ordering::Relaxed))?;
         if let Some(last) = saves.last().map(|save| save.id) {
             self.append(&mut log, saves, store.map(DiskBudget::of))?;
             if self.inbox.enqueue_for_step(Input::Saved(last)) {

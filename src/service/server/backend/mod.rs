@@ -73,6 +73,11 @@ pub trait Backend: Send + Sync {
     /// very recently.
     fn follows(&self) -> Result<(), ClientRefusal>;
 
+    /// Returns whether this node's data has a cluster version at which it serves no client.
+    fn awaits_raise(&self) -> bool {
+        false
+    }
+
     /// Returns a barrier that passes once this node has applied every write that was acknowledged
     /// before this call. Returns `None` if it is known to have applied them already.
     fn read_barrier(&self) -> Option<ReadBarrier> {

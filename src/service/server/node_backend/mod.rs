@@ -252,11 +252,16 @@ impl Backend for NodeBackend {
             Some(status) if status.has_diverged || self.handle.counts().is_unconfirmed() => {
                 Err(ClientRefusal::Loading)
             }
+            Some(status) if status.awaits_raise => Err(ClientRefusal::Loading),
             Some(status) if !self.is_leaderless(&status) && self.replay_progress().is_none() => {
                 Ok(())
             }
             _ => Err(ClientRefusal::Loading),
         }
+    }
+
+    fn awaits_raise(&self) -> bool {
+        self.handle.status().is_none_or(|status| status.awaits_raise)
     }
 
     fn read_barrier(&self) -> Option<ReadBarrier> {
@@ -267,6 +272,7 @@ impl Backend for NodeBackend {
         let follows = |status: Arc<node::Status>| {
             matches!(status.role, Role::Replica | Role::Learner)
                 && status.master.is_some()
+                && !status.awaits_raise
                 && status.conflict.is_none()
                 && !status.is_replaced
         };

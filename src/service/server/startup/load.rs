@@ -23,6 +23,7 @@ use crate::directory::{data_directory, lost_log, open};
 use crate::disk::RealDisk;
 use crate::node::startup::{CLUSTER_FILE, OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, Membership, NodeId};
+use crate::peers::reason_not_to_start;
 use crate::server::connection::socket::Socket;
 use crate::server::dumps;
 use crate::server::http::HttpServer;
@@ -94,6 +95,11 @@ pub async fn load(
     let users_marker = UsersMarker::read(directory)?;
     let mut options = open::in_member_order(options, stored.as_ref())?;
     check_membership(&options, &mode)?;
+    if open::has_old_data(&options)
+        && let Some(reason) = reason_not_to_start(&options.membership, tls.peers.as_ref()).await
+    {
+        bail!("{reason}. The data of {} is unchanged", options.node().name);
+    }
     if !matches!(mode, Mode::Redis(_)) {
         dumps::retire(directory)?;
     }

@@ -5,7 +5,6 @@
 
 use std::collections::VecDeque;
 
-use crate::keyspace::V2;
 use crate::node::driver::Driver;
 use crate::node::environment::Environment;
 use crate::node::message::PeerMessage;
@@ -19,8 +18,8 @@ const GRANTED_MAX: usize = 64;
 #[derive(Debug)]
 pub(super) struct Barriers {
     newest: ReadBarrier,
-    /// The leader that is asked, and the highest cluster version that it supports.
-    asked: Option<(NodeId, u16)>,
+    /// The leader that is asked.
+    asked: Option<NodeId>,
     /// It is drawn for each such leader, so that no reply of another node, to a read or to an
     /// earlier process fits.
     id_offset: u64,
@@ -31,8 +30,6 @@ pub(super) struct Barriers {
     answered: u64,
     /// The barriers that wait until their read index is applied, oldest first.
     granted: VecDeque<(u64, Index)>,
-    /// The newest barrier whose request that leader has refused, as it offers no reads on replicas.
-    refused: u64,
 }
 
 impl Barriers {
@@ -71,7 +68,6 @@ impl Driver {
             resend_at_us: 0,
             answered: 0,
             granted: VecDeque::new(),
-            refused: 0,
         });
         if barrier.number() > barriers.newest.number() {
             barriers.newest = barrier;
@@ -82,37 +78,9 @@ impl Driver {
     pub(super) fn on_barrier_reply(&mut self, id: u64, granted: Option<(Ballot, Index)>) {
         let Some(barriers) = &mut self.replica_reads.barriers else { return };
         let Some(number) = barriers.number_of(id).or(barriers.number_of(!id)) else { return };
-        match granted {
-            Some((ballot, index)) => {
-                self.replica.note_chosen(ballot, index);
-                barriers.grant(number, index, self.applied.index);
-            }
-            None => barriers.refused = barriers.refused.max(number),
-        }
-    }
-
-    /// Takes the chosen index of an `Accept` as the read index, if its sender has refused the
-    /// request and supports only cluster version 2, so that no second reply will come.
-    ///
-    /// Both messages use one channel, so the sender still led after the request had arrived. If it
-    /// and this node are a majority, no other leader had been elected by then. In a larger cluster,
-    /// barriers wait for a master that grants a read index.
-    pub(in crate::node::driver) fn note_accept(
-        &mut self,
-        from: NodeId,
-        ballot: Ballot,
-        chosen: Index,
-    ) {
-        let Some(barriers) = &mut self.replica_reads.barriers else { return };
-        if barriers.refused <= barriers.answered || barriers.asked != Some((from, V2)) {
-            return;
-        }
-        let (state, voters) = (self.replica.state(), self.replica.members().voters());
-        let pair = voters.iter().filter(|it| [from, self.settings.node].contains(it)).count();
-        // A new leader knows all chosen entries only once one of its own is chosen.
-        let is_established = self.replica.position_at(chosen).is_some_and(|it| it.ballot == ballot);
-        if state.voting && state.promised == ballot && pair > voters.len() / 2 && is_established {
-            barriers.grant(barriers.refused, chosen, self.applied.index);
+        if let Some((ballot, index)) = granted {
+            self.replica.note_chosen(ballot, index);
+            barriers.grant(number, index, self.applied.index);
         }
     }
 
@@ -132,13 +100,14 @@ impl Driver {
         if number == barriers.answered || !is_due {
             return;
         }
-        // A master below version 2 does not know the request, and its users cannot change.
         let Some(leader) = self.replica.leader().filter(|it| *it != self.settings.node) else {
             return;
         };
-        let Some(version) = environment.peer_version(leader).filter(|it| *it >= V2) else { return };
-        if barriers.asked.replace((leader, version)) != Some((leader, version)) {
-            (barriers.id_offset, barriers.refused) = (self.random.u64(..), 0);
+        if environment.peer_version(leader).is_none() {
+            return;
+        }
+        if barriers.asked.replace(leader) != Some(leader) {
+            barriers.id_offset = self.random.u64(..);
         }
         (barriers.requested, barriers.resend_at_us) =
             (number, self.now_us + self.settings.resend_us());

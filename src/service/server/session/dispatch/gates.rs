@@ -40,6 +40,25 @@ pub fn users_are_known(cx: Context, state: &mut SessionState, call: Admitted) ->
     Ok(())
 }
 
+/// Refuses pub/sub with LOADING while this node's data has too old a cluster version. Requests for data
+/// need no stage, because the node is no master and follows none.
+#[inline]
+pub fn data_is_raised(cx: Context, state: &mut SessionState, call: Admitted) -> Stage {
+    use Connection::{PSubscribe, Publish, SPublish, SSubscribe, Subscribe};
+    let needs_broker = match call.spec().kind {
+        // Clients of Sentinel must learn of the master.
+        Kind::Connection(Subscribe) => {
+            !call.args()[1..].iter().all(|channel| ChannelMessage::is_reserved(channel))
+        }
+        Kind::Connection(PSubscribe | SSubscribe | Publish | SPublish) => true,
+        _ => false,
+    };
+    if needs_broker && cx.backend.awaits_raise() {
+        return answer(reject(state, *call, cx.refuse(&ClientRefusal::Loading, None)));
+    }
+    Ok(())
+}
+
 /// Makes a command wait while CLIENT PAUSE applies to it. A command that has already started is not
 /// paused, and neither are the questions with which `arakoon status` finds the pause.
 #[inline]

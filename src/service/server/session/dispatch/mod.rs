@@ -65,6 +65,7 @@ pub fn dispatch(cx: Context, state: &mut SessionState, requests: &VecDeque<Reque
         audited = preparation::mark_for_audit(state, call);
         order::note_names(cx, state, call);
         gates::users_are_known(cx, state, call)?;
+        gates::data_is_raised(cx, state, call)?;
         gates::wait_while_paused(cx, state, *call)?;
         gates::raise_version_for_exec(cx, state, call)?;
         gates::resume_blocked(cx, state, call)?;

@@ -1,0 +1,64 @@
+//! Asks the other members which release they run, before a node opens old data.
+//!
+//! Opening the data may rebuild the store. Beside nodes that are too old to work with, that would be of
+//! no use, and the previous program would have to rebuild it again.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+
+use super::handshake::{Channel, Hello, send_hello};
+use super::handshake_state::{ClusterDescription, version_of};
+use super::tls::PeerTls;
+use super::versions::runs_older_release;
+use crate::keyspace::{CLUSTER_VERSION, SERVING_VERSION};
+use crate::net::Stream;
+use crate::paxos::{Incarnation, Membership, NodeId};
+
+/// A member that has not answered within this time counts as stopped.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Returns the reason not to start, if members answer and all of those run too old a release. One that
+/// supports [`SERVING_VERSION`] may need this node for a quorum.
+pub async fn reason_not_to_start(
+    membership: &Arc<Membership>,
+    tls: Option<&Arc<PeerTls>>,
+) -> Option<String> {
+    let mut questions = JoinSet::new();
+    for to in membership.other_ids() {
+        let (membership, tls) = (membership.clone(), tls.cloned());
+        questions.spawn(async move {
+            let answer = timeout(ANSWER_TIMEOUT, ask(&membership, tls.as_deref(), to)).await;
+            Some((answer.ok()?.ok()?, to))
+        });
+    }
+    let (version, node) = questions.join_all().await.into_iter().flatten().max()?;
+    (version < SERVING_VERSION).then(|| runs_older_release(membership.name(node), version))
+}
+
+/// Returns the highest cluster version that the member `to` supports. Its reply says that, whether
+/// or not it accepts the handshake.
+async fn ask(membership: &Membership, tls: Option<&PeerTls>, to: NodeId) -> io::Result<u16> {
+    let member = membership.get(to).ok_or(io::ErrorKind::NotFound)?;
+    let mut stream = Stream::connect_or_retry(&member.peer_address).await?;
+    if let Some(tls) = tls {
+        stream = tls.dial(stream, &member.name).await?;
+    }
+    let (version, members) = (CLUSTER_VERSION, membership.names());
+    let description = ClusterDescription { version, identity: None, members, list: None };
+    let hello = Hello {
+        cluster_id: membership.cluster_name().to_owned(),
+        unused: 0,
+        from: membership.own_id(),
+        from_name: membership.own().name.clone(),
+        incarnation: Incarnation(0),
+        to,
+        channel: Channel::Bulk,
+        description: Some(description),
+        introduction: None,
+    };
+    Ok(version_of(send_hello(&mut stream, &hello).await?.description.as_ref()))
+}
