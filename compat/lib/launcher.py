@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from lib.cluster import CLUSTER_ID, ask, build_crate, free_ports
+from lib.cluster import CLUSTER_ID, PROJECT, ask, build_crate, free_ports
 from lib.pipelined import Client
 from lib.processes import install
 
@@ -133,6 +133,13 @@ def redis_command(program: Path | str, port: int, directory: Path) -> list[objec
 
 def kvrocks_command(program: Path, port: int, directory: Path) -> list[object]:
     return [program, "--bind", "127.0.0.1", "--port", port, "--dir", directory, "--log-dir", "stdout"]
+
+
+def slow_syncs(directory: Path, milliseconds: float) -> dict[str, str]:
+    """Returns the environment of a node whose syncs take so much longer."""
+    library, source = directory / "slow_sync.so", PROJECT / "tests/endurance/slow_sync.c"
+    subprocess.run(["cc", "-shared", "-fPIC", f"-DDELAY_MS={milliseconds}", source, "-o", library], check=True)
+    return {"LD_PRELOAD": str(library)}
 
 
 def start_relay(delay_us: int, ways: Mapping[str, str], log: Path) -> Process:

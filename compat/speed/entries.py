@@ -8,14 +8,13 @@ import asyncio
 import contextlib
 from typing import Any
 
-from lib.launcher import Cluster
+from lib.launcher import Cluster, slow_syncs
 from lib.pipelined import Client
 from speed.compare.driver import Addresses, Driver, Group
 from speed.compare.groups import programs
 from speed.compare.groups.contention import Counters, Locks, Scripts, Watches
 from speed.compare.groups.messaging import Queue, Streams, Subscribers
 from speed.compare.groups.traffic import DataTypes, LargeValues, LongPipelines, ShortConnections
-from speed.compare.servers import slow_syncs
 from speed.experiments import Setting, say
 from speed.recorded import Recorded, loads_named
 

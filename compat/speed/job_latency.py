@@ -10,9 +10,8 @@ import time
 from pathlib import Path
 from typing import Any
 
-from lib.launcher import Cluster
+from lib.launcher import Cluster, slow_syncs
 from lib.pipelined import Client, encode
-from speed.compare.servers import slow_syncs
 from speed.experiments import Setting, say
 
 SYNC_MS, WORKERS, JOBS = 2, 40, 200

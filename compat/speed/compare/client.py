@@ -1,6 +1,7 @@
 """An asynchronous RESP2 client that reconnects and follows redirects, but never repeats a request."""
 
 import asyncio
+import contextlib
 import socket
 import struct
 from collections.abc import Sequence
@@ -75,6 +76,12 @@ class Client:
         except OSError as error:
             self.close()
             raise RequestError(f"cannot send: {error}") from None
+
+    async def close_sending_side(self) -> None:
+        _, writer = await self.open()
+        # The next read reports a connection that has failed.
+        with contextlib.suppress(OSError):
+            writer.write_eof()
 
     async def receive(self, count: int) -> list[Any]:
         """Returns so many replies, none of which is an error."""

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from speed.compare.driver import Record
-from speed.compare.groups.observers import BYSTANDER, LOCAL_BYSTANDER, SHARER
+from speed.compare.groups.observers import BYSTANDER, LOCAL_BYSTANDER, LOCAL_READER, SHARER, TRANSACTION_READER
 
 # The values by subject, such as a role of clients, and by the name of their `Measure`.
 Figures = dict[str, dict[str, float]]
@@ -37,6 +37,7 @@ ERRORS = Measure("errors", 2, 10)
 HALF_SERVED = Measure("ms until half are served after the fault", 1.5, 250)
 ALL_SERVED = Measure("ms until all are served after the fault", 1.5, 500)
 ENTRIES = Measure("log entries for each operation", 1.25, 0.03)
+LOG_BYTES = Measure("log bytes for each operation", 1.5, 100)
 PROCESSOR = Measure("processor µs for each operation", 1.3, 20)
 MEMORY = Measure("peak memory in MiB", 1.5, 64)
 WRONG = Measure("count", 3, 0.1)
@@ -51,6 +52,7 @@ MEASURES = {
         MEDIAN_WAIT,
         ERRORS,
         ENTRIES,
+        LOG_BYTES,
         PROCESSOR,
         MEMORY,
     )
@@ -67,6 +69,8 @@ class Usage:
     # By the kind of server.
     peak_bytes: Mapping[str, int]
     log_entries: int
+    # This is measured only without a fault.
+    log_bytes: int
 
 
 def summarize(records: Mapping[str, Record], usage: Usage, wrong: Mapping[str, int], has_fault: bool) -> Figures:
@@ -80,7 +84,7 @@ def summarize(records: Mapping[str, Record], usage: Usage, wrong: Mapping[str, i
                 OPERATIONS.name: record.completed,
                 MEDIAN_WAIT.name: statistics.median(record.waits) * 1e3,
             }
-        if role in (BYSTANDER, LOCAL_BYSTANDER, SHARER):
+        if role in (BYSTANDER, LOCAL_BYSTANDER, LOCAL_READER, SHARER, TRANSACTION_READER):
             figures[role][LONGEST_WAIT.name] = max(record.waits) * 1e3
         if record.recoveries:
             figures[role][ALL_SERVED.name] = max(record.recoveries) * 1e3
@@ -92,7 +96,11 @@ def summarize(records: Mapping[str, Record], usage: Usage, wrong: Mapping[str, i
         # A fault would decide these more than the program does.
         operations = max(1, sum(it.completed for it in records.values()))
         entries, microseconds = usage.log_entries / operations, usage.processor_seconds * 1e6 / operations
-        figures["servers"] = {ENTRIES.name: entries, PROCESSOR.name: microseconds}
+        figures["servers"] = {
+            ENTRIES.name: entries,
+            LOG_BYTES.name: usage.log_bytes / operations,
+            PROCESSOR.name: microseconds,
+        }
     return figures
 
 

@@ -25,13 +25,14 @@ from pathlib import Path
 from lib.cluster import PROJECT, target_directory
 from lib.launcher import DEFAULT_ENGINE, ENGINES
 from lib.processes import install
+from lib.seeds import seed_list
 from speed.compare import figures
 from speed.compare.figures import Difference, Figures
 from speed.compare.groups import programs, traffic
 from speed.compare.situation import CYCLE, Situation, draw
 from speed.experiments import say
 
-MINUTES = 20
+MINUTES = 25
 # The runs of a situation that confirm a difference. With fewer, chance would do so among thousands of figures.
 RUNS = 4
 # For the order of the repeats, no figure counts as further beyond its limit than this.
@@ -58,19 +59,17 @@ class Comparison:
     def confirmed(self) -> list[Difference]:
         return [it for it in self.worse() if len(it.new) >= RUNS]
 
+    def wrong_in_both(self) -> list[Difference]:
+        """Returns the counts, such as lost jobs, that NEW has in each run without being worse."""
+        counts = [it for it in figures.differences(self.old, self.new) if it.measure == figures.WRONG]
+        return [it for it in counts if min(it.new) > 0 and it.excess() <= 1]
+
     def is_suspected(self) -> bool:
         """A failed run has no figures, so it is made up for."""
         return bool(self.worse()) and not self.confirmed() and len(self.new) < 2 * RUNS
 
     def has_failed_run(self) -> bool:
         return figures.FAILED in (*self.old, *self.new)
-
-
-def seed_range(text: str) -> range:
-    first, _, last = text.partition("..")
-    if not (seeds := range(int(first), int(last or first) + 1)):
-        raise ValueError
-    return seeds
 
 
 def program_path(text: str) -> Path:
@@ -86,7 +85,7 @@ def parse(words: Sequence[str]) -> argparse.Namespace:
     add = parser.add_argument
     add("old", type=program_path, metavar="OLD")
     add("new", type=program_path, metavar="NEW")
-    add("--seeds", type=seed_range, default=f"1..{CYCLE}", metavar="FIRST[..LAST]", help="[%(default)s]")
+    add("--seeds", type=seed_list, default=f"1..{CYCLE}", metavar="FIRST[..LAST],...", help="[%(default)s]")
     add("--minutes", type=float, default=MINUTES, help=f"begin no run that would end later [{MINUTES}]")
     add("--engine", choices=ENGINES, default=DEFAULT_ENGINE, help=f"[{DEFAULT_ENGINE}]")
     add("--list", action="store_true", help="only describe the situations")
@@ -212,6 +211,9 @@ def report(comparisons: Sequence[Comparison], arguments: argparse.Namespace) -> 
     for comparison in confirmed:
         print(describe(comparison.situation), *(f"  WORSE: {it}" for it in comparison.confirmed()), sep="\n")
         print(f"  To repeat: {command} --seeds {comparison.situation.seed}\n")
+    for comparison in done:
+        for difference in comparison.wrong_in_both():
+            print(f"Seed {comparison.situation.seed} is no worse, but NEW still has {difference}")
     print(f"NEW is worse in {len(confirmed)} of {len(done)} situations.")
     open_questions = {
         "No time was left to run the seeds": [it for it in comparisons if not it.old],

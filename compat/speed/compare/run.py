@@ -15,6 +15,7 @@ import resource
 import signal
 import sys
 import time
+from collections import Counter
 from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any
@@ -37,7 +38,10 @@ async def drive(group: Group, addresses: Addresses, seed: int, parent: Connectio
         await driver.run(await asyncio.to_thread(parent.recv))
         parent.send(driver.records)
         await asyncio.to_thread(parent.recv)
-        parent.send({name: count for it in driver.checks for name, count in (await driver.check(it)).items()})
+        wrong: Counter[str] = Counter()
+        for counts in await asyncio.gather(*map(driver.check, driver.checks)):
+            wrong.update(counts)
+        parent.send(wrong)
         # Clients that left now would change what the servers do before the other groups' checks.
         await asyncio.to_thread(parent.recv)
 
@@ -107,11 +111,12 @@ def measure(situation: Situation, servers: Servers, groups: Groups) -> figures.F
     if fault:
         sleep_until(start + SECONDS_BEFORE_FAULT)
         servers.inject(fault)
+    log_bytes = 0 if fault else servers.log_bytes_until(schedule.end)
     sleep_until(schedule.end)
     pids = servers.pids()
     peaks = {"nodes": max(map(peak_bytes, pids[: situation.nodes]))}
     peaks |= {"proxy": peak_bytes(pids[-1])} if servers.proxy else {}
-    usage = figures.Usage(cpu_seconds(pids) - processor_seconds, peaks, servers.log_entries() - entries)
+    usage = figures.Usage(cpu_seconds(pids) - processor_seconds, peaks, servers.log_entries() - entries, log_bytes)
     records = {role: record for of_group in groups.receive() for role, record in of_group.items()}
     groups.send(None)
     wrong = {name: count for of_group in groups.receive() for name, count in of_group.items()}

@@ -1,16 +1,18 @@
 """The servers of one run, with their disks, their link and their faults."""
 
 import contextlib
+import itertools
+import signal
 import time
 from pathlib import Path
 
-from lib.cluster import PROJECT, ask
-from lib.launcher import Cluster, Proxy
+from lib.cluster import ask
+from lib.launcher import Cluster, Proxy, slow_syncs
 from lib.pipelined import Client, encode
 from speed.compare.driver import Addresses
 from speed.compare.groups import traffic
 from speed.compare.link import FAR_HOST, SILENCE, Link, Quality
-from speed.compare.situation import Fault, Situation
+from speed.compare.situation import HUNG_MASTER, Fault, Situation
 from speed.fixed_rate.machine import Limits, Machine, execute
 
 # The nodes do not join the machine's control group, so its memory has no effect.
@@ -22,13 +24,9 @@ SHORT_SEGMENTS = 'log_segment = "8MiB"\n'
 DATABASES = "redis_cluster = false\n"
 # Those of a node and of a proxy.
 LITTLE_MEMORY, MUCH_MEMORY = ("1GiB", "256MiB"), ("4GiB", "2GiB")
-
-
-def slow_syncs(directory: Path, milliseconds: float) -> dict[str, str]:
-    """Returns the environment of a node whose syncs take so much longer."""
-    library, source = directory / "slow_sync.so", PROJECT / "tests/endurance/slow_sync.c"
-    execute("cc", "-shared", "-fPIC", f"-DDELAY_MS={milliseconds}", source, "-o", library)
-    return {"LD_PRELOAD": str(library)}
+LOG_SAMPLE_SECONDS = 0.25
+# A master whose disk hangs is frozen after the first time, and for the second, which is longer than its lease.
+BEFORE_FREEZE_SECONDS, FREEZE_SECONDS = 0.5, 2.5
 
 
 def far(address: str) -> str:
@@ -55,6 +53,9 @@ class Servers:
             cleanup.callback(execute, "umount", parent)
         node_memory, proxy_memory = LITTLE_MEMORY if situation.has_little_memory else MUCH_MEMORY
         syncs = slow_syncs(directory, situation.sync_ms)
+        if situation.fault and situation.fault.kind == HUNG_MASTER:
+            execute("cc", "-shared", "-fPIC", Path(__file__).with_name("hung_disk.c"), "-o", directory / "hung_disk.so")
+            syncs["LD_PRELOAD"] += f":{directory}/hung_disk.so"
         self.cluster = cluster = Cluster(
             program,
             parent,
@@ -65,7 +66,7 @@ class Servers:
             own_proxies=situation.route == "a node's own proxy",
             size=situation.nodes,
             advertised_host=FAR_HOST,
-            environment=lambda seat: syncs | {"STALL_FILE": str(self.stall_file(seat))},
+            environment=lambda seat: syncs | dict.fromkeys(["STALL_FILE", "HANG_FILE"], str(self.stall_file(seat))),
         )
         cleanup.callback(cluster.stop)
         if is_cold:
@@ -114,6 +115,15 @@ class Servers:
         lines = (ask(self.cluster.address(), "INFO", "replication", timeout=30) or "").splitlines()
         return next(int(line.split(":")[1]) for line in lines if line.startswith("master_repl_offset:"))
 
+    def log_bytes_until(self, end: float) -> int:
+        """Adds up the growth of the master's log in short steps, because a snapshot shortens it."""
+        with contextlib.closing(Client(self.cluster.address())) as master:
+            sizes = [int(master.info("arakoon", "log_held_bytes"))]
+            while (left := end - time.monotonic()) > 0:
+                time.sleep(min(left, LOG_SAMPLE_SECONDS))
+                sizes.append(int(master.info("arakoon", "log_held_bytes")))
+        return sum(max(0, later - earlier) for earlier, later in itertools.pairwise(sizes))
+
     def inject(self, fault: Fault) -> None:
         """Returns when the fault has ended."""
         if fault.kind == "cut":
@@ -128,6 +138,14 @@ class Servers:
             time.sleep(fault.seconds)
             for seat in seats:
                 self.stall_file(seat).unlink()
+        elif fault.kind == HUNG_MASTER:
+            self.stall_file(self.master).touch()
+            time.sleep(BEFORE_FREEZE_SECONDS)
+            self.cluster.process(self.master).send_signal(signal.SIGSTOP)
+            time.sleep(FREEZE_SECONDS)
+            self.cluster.process(self.master).send_signal(signal.SIGCONT)
+            time.sleep(fault.seconds - BEFORE_FREEZE_SECONDS - FREEZE_SECONDS)
+            self.stall_file(self.master).unlink()
         elif fault.kind == "crash of the master":
             self.cluster.kill(self.master)
             self.cluster.start(self.master)

@@ -6,10 +6,10 @@ trouble divide all kinds of clients among them. Everything else is random.
 
 import random
 from dataclasses import dataclass
-from typing import Literal
+from typing import Final, Literal
 
 from speed.compare.driver import Group
-from speed.compare.groups import contention, messaging, misbehaving, observers, programs, traffic
+from speed.compare.groups import contention, messaging, misbehaving, observers, programs, traffic, workers
 from speed.compare.link import Quality
 
 KINDS: list[type[Group]] = [
@@ -28,20 +28,31 @@ KINDS: list[type[Group]] = [
     misbehaving.StuckClients,
     misbehaving.StuckSubscribers,
     programs.BullMQ,
+    workers.DrainedWorkers,
+    workers.ClosingWorkers,
+    workers.KeylessScripts,
 ]
 # These take long to set up, so only the multiples of these numbers have them.
-RARE_KINDS: dict[type[Group], int] = {programs.Celery: 17, traffic.ManyClients: 7, traffic.ColdKeys: 13}
+RARE_KINDS: dict[type[Group], int] = {
+    programs.Celery: 17,
+    traffic.ManyClients: 7,
+    traffic.ColdKeys: 13,
+    misbehaving.StalledReaders: 8,
+}
 NEAR_LINKS = [Quality(), Quality(2), Quality(5)]
 TROUBLED_LINKS = {
     "long link": [Quality(10), Quality(20)],
     "lossy link": [Quality(10, loss_percent=1), Quality(20, loss_percent=0.3)],
     "narrow link": [Quality(1, megabits=100), Quality(5, megabits=50)],
 }
+# Its disk answers neither syncs nor reads, and it loses its lease. The situation has cold data and three nodes.
+HUNG_MASTER: Final = "hung disk of the master"
 # Whether the clients connect directly, and what troubles them. Direct clients do not share a connection, so the
 # network gets more attention behind a proxy.
 TROUBLES = [
     *((True, it) for it in ("nothing", "any link", "cut", "stalled disks", "crash of the master")),
     *((False, it) for it in (*TROUBLED_LINKS, "cut", "silent connection", "stalled disks", "crash of the master")),
+    *((is_direct, HUNG_MASTER) for is_direct in (True, False)),
 ]
 SEEDS_FOR_TROUBLE = 3
 # So many seeds bring each trouble together with each kind of client.
@@ -56,7 +67,7 @@ STALLED_NODES: list[Nodes] = ["all", "master", "replicas", "replicas"]
 
 @dataclass(frozen=True)
 class Fault:
-    kind: Literal["cut", "silent connection", "stalled disks", "crash of the master"]
+    kind: Literal["cut", "silent connection", "stalled disks", "crash of the master", "hung disk of the master"]
     # How long it lasts. A silent connection stays so, and a crashed node starts again at once.
     seconds: int = 0
     # Whose disks stall.
@@ -110,6 +121,7 @@ def draw_fault(generator: random.Random, trouble: str, part: int, nodes: int) ->
         ),
         Fault("crash of the master"),
         Fault("silent connection"),
+        Fault(HUNG_MASTER, workers.IDLE_BLOCK_SECONDS + workers.ANSWER_DELAY_MAX + 1),
     ]
     return next((it for it in faults if it.kind == trouble), None)
 
@@ -122,11 +134,14 @@ def draw(seed: int) -> Situation:
     # A node's own proxy reaches the master without the link.
     proxies = PROXIES if trouble in ("stalled disks", "crash of the master") else PROXIES[:-1]
     route = "direct" if is_direct else generator.choice(proxies)
-    nodes = generator.choice([1, 3])
+    nodes = 3 if trouble == HUNG_MASTER else generator.choice([1, 3])
     sync_ms, has_little_memory = generator.choice([0.2, 2, 2, 8]), generator.random() < 0.5
     links = generator.choice([*TROUBLED_LINKS.values()]) if trouble == "any link" else TROUBLED_LINKS.get(trouble)
     link, fault = generator.choice(links or NEAR_LINKS), draw_fault(generator, trouble, part, nodes)
     kinds += [kind for kind, period in RARE_KINDS.items() if seed % period == 0]
-    kinds += [misbehaving.Corrections] if fault else []
+    kinds += [traffic.ColdKeys] if trouble == HUNG_MASTER and traffic.ColdKeys not in kinds else []
+    # Both leave while a disk stalls, so the effect of one would hide that of the other.
+    has_leavers = trouble == "stalled disks" and workers.ClosingWorkers in kinds
+    kinds += [misbehaving.Corrections] if fault and not has_leavers else []
     groups = [observers.Observers.draw(generator), *(kind.draw(generator) for kind in kinds)]
     return Situation(seed, (is_direct, trouble), route, nodes, sync_ms, has_little_memory, link, fault, groups)

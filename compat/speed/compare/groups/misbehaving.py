@@ -9,6 +9,7 @@ from lib.pipelined import Command, encode
 from speed.compare.client import Client, RequestError
 from speed.compare.driver import Driver, Group, choice
 from speed.compare.groups.keys import COUNTER, HASH, MARKER
+from speed.compare.groups.observers import LOCAL_READER
 
 # What a stuck client's pipeline may contain, after the read that fills its socket.
 REQUESTS: list[list[Command]] = [
@@ -51,6 +52,28 @@ class StuckClients(Group):
         await driver.fill(["SET", "stuck:page", b"s" * self.reply_bytes])
         steps = [partial(send, it, draw_pipeline()) for it in await driver.connect(self.clients, is_stuck=True)]
         driver.repeat("stuck clients", steps, self.clients / 2, self.in_bursts)
+
+
+@dataclass(frozen=True)
+class StalledReaders(Group):
+    """All connections of a large application that hangs, beside a client on the master's machine that reads."""
+
+    clients: int = choice(1500, 3000)
+    replies: int = choice(20, 8)
+    reply_bytes: int = choice(50_000, 100_000)
+
+    async def prepare(self, driver: Driver) -> None:
+        read: Command = ["GET", "stalled:page"]
+
+        async def stall() -> None:
+            while reading:
+                await reading.pop().write(encode([read] * self.replies))
+
+        await driver.fill(["SET", "stalled:page", b"s" * self.reply_bytes])
+        reading = await driver.connect(self.clients, is_stuck=True)
+        driver.repeat("stalled readers", [stall], 1, in_bursts=True)
+        [local] = await driver.connect(1, is_local=True)
+        driver.repeat(LOCAL_READER, [partial(local.call, *read)], 10)
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,7 @@ from speed.compare.driver import Driver, Group
 from speed.compare.groups.keys import COUNTER
 
 BYSTANDER, LOCAL_BYSTANDER, SHARER = "bystander", "bystander on the master's machine", "client that shares a key"
+TRANSACTION_READER, LOCAL_READER = "reader in a transaction", "reader beside stalled readers"
 RATE = 20
 # Every pool has connections that are open and unused.
 IDLE_CONNECTIONS = 10
@@ -22,10 +23,11 @@ class Observers(Group):
             await client.call("SET", key, "value")
             await client.call("GET", key)
 
-        [bystander, sharer], [local] = await driver.connect(2), await driver.connect(1, is_local=True)
+        [bystander, sharer, reader], [local] = await driver.connect(3), await driver.connect(1, is_local=True)
         driver.repeat(BYSTANDER, [partial(own_key, bystander, "observer:far")], RATE)
         driver.repeat(LOCAL_BYSTANDER, [partial(own_key, local, "observer:local")], RATE)
         driver.repeat(SHARER, [partial(sharer.call, "INCR", COUNTER)], RATE)
+        driver.repeat(TRANSACTION_READER, [partial(reader.send, [["MULTI"], ["GET", "observer:none"], ["EXEC"]])], RATE)
         for size, rate in PAGE_RATES.items():
             await driver.fill(["SET", f"observer:{size}", b"p" * size])
             steps = [partial(it.call, "GET", f"observer:{size}") for it in await driver.connect(1)]
