@@ -140,7 +140,7 @@ fn on_client_port(seed: &mut Seed) {
         socket.write_all(b"AK.PROXY share\r\n").expect("send the request");
         // A node has fewer than ten threads by default.
         socket.read_exact(&mut [0; b":1\r\n".len()]).expect("the node agrees");
-        let proxy = Multiplexer::new(Side::Proxy, StreamBudget::new(ALLOWED_BYTES));
+        let proxy = Multiplexer::new(Side::Proxy, StreamBudget::new(ALLOWED_BYTES)).with_key(1);
         let (mut admin, mut others) = (proxy.open(false), Vec::new());
         write(&mut admin, b"AUTH secret\r\nGET k\r\n");
         socket.write_all(&output(&proxy)).expect("send the login");

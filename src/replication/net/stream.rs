@@ -138,11 +138,6 @@ impl Stream {
         Ok(set_socket_linger(&self.socket, Some(Duration::ZERO))?)
     }
 
-    /// Waits until the socket has unread bytes. Returns false if the connection ends first. Cancel safe.
-    pub async fn has_input(&self) -> bool {
-        matches!(self.socket.peek(&mut [0]).await, Ok(1..))
-    }
-
     /// Removes the stream from its runtime.
     pub fn detach(self) -> io::Result<Detached> {
         Ok(Detached { socket: self.socket.into_std()?, tls: self.tls })

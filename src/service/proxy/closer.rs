@@ -72,7 +72,7 @@ async fn attach(
         stream.stay();
         shared = Some(stream.multiplexer().clone());
     }
-    services.introduce(origin, &opened, closer);
+    services.introduce(origin, closer);
     let mut stream = opened.stream;
     let exchange = async {
         stream.write_all(&closer.to_node().split()).await?;

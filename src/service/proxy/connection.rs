@@ -10,9 +10,9 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use bytes::{Buf, Bytes, BytesMut};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::runtime::Handle;
-use tokio::time::{Sleep, sleep};
+use tokio::time::{Sleep, sleep, timeout};
 
 use super::clients::{Clients, Registration};
 use super::control::{Control, Origin};
@@ -32,6 +32,8 @@ const WAITING_INPUT_US: u64 = 500_000;
 /// How often a blocked write is tried, and a read that lacks memory. A socket signals only large progress, and
 /// a slow reader must not count as stalled.
 const RETRY_US: u64 = 1_000_000;
+/// How long the master may take to end a subscriber that has gone.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 thread_local! {
     /// All connections of a thread read into this buffer, so that an idle one has none.
@@ -57,13 +59,11 @@ impl Services {
     }
 
     /// Puts the origin of a client before the first bytes of its relay on a new connection.
-    pub fn introduce(&self, origin: &Origin, opened: &Opened, relay: &mut Relay) {
-        if opened.controlled.is_some() {
-            let (origin, login) = (origin.clone(), self.own_login.clone());
-            let first = std::mem::take(relay.to_node());
-            Control::Origin { origin, login }.encode(relay.to_node());
-            relay.to_node().unsplit(first);
-        }
+    pub fn introduce(&self, origin: &Origin, relay: &mut Relay) {
+        let (origin, login) = (origin.clone(), self.own_login.clone());
+        let first = std::mem::take(relay.to_node());
+        Control::Origin { origin, login }.encode(relay.to_node());
+        relay.to_node().unsplit(first);
     }
 }
 
@@ -76,8 +76,7 @@ struct Socket<S> {
 enum Upstream {
     None,
     Connecting(Pin<Box<dyn Future<Output = io::Result<Opened>> + Send>>),
-    /// The number is [`Opened::controlled`].
-    Open(Socket<Transport>, Option<u64>),
+    Open(Socket<Transport>),
 }
 
 struct Connection<'a, S> {
@@ -138,7 +137,7 @@ pub async fn serve<S>(
     let mut before_close = None;
     let is_orderly = poll_fn(|context| {
         // The proxy's own node watches the sockets of blocked clients, so that a closed one takes no element.
-        if let Upstream::Open(socket, _) = &connection.node
+        if let Upstream::Open(socket) = &connection.node
             && let Transport::Own(AnyStream::Memory(pipe)) = &socket.stream
             && let Some(callback) = pipe.show_socket(connection.client.stream.as_fd())
         {
@@ -158,6 +157,15 @@ pub async fn serve<S>(
     if is_orderly {
         Box::pin(closing::close(client.stream)).await;
     }
+}
+
+/// Sends [`Control::Release`], and keeps the connection until the master has closed it.
+async fn release_subscriber(mut stream: Transport) -> io::Result<()> {
+    let (mut request, mut ignored) = (BytesMut::new(), [0; 512]);
+    Control::Release.encode(&mut request);
+    stream.write_all(&request).await?;
+    while stream.read(&mut ignored).await? > 0 {}
+    Ok(())
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
@@ -252,8 +260,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             let action = self.relay.advance(now_us, nodes.route());
             self.start_closer();
             if self.relay.take_has_given_up()
-                && let Upstream::Open(Socket { stream: Transport::Shared(stream), .. }, _) =
-                    &self.node
+                && let Upstream::Open(Socket { stream: Transport::Shared(stream), .. }) = &self.node
             {
                 stream.reset_if_silent_for(nodes.timeout / 2);
             }
@@ -271,17 +278,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
                     nodes.suspect_master();
                 }
                 Action::Close => {
-                    if let Upstream::Open(Socket { stream, .. }, controlled) =
+                    if let Upstream::Open(Socket { stream, .. }) =
                         std::mem::replace(&mut self.node, Upstream::None)
+                        && self.relay.is_subscriber()
+                        && self.relay.to_node().is_empty()
                     {
-                        if self.relay.is_node_idle() {
-                            nodes.give_back(self.thread, stream, controlled);
-                        } else if controlled.is_some()
-                            && self.relay.is_subscriber()
-                            && self.relay.to_node().is_empty()
-                        {
-                            super::spares::release_subscriber(stream);
-                        }
+                        let releasing = timeout(RELEASE_TIMEOUT, release_subscriber(stream));
+                        tasks::spawn(async { drop(releasing.await) });
                     }
                     return action;
                 }
@@ -292,7 +295,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Returns whether the client's stream has moved to another connection.
     fn place(&mut self, context: &mut Context) -> bool {
-        let Upstream::Open(Socket { stream: Transport::Shared(stream), .. }, _) = &self.node else {
+        let Upstream::Open(Socket { stream: Transport::Shared(stream), .. }) = &self.node else {
             self.placement = Placement::Common;
             return false;
         };
@@ -317,7 +320,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
             Upstream::Connecting(connecting) => {
                 connecting.as_mut().poll(context).map_ok(|opened| self.use_node(opened))
             }
-            Upstream::Open(socket, _) if self.relay.wants_from_node() => {
+            Upstream::Open(socket) if self.relay.wants_from_node() => {
                 if let (Transport::Shared(stream), bytes @ 1..) =
                     (&socket.stream, self.relay.demanded_bytes())
                 {
@@ -334,14 +337,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
     }
 
     fn use_node(&mut self, opened: Opened) {
-        self.services.introduce(&self.origin, &opened, &mut self.relay);
-        let Opened { stream, controlled, placement } = opened;
-        self.placement = placement;
-        // Only a master before 0.9.0 gets a socket for each client.
-        if !matches!(stream, Transport::Own(AnyStream::Socket(_))) {
-            self.relay.note_connected();
-        }
-        self.node = Upstream::Open(Socket { stream, needs_flush: false }, controlled);
+        self.services.introduce(&self.origin, &mut self.relay);
+        self.relay.note_connected();
+        self.placement = opened.placement;
+        self.node = Upstream::Open(Socket { stream: opened.stream, needs_flush: false });
     }
 
     fn read_client(&mut self, context: &mut Context, now_us: u64) -> bool {
@@ -374,7 +373,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 
     /// Returns whether the relay may be able to continue.
     fn write_node(&mut self, context: &mut Context, now_us: u64) -> bool {
-        let Upstream::Open(socket, _) = &mut self.node else { return false };
+        let Upstream::Open(socket) = &mut self.node else { return false };
         let was_full = self.relay.to_node().len() >= relay::OUTPUT_BYTES_MAX;
         let written = socket.write(context, self.relay.to_node());
         written

@@ -36,15 +36,7 @@ pub trait OwnNode: Send + Sync {
 }
 
 /// The pending result of [`OwnNode::dial`].
-pub type Dialing<'a> = Pin<Box<dyn Future<Output = io::Result<Dialed>> + Send + 'a>>;
-
-/// How a node's own proxy reaches a member.
-pub enum Dialed {
-    /// On this connection, which the member knows to be a node's.
-    Link(AnyStream),
-    /// At this address, like any other client.
-    ClientPort(String),
-}
+pub type Dialing<'a> = Pin<Box<dyn Future<Output = io::Result<AnyStream>> + Send + 'a>>;
 
 /// The means of a proxy to reach nodes.
 pub struct Dialer {
@@ -57,8 +49,6 @@ pub struct Link {
     pub stream: AnyStream,
     received: BytesMut,
     decoder: ReplyDecoder,
-    /// Whether the latest answer has announced [`SHARE`].
-    may_share: bool,
 }
 
 impl Dialer {
@@ -73,16 +63,12 @@ impl Dialer {
 
     /// Opens a connection for a client on `thread`, or else for probes. The caller limits the time.
     pub async fn dial(&self, address: &str, thread: Option<usize>) -> io::Result<Link> {
-        let dialed = match &self.own_node {
+        let stream = match &self.own_node {
             Some(node) => node.dial(address, thread).await?,
-            None => Dialed::ClientPort(address.to_owned()),
-        };
-        let stream = match dialed {
-            Dialed::Link(stream) => stream,
-            Dialed::ClientPort(address) => {
-                let stream = Stream::connect_or_retry(&address).await?;
+            None => {
+                let stream = Stream::connect_or_retry(address).await?;
                 AnyStream::Socket(match self.tls.as_ref().map(|tls| tls.lock().clone()) {
-                    Some(tls) => stream.start_tls(&tls, &address).await?,
+                    Some(tls) => stream.start_tls(&tls, address).await?,
                     None => stream,
                 })
             }
@@ -93,7 +79,7 @@ impl Dialer {
             stream.reset_on_close()?;
         }
         let decoder = ReplyDecoder::new(1 << 20, 1 << 10);
-        Ok(Link { stream, received: BytesMut::new(), decoder, may_share: false })
+        Ok(Link { stream, received: BytesMut::new(), decoder })
     }
 
     /// Keeps the certificates for new connections equal to their files. It returns only without TLS.
@@ -142,16 +128,13 @@ impl Link {
             Reply::Error(text) if text.starts_with("ERR max number of clients") => {
                 Outcome::Full(self.receive().await.ok().and_then(|it| Answer::decode(&it).ok()))
             }
-            reply => {
-                self.may_share = Answer::offers_sharing(&reply);
-                Answer::decode(&reply).map_or_else(Outcome::Failed, Outcome::Answered)
-            }
+            reply => Answer::decode(&reply).map_or_else(Outcome::Failed, Outcome::Answered),
         })
     }
 
-    /// Makes the link a shared connection, if its node has offered that.
+    /// Makes the link a shared connection, unless it is a pipe to the proxy's own node.
     pub async fn share(mut self) -> io::Result<Option<Agreed>> {
-        if !self.may_share {
+        if let AnyStream::Memory(_) = self.stream {
             return Ok(None);
         }
         let mut request = BytesMut::new();

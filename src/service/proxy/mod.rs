@@ -26,7 +26,6 @@ pub mod resumption;
 pub mod router;
 mod sharing;
 mod silence;
-mod spares;
 pub(crate) mod symptoms;
 pub(crate) mod transport;
 
@@ -42,7 +41,7 @@ use tokio::task::JoinHandle;
 
 use self::clients::Clients;
 use self::connection::Services;
-pub use self::dialer::{Dialed, Dialing, OwnNode};
+pub use self::dialer::{Dialing, OwnNode};
 pub use self::listener::{ClientSideTls, Listener};
 use self::metrics::Counters;
 use self::nodes::Nodes;
@@ -63,7 +62,7 @@ pub struct Options {
     pub nodes: Vec<String>,
     /// The node in which the proxy runs, if it does.
     pub own_node: Option<Arc<dyn OwnNode>>,
-    /// How the connections to the nodes' client ports are secured.
+    /// How the connections to the nodes' client ports are secured. With `own_node`, there are none.
     pub node_tls: Option<ClientTls>,
     /// The encoded AUTH with which the proxy asks for the members, and vouches for its clients' addresses.
     pub login: Option<Bytes>,

@@ -21,7 +21,6 @@ use super::relay::{Login, Need, Route};
 use super::router::{Outcome, Question, Router, Step, Target};
 use super::sharing::{Agreed, Seat, Sharing};
 use super::silence::Probes;
-use super::spares::Spares;
 use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
 use super::transport::Transport;
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
@@ -41,8 +40,6 @@ pub struct Nodes {
     sharing: Arc<Sharing>,
     probes: Mutex<Probes>,
     is_far: AtomicBool,
-    /// The unused connections of each thread, if the master shares none.
-    spares: Vec<Arc<Spares>>,
     /// How long a request waits for a master.
     pub timeout: Duration,
     connect_timeout: Duration,
@@ -65,16 +62,7 @@ pub struct Nodes {
 /// A connection to a master that is ready for a client.
 pub struct Opened {
     pub stream: Transport,
-    /// The number of that master, if it understands [`super::control::Control`].
-    pub controlled: Option<u64>,
     pub placement: Placement,
-}
-
-impl Opened {
-    fn own(stream: AnyStream, controlled: Option<u64>) -> Opened {
-        let placement = Placement::Settled { _seat: None };
-        Opened { stream: Transport::Own(stream), controlled, placement }
-    }
 }
 
 impl Nodes {
@@ -99,7 +87,6 @@ impl Nodes {
             sharing: Sharing::new(threads, clients.stream_budget()),
             probes: Mutex::new(Probes::new(started)),
             is_far: AtomicBool::new(false),
-            spares: (0..threads).map(|_| Arc::default()).collect(),
             timeout: options.timeout,
             connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
             started,
@@ -138,8 +125,7 @@ impl Nodes {
             if let Placement::Settled { .. } = placement {
                 stream.stay();
             }
-            let controlled = Some(route.master.unwrap_or_default());
-            Opened { stream: Transport::Shared(stream), controlled, placement }
+            Opened { stream: Transport::Shared(stream), placement }
         };
         if need == Need::Requests
             && self.is_far()
@@ -151,7 +137,7 @@ impl Nodes {
         match self.sharing.connect(thread, route, dial).await? {
             Some(multiplexer) => Ok(open(multiplexer, Placement::Common)),
             // The future is boxed, because most clients do not need its size.
-            None => Box::pin(self.connect_own(thread)).await,
+            None => Box::pin(self.connect_new(thread)).await,
         }
     }
 
@@ -172,38 +158,27 @@ impl Nodes {
 
     async fn connect_shared(self: Arc<Self>, thread: usize) -> io::Result<Option<Agreed>> {
         let target = self.router.lock().target().clone();
-        let opening = async { self.dial_master(&target, thread).await?.0.share().await };
+        let opening = async { self.dial_master(&target, thread).await?.share().await };
         timeout(self.connect_timeout, opening).await?
     }
 
-    /// Returns a pipe to the proxy's own node, or a socket to a master before release 0.9.0.
-    async fn connect_own(&self, thread: usize) -> io::Result<Opened> {
-        let target = self.router.lock().target().clone();
-        match self.spares[thread].take(target.number) {
-            Some(stream) => Ok(Opened::own(stream, Some(target.number))),
-            None => self.connect_new(thread).await,
-        }
-    }
-
-    /// Returns a new connection to the latest master, for one client alone.
+    /// Returns a new connection to the latest master that is not shared. A node serves a client on it only
+    /// if it is a pipe, and otherwise only a closer.
     pub async fn connect_new(&self, thread: usize) -> io::Result<Opened> {
         let target = self.router.lock().target().clone();
-        let (link, is_controlled) =
-            timeout(self.connect_timeout, self.dial_master(&target, thread)).await??;
-        Ok(Opened::own(link.stream, is_controlled.then_some(target.number)))
+        let link = timeout(self.connect_timeout, self.dial_master(&target, thread)).await??;
+        let placement = Placement::Settled { _seat: None };
+        Ok(Opened { stream: Transport::Own(link.stream), placement })
     }
 
-    /// Returns a link to `target`, and whether that node understands [`super::control::Control`].
-    async fn dial_master(&self, target: &Target, thread: usize) -> io::Result<(Link, bool)> {
+    async fn dial_master(&self, target: &Target, thread: usize) -> io::Result<Link> {
         let mut link = self.dialer.dial(&target.address, Some(thread)).await?;
         if let AnyStream::Memory(_) = link.stream {
-            return Ok((link, true));
+            return Ok(link);
         }
         // The address may lead elsewhere by now. No password and no request may go there.
         let problem = match link.ask(&Question::default(), None).await? {
-            Outcome::Answered(answer) if target.has_sent(&answer) => {
-                return Ok((link, answer.details.is_some()));
-            }
+            Outcome::Answered(answer) if target.has_sent(&answer) => return Ok(link),
             Outcome::Failed(problem) => problem,
             Outcome::Full(_) => "it replies ERR max number of clients reached".to_owned(),
             Outcome::Answered(_) | Outcome::Silent => {
@@ -212,15 +187,6 @@ impl Nodes {
             }
         };
         Err(io::Error::other(problem))
-    }
-
-    /// Keeps the socket of a client that has left for the next one. No request may be unanswered.
-    pub fn give_back(&self, thread: usize, stream: Transport, controlled: Option<u64>) {
-        // A new pipe or stream costs less than reusing one.
-        if let (Transport::Own(stream @ AnyStream::Socket(_)), Some(master)) = (stream, controlled)
-        {
-            self.spares[thread].give_back(stream, master);
-        }
     }
 
     /// Reports that a connection to the master has ended.
@@ -416,7 +382,7 @@ impl Nodes {
             && route.master.is_some()
             && router.target().address == address
         {
-            let lease = Duration::from_millis(answer.details.map_or(0, |it| it.lease_ms));
+            let lease = Duration::from_millis(answer.lease_ms);
             let answered = self.probes.lock().note_answer(Instant::now(), lease);
             self.sharing.watch(route.master, answered);
         }

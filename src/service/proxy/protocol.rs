@@ -9,15 +9,16 @@
 //! ```
 //!
 //! So the proxy parses no reply, and the node tells it which requests restore a connection. Messages and
-//! notes are in postcard's encoding. A later release may only append variants, and must not send them to a
-//! side that has not announced them. [`super::resumption`] is such an addition.
+//! notes are in postcard's encoding. A later release may append variants, and a *trailer* to a message, which
+//! earlier ones ignore. It must not send a variant to a side that has not announced it.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use resp::encode_request;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::control::Control;
-use super::resumption::Progress;
+use super::resumption::{InDoubt, Position, Progress};
 use crate::keyspace::Round;
 
 /// The name of the requests that carry a [`Message`]. Unlike a command's name it must be in upper case.
@@ -32,7 +33,8 @@ pub const ROUND_REQUESTS_MAX: u32 = 2048;
 /// What a proxy tells a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// Asks any node for a [`Probe`], which comes as a bulk string. It needs no login.
+    /// Asks any node for an [`Answer`](super::control::Answer), which comes as a bulk string. It needs no
+    /// login. A trailer may have the proxy's symptoms.
     Probe,
     /// Turns a new connection to the master into that of a proxy's client. The requests up to
     /// [`Message::Restored`] restore its state, and have no replies.
@@ -41,7 +43,12 @@ pub enum Message {
         token: [u8; 16],
     },
     /// Adds a script to the node's cache, as an earlier EVAL through this proxy did.
-    CacheScript(Bytes),
+    CacheScript {
+        /// The script.
+        text: Bytes,
+        /// The latest [`Progress::ScriptsFlushed`] that the proxy knows.
+        flushed_at: u64,
+    },
     /// Sets the version with which EXEC compares a watched key of the selected database.
     WatchedVersion {
         /// The key.
@@ -59,8 +66,15 @@ pub enum Message {
         is_aborted: bool,
         /// A round whose outcome is unknown, and how many of its requests the proxy has replies for.
         close: Option<(Round, u32)>,
+        /// Where a subscriber continues.
+        position: Option<Position>,
+        /// What the client's earlier connections may have done.
+        in_doubt: InDoubt,
+        /// Always true. A node of 0.9.0 paces changes of subscriptions only then.
+        is_paced: bool,
     },
-    /// Announces the following requests. It is sent only while no request is unanswered.
+    /// Announces the following requests. It is sent only while no request is unanswered. If the next request
+    /// has been blocked before, a trailer has its [`Place`](super::resumption::Place).
     Begin {
         /// The round of the next requests, and their number. Only such requests may write.
         round: Option<(Round, u32)>,
@@ -82,28 +96,22 @@ impl Message {
         }
     }
 
+    /// Appends the request that carries this message and a trailer.
+    pub fn encode_with(&self, trailer: &impl Serialize, out: &mut BytesMut) {
+        encode_request(&[NAME, &encode(&(self, trailer))], out);
+    }
+
+    /// Decodes the trailer in the arguments of a request with the name [`NAME`], if it has one.
+    pub fn trailer<T: DeserializeOwned>(args: &[Bytes]) -> Option<T> {
+        let [_, encoded] = args else { return None };
+        postcard::from_bytes::<(Message, T)>(encoded).ok().map(|(_, trailer)| trailer)
+    }
+
     /// Decodes the arguments of a request with the name [`NAME`].
     pub fn decode(args: &[Bytes]) -> Option<Message> {
         let [_, encoded] = args else { return None };
         postcard::from_bytes(encoded).ok()
     }
-}
-
-/// A node's answer to [`Message::Probe`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Probe {
-    /// Whether the node serves as the master.
-    pub is_master: bool,
-    /// The log index that the node has applied.
-    pub applied_index: u64,
-    /// A hash of the cluster's name.
-    pub name: u64,
-    /// A hash of the cluster's identity, once it has one.
-    pub identity: Option<u64>,
-    /// A hash of the client addresses of the members with data.
-    pub members: u64,
-    /// Those addresses. They are left out unless the connection is logged in.
-    pub addresses: Vec<String>,
 }
 
 /// The parts of a connection's state, in the order in which they are restored. A part's number begins the
@@ -261,7 +269,7 @@ mod tests {
         let round = Round { session: [7; 16], number: u64::MAX, since: u64::MAX };
         for message in [
             Message::Begin { round: Some((round, u32::MAX)), waited_ms: u64::MAX },
-            Message::CacheScript(vec![b'x'; 1000].into()),
+            Message::CacheScript { text: vec![b'x'; 1000].into(), flushed_at: 1 },
         ] {
             let mut bytes = BytesMut::new();
             message.encode(&mut bytes);

@@ -1,28 +1,13 @@
 //! The part of the [protocol](super::protocol) with which subscribers, blocked clients and scripts continue
-//! on another connection. Release 0.3.0 lacks it.
-//!
-//! The proxy appends its part to a [`Message`] as a *trailer*, which a node of 0.3.0 ignores:
-//!
-//! | Message | Trailer |
-//! |---|---|
-//! | `Restored` | `Option<Position>`, where a subscriber continues. It also announces this module. From 0.6.0 on, `InDoubt` follows, and from 0.7.0 on `true`, which asks for `PACES_CHANGES`. |
-//! | `Begin` | The [`Place`] of the next request, if that has been blocked before. |
-//! | `CacheScript` | The latest [`Progress::ScriptsFlushed`] that the proxy knows. |
-//!
-//! A node sends [`Progress`] only after that announcement.
+//! on another connection.
 
-use bytes::{Bytes, BytesMut};
-use resp::encode_request;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-
-use super::protocol::{Message, NAME, encode};
 
 /// The longest time for which a new master delays PUBLISH while subscribers return.
 pub(crate) const PUBLISH_DELAY_US_MAX: u64 = 3_000_000;
 
-/// The byte behind the notes of a node that takes any mix of pipelined changes of subscriptions. After
-/// each logged batch, such a node stops at the next change until a `Begin` confirms the replies.
+/// The byte behind the notes of a frame. Only after it does a proxy of 0.9.0 send any mix of pipelined changes
+/// of subscriptions, and confirm each logged batch of them with a `Begin`.
 pub(crate) const PACES_CHANGES: u8 = 1;
 
 /// Orders events that are not in the log. Each master begins with an entry of its own, so the places that
@@ -65,25 +50,18 @@ impl Position {
 }
 
 /// What the client's earlier connections may have done without the proxy's knowledge.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
-pub(crate) struct InDoubt {
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InDoubt {
     /// A subscription may have begun after this log index.
     pub subscribing_since: Option<u64>,
-    /// Whether the open round has a PUBLISH, whose count may wait for [`PUBLISH_DELAY_US_MAX`].
+    /// Whether the open round has a PUBLISH, whose count may wait for the returning subscribers.
     pub awaits_count: bool,
-}
-
-impl InDoubt {
-    /// Decodes it from the arguments of `Restored`. An older proxy reports nothing.
-    pub fn of(args: &[Bytes]) -> InDoubt {
-        Message::trailer::<(Option<Position>, InDoubt)>(args).unwrap_or_default().1
-    }
 }
 
 /// What a node tells a proxy for the client's next connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Progress {
-    /// The node has understood the announcement, and takes `CacheScript` at any time.
+    /// Names the node's cache of scripts, at the end of a restoration.
     Welcome {
         /// A number that differs between nodes and between their starts.
         process: u64,
@@ -94,17 +72,4 @@ pub enum Progress {
     Blocked(Place),
     /// The entry at this log index had a SCRIPT FLUSH.
     ScriptsFlushed(u64),
-}
-
-impl Message {
-    /// Appends the request that carries this message and a trailer.
-    pub fn encode_with(&self, trailer: &impl Serialize, out: &mut BytesMut) {
-        encode_request(&[NAME, &encode(&(self, trailer))], out);
-    }
-
-    /// Decodes the trailer in the arguments of a request with the name [`NAME`], if it has one.
-    pub fn trailer<T: DeserializeOwned>(args: &[Bytes]) -> Option<T> {
-        let [_, encoded] = args else { return None };
-        postcard::from_bytes::<(Message, T)>(encoded).ok().map(|(_, trailer)| trailer)
-    }
 }

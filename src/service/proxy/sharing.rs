@@ -18,7 +18,6 @@ use tokio::time::{sleep, timeout};
 use super::multiplex::{Carrier, Multiplexer, Side, StreamBudget};
 use super::relay::Route;
 use super::silence::{Answered, Silence, Verdict};
-use super::spares::KEPT_FOR;
 use crate::net::{LogLimit, Stream, tasks};
 
 /// The most common connections of one thread.
@@ -30,6 +29,8 @@ const OPENING_MAX: usize = 16;
 /// How long the router may take to find out whether the master is lost, before the clients of a failed
 /// connection learn of that failure. They would otherwise all try the dead node, and delay the router.
 const ROUTER_HEAD_START: Duration = Duration::from_millis(15);
+/// How long a connection without a client is kept. It counts towards the master's `maxclients` meanwhile.
+const KEPT_FOR: Duration = Duration::from_secs(2);
 /// An attempt to connect that has timed out says something about the network for this long.
 const TIMEOUT_COUNTS_FOR: Duration = Duration::from_secs(5);
 
@@ -67,7 +68,7 @@ struct Slots {
     separate: [Vec<Seat>; 2],
 }
 
-/// The outcome of opening a connection. It is `Ok(None)` if the master shares none.
+/// The outcome of opening a connection. It is `Ok(None)` if the master is the proxy's own node.
 type Attempt = SetOnce<io::Result<Option<Multiplexer>>>;
 
 /// A client's claim on a separate connection. The number of clones tells how many clients have one.
@@ -99,7 +100,7 @@ impl Sharing {
     }
 
     /// Returns the common connection for a new client on the current thread, whose index is `thread`. Returns
-    /// `None` if the master shares none. `dial` must end in bounded time.
+    /// `None` if the master is the proxy's own node. `dial` must end in bounded time.
     pub async fn connect<F>(
         self: &Arc<Self>,
         thread: usize,

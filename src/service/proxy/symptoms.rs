@@ -1,6 +1,6 @@
 //! What a proxy's clients have suffered that no node can see.
 //!
-//! The proxy appends it to its probes, where older nodes ignore it. A probe needs no login, so the report
+//! The proxy appends it to its probes as a trailer. A probe needs no login, so the report
 //! holds only numbers, and nothing but the diagnosis uses it.
 
 use std::collections::{BTreeSet, VecDeque};

@@ -124,7 +124,7 @@ fn options(args: &ProxyArgs) -> anyhow::Result<Options> {
         "--connect mixes URLs with and without TLS; use one kind"
     );
     cluster.announce();
-    // Each client needs two descriptors while the master is of a release before 0.8.0.
+    // A client that has a separate connection to the master needs two descriptors.
     let clients_max = open_files::clients_allowed(2 * args.max_clients as usize) / 2;
     open_files::reserve_descriptors(2 * clients_max);
     Ok(Options {

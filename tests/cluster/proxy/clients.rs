@@ -1,9 +1,11 @@
 //! How clients come and go: their addresses, the reuse of their connections, and the proxy's shutdown.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::{Read, Write};
 use std::time::Duration;
 
 use arakoon_service::proxy::control::{Control, Origin};
+use arakoon_service::proxy::protocol::Message;
 use bytes::BytesMut;
 use resp::Reply;
 use rustix::net::sockopt::set_socket_recv_buffer_size;
@@ -67,6 +69,39 @@ fn a_clients_address_is_believed_only_if_a_trusted_user_vouches_for_it() {
         Control::Origin { origin, login: None }.encode(&mut request);
         stranger.send_bytes(&request).expect("send");
         assert!(text::of(&stranger.receive().expect("a reply")).starts_with("-ERR"));
+    }
+}
+
+#[test]
+fn a_node_tells_the_clients_of_a_proxy_before_0_9_0_to_upgrade_it() {
+    let cluster = Cluster::single_node();
+    let word = || "a:1".to_owned();
+    let origin = Origin { address: word(), local_address: word(), ..Origin::default() };
+    let mut attached = BytesMut::new();
+    Control::Origin { origin, login: None }.encode(&mut attached);
+    Message::Attach { token: [1; 16] }.encode(&mut attached);
+    // This is `Restored` without the fields of later releases.
+    let mut of_0_3_0 = attached.clone();
+    resp::encode_request(&[&b"AK.PROXY"[..], &[5, 0, 0]], &mut of_0_3_0);
+    let (mut of_0_7_0, (close, position, in_doubt)) = (attached, Default::default());
+    Message::Restored { is_aborted: false, close, position, in_doubt, is_paced: true }
+        .encode(&mut of_0_7_0);
+    Message::Begin { round: None, waited_ms: 0 }.encode(&mut of_0_7_0);
+    // It opens a stream without a ping.
+    let of_0_8_0 = [&[1][..], &[0; 20]].concat();
+    for (shares, bytes) in [(false, &of_0_3_0[..]), (false, &of_0_7_0), (true, &of_0_8_0)] {
+        let mut proxy = connect(cluster.address(0));
+        if shares {
+            assert!(ask(&mut proxy, "AK.PROXY share").starts_with(':'));
+        }
+        let (mut socket, mut received) = (proxy.socket(), Vec::new());
+        socket.write_all(bytes).expect("send");
+        while !String::from_utf8_lossy(&received).contains("upgrade the proxy") {
+            let mut piece = [0; 512];
+            let count = socket.read(&mut piece).expect("the node replies");
+            assert!(count > 0, "{}", received.escape_ascii());
+            received.extend_from_slice(&piece[..count]);
+        }
     }
 }
 

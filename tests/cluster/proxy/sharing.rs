@@ -214,8 +214,6 @@ fn clients_continue_while_the_master_changes_between_releases() {
     cluster.switch_program(new, &program());
     let proxies = [program(), released].map(|it| start_proxy(&it, &cluster));
     let mut clients = proxies.each_ref().map(|it| [(); 3].map(|()| connect(&it.address)));
-    let keeps_subscribers =
-        cluster.report(old).is_some_and(|it| !it.text("arakoon_version").starts_with("0.3."));
     for (number, [client, _, subscriber]) in clients.iter_mut().enumerate() {
         assert_eq!(ask(client, &format!("SELECT {number}")), "+OK");
         assert!(ask(subscriber, &format!("SUBSCRIBE {number}")).contains("subscribe"));
@@ -240,10 +238,8 @@ fn clients_continue_while_the_master_changes_between_releases() {
             assert!(
                 text::of(&worker.receive().expect("a job")).ends_with(&format!("\"{count}\"]"))
             );
-            if keeps_subscribers {
-                ask(client, &format!("PUBLISH {number} {count}"));
-                assert_eq!(next_message(subscriber), count.to_string());
-            }
+            ask(client, &format!("PUBLISH {number} {count}"));
+            assert_eq!(next_message(subscriber), count.to_string());
         }
     }
 }

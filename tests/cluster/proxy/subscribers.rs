@@ -64,12 +64,12 @@ fn a_subscriber_hears_of_each_key_that_is_evicted_or_expires_while_the_proxy_is_
     }
 }
 
-/// Returns an earlier release that has a proxy.
+/// Returns the last release. Earlier ones do not work with this program.
 pub(super) fn released_with_proxy() -> Option<PathBuf> {
-    let has_proxy = |it: &PathBuf| run(Command::new(it).args(["proxy", "--help"])).status.success();
-    let released = released_program().filter(has_proxy);
+    let version = |it: &PathBuf| run(Command::new(it).arg("--version")).stdout;
+    let released = released_program().filter(|it| version(it).starts_with(b"arakoon 0.9."));
     if released.is_none() {
-        report_skipped("set ARAKOON_RELEASED to the program of release 0.3.0 or later");
+        report_skipped("set ARAKOON_RELEASED to the program of the last release");
     }
     released
 }
@@ -80,11 +80,7 @@ fn a_proxy_and_nodes_of_different_releases_work_together() {
     let Some(released) = released_with_proxy() else { return };
     let name =
         String::from_utf8_lossy(&arakoon_state::lua::name_of(SCRIPT.as_bytes())).into_owned();
-    // Only the nodes of 0.3.0 cannot continue a subscription after a failover.
-    let is_old = run(Command::new(&released).arg("--version")).stdout.starts_with(b"arakoon 0.3.");
-    for (nodes, proxy, is_closed) in
-        [(&program(), &released, false), (&released, &program(), is_old)]
-    {
+    for (nodes, proxy) in [(&program(), &released), (&released, &program())] {
         let dir = TempDir::new().expect("create a directory");
         let mut cluster = Cluster::start_with_program(dir, 3, "", nodes);
         let proxy = start_proxy(proxy, &cluster);
@@ -98,10 +94,7 @@ fn a_proxy_and_nodes_of_different_releases_work_together() {
         assert_eq!(ask(&mut client, "RPUSH jobs job"), ":1");
         assert_eq!(ask(&mut client, &format!("EVALSHA {name} 0")), ":7");
         assert_eq!(text::of(&worker.receive().expect("a job")), "[\"jobs\", \"job\"]");
-        assert_eq!(subscriber.call(&["PING"]).is_err(), is_closed);
-        if !is_closed {
-            assert_eq!(ask(&mut client, "PUBLISH news b"), ":1");
-            assert_eq!(next_message(&mut subscriber), "b");
-        }
+        assert_eq!(ask(&mut client, "PUBLISH news b"), ":1");
+        assert_eq!(next_message(&mut subscriber), "b");
     }
 }

@@ -6,7 +6,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use arakoon_replication::node::{NodeEvent, Publication, SubmissionReplies};
-use arakoon_service::proxy::protocol::Message;
 use arakoon_service::proxy::relay::{Action, Context, Relay, Route};
 use arakoon_service::server::Log;
 use arakoon_service::server::blocking::queues::Respond;
@@ -62,8 +61,6 @@ pub struct Cluster {
     pub nodes: [Arc<Shared>; 3],
     /// This node does not see the entries, like one that will install a snapshot.
     pub lagging: Option<usize>,
-    /// Whether trailers are removed, so that each side takes the other for one of release 0.3.0.
-    pub is_released: bool,
     /// The frames for this client are lost.
     pub deaf: Option<usize>,
     /// How many more requests reach the master. The later ones are lost.
@@ -102,7 +99,6 @@ impl Cluster {
             nodes: start_nodes(&store, &now_us),
             store,
             lagging: None,
-            is_released: false,
             deaf: None,
             arrivals_left: usize::MAX,
             route: Route { master: Some(3), ..Route::default() },
@@ -225,12 +221,7 @@ impl Cluster {
         let Some(mut end) = end else { return };
         let mut decoder = RequestDecoder::default();
         decoder.set_authenticated(true);
-        while let Some(mut request) = decoder.decode(&mut sent).expect("RESP") {
-            let is_message = self.is_released && request.name() == b"AK.PROXY";
-            if let Some(message) = Message::decode(&request.arguments).filter(|_| is_message) {
-                assert!(action == Action::Connect || !matches!(message, Message::CacheScript(_)));
-                request.arguments[1] = arakoon_service::proxy::protocol::encode(&message).into();
-            }
+        while let Some(request) = decoder.decode(&mut sent).expect("RESP") {
             if self.arrivals_left > 0 {
                 self.arrivals_left -= 1;
                 end.requests.push_back(request);

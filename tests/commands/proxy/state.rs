@@ -16,23 +16,20 @@ fn name(script: &str) -> String {
 
 #[test]
 fn a_script_of_one_connection_works_on_all_others_after_each_failover() {
-    for is_released in [false, true] {
-        let (mut cluster, sha) = (Cluster::new(), name(SCRIPT));
-        cluster.is_released = is_released;
-        cluster.connect(&format!("EVAL {SCRIPT} 0"));
-        let busy = cluster.connect(&format!("MULTI; INCR n; EVALSHA {sha} 0"));
-        cluster.fail_over();
-        assert_eq!(cluster.ask(busy, "EXEC"), "[:1, :7]");
-        for (line, reply) in [
-            (format!("EVALSHA {} 0", sha.to_uppercase()), ":7"),
-            (format!("PING; EVALSHA_RO {sha} 0"), "+PONG :7"),
-            (format!("SCRIPT EXISTS {} {sha}", name("other")), "[:0, :1]"),
-            (format!("AK.ONCE id EVALSHA {sha} 0"), ":7"),
-        ] {
-            cluster.restart_all();
-            let new = cluster.connect("PING");
-            assert_eq!(cluster.ask(new, &line), reply, "{line}");
-        }
+    let (mut cluster, sha) = (Cluster::new(), name(SCRIPT));
+    cluster.connect(&format!("EVAL {SCRIPT} 0"));
+    let busy = cluster.connect(&format!("MULTI; INCR n; EVALSHA {sha} 0"));
+    cluster.fail_over();
+    assert_eq!(cluster.ask(busy, "EXEC"), "[:1, :7]");
+    for (line, reply) in [
+        (format!("EVALSHA {} 0", sha.to_uppercase()), ":7"),
+        (format!("PING; EVALSHA_RO {sha} 0"), "+PONG :7"),
+        (format!("SCRIPT EXISTS {} {sha}", name("other")), "[:0, :1]"),
+        (format!("AK.ONCE id EVALSHA {sha} 0"), ":7"),
+    ] {
+        cluster.restart_all();
+        let new = cluster.connect("PING");
+        assert_eq!(cluster.ask(new, &line), reply, "{line}");
     }
 }
 

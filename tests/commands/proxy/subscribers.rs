@@ -231,17 +231,3 @@ fn messages_precede_the_unsubscribe_or_reset_that_was_in_flight() {
         assert_eq!(cluster.ask(subscriber, "SUBSCRIBE news"), "[\"subscribe\", \"news\", :1]");
     }
 }
-
-#[test]
-fn a_released_node_before_or_after_the_failover_closes_only_the_subscribers() {
-    for was_released in [false, true] {
-        let mut cluster = Cluster::new();
-        cluster.is_released = was_released;
-        let [subscriber, other] = ["SUBSCRIBE news", "SELECT 1"].map(|it| cluster.connect(it));
-        cluster.direct(&logged("news", "a"));
-        assert_eq!(cluster.take(subscriber), news(&["a"]));
-        cluster.fail_over();
-        cluster.is_released = !was_released;
-        assert_eq!([cluster.take(subscriber), cluster.ask(other, "INCR n")], ["closed", ":1"]);
-    }
-}

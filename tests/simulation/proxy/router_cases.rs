@@ -1,10 +1,9 @@
-//! Scripted cases for the proxy's router, which the random runs do not produce: other clusters, old releases,
+//! Scripted cases for the proxy's router, which the random runs do not produce: other clusters,
 //! load balancers and logins.
 
 use std::time::Duration;
 
-use arakoon_service::proxy::control::{Answer, Details};
-use arakoon_service::proxy::protocol::Probe;
+use arakoon_service::proxy::control::Answer;
 use arakoon_service::proxy::relay::Login;
 use arakoon_service::proxy::router::{Outcome, Question, Router, Step};
 use bytes::Bytes;
@@ -26,12 +25,17 @@ fn router(seeds: &[&str]) -> Router {
     router
 }
 
-/// Returns the answer of `node`, which is the master if it has an `index`. Node 0 is of release 0.3.0.
+/// Returns the answer of `node`, which is the master if it has an `index`.
 fn answer(node: u64, index: Option<u64>) -> Answer {
     let (is_master, applied_index) = (index.is_some(), index.unwrap_or(0));
     Answer {
-        probe: Probe { is_master, applied_index, identity: Some(1), ..Probe::default() },
-        details: (node > 0).then_some(Details { node, knows_master: true, lease_ms: 500 }),
+        is_master,
+        applied_index,
+        identity: Some(1),
+        node,
+        knows_master: true,
+        lease_ms: 500,
+        ..Answer::default()
     }
 }
 
@@ -47,11 +51,9 @@ fn hear(router: &mut Router, address: &str, answer: Answer, at_ms: u64) -> Optio
 
 #[test]
 fn a_master_keeps_its_number_under_every_address() {
-    for node in [0, 1] {
-        let router = &mut router(&["a", "alias"]);
-        for (step, address) in (1..).zip(["a", "alias", "a", "alias"]) {
-            assert_eq!(hear(router, address, answer(node, Some(step)), step), Some(1));
-        }
+    let aliased = &mut router(&["a", "alias"]);
+    for (step, address) in (1..).zip(["a", "alias", "a", "alias"]) {
+        assert_eq!(hear(aliased, address, answer(1, Some(step)), step), Some(1));
     }
     let router = &mut router(&["a", "alias"]);
     hear(router, "a", answer(1, Some(1)), 0);
@@ -78,11 +80,9 @@ fn a_connection_must_reach_the_masters_node_and_cluster() {
     hear(router, "balancer", answer(1, Some(5)), 0);
     hear(router, "direct", answer(1, Some(5)), 1);
     let (target, mut restored) = (router.target().clone(), answer(1, Some(5)));
-    restored.probe.identity = Some(2);
+    restored.identity = Some(2);
     assert!(target.has_sent(&answer(1, None)));
-    assert!(
-        ![restored, answer(2, Some(5)), answer(0, Some(5))].iter().any(|it| target.has_sent(it))
-    );
+    assert!(![restored, answer(2, Some(5))].iter().any(|it| target.has_sent(it)));
     router.note_misdirected(&target);
     assert_eq!((&*router.target().address, router.route().master), ("direct", Some(1)));
 }
@@ -91,8 +91,8 @@ fn a_connection_must_reach_the_masters_node_and_cluster() {
 fn two_running_clusters_of_one_name_are_refused_but_a_leftover_node_is_ignored() {
     for is_running in [true, false] {
         let (router, mut other) = (&mut router(&["a", "b"]), answer(2, None));
-        other.probe.identity = Some(2);
-        other.details.iter_mut().for_each(|it| it.knows_master = is_running);
+        other.identity = Some(2);
+        other.knows_master = is_running;
         hear(router, "b", other, 0);
         assert_eq!(hear(router, "a", answer(1, Some(1)), 1).is_none(), is_running);
     }
@@ -101,7 +101,7 @@ fn two_running_clusters_of_one_name_are_refused_but_a_leftover_node_is_ignored()
 #[test]
 fn a_starting_proxy_waits_for_all_seeds_and_refuses_the_masters_of_two_clusters() {
     let (router, mut other) = (&mut starting_router(&["a", "b"]), answer(2, Some(1)));
-    other.probe.name = 1;
+    other.name = 1;
     assert_eq!(hear(router, "a", answer(1, Some(1)), 0), None);
     assert_eq!(hear(router, "b", other, 499), None);
     // The conflict outlasts a restart of one of the nodes, but not its end.
@@ -122,7 +122,7 @@ fn a_starting_proxy_waits_half_a_second_for_a_silent_seed() {
 #[test]
 fn a_new_identity_is_accepted_only_after_the_old_one_has_been_silent() {
     let (router, mut restored) = (&mut router(&["a"]), answer(1, Some(1)));
-    restored.probe.identity = Some(2);
+    restored.identity = Some(2);
     hear(router, "a", answer(1, Some(9)), 0);
     assert_eq!(hear(router, "a", restored.clone(), 9_000), None);
     assert_eq!(hear(router, "a", restored, 10_000), Some(2));
@@ -140,17 +140,21 @@ fn a_full_master_stays_known_and_its_index_advances() {
 }
 
 #[test]
-fn a_replica_holds_its_answer_back_unless_it_is_of_an_old_release() {
-    let router = &mut router(&["a", "new", "old"]);
-    for (address, node, index) in [("a", 1, Some(1)), ("new", 2, None), ("old", 0, None)] {
+fn a_replica_holds_its_answer_back_unless_it_is_full() {
+    let router = &mut router(&["a", "replica", "full"]);
+    for (address, outcome) in [
+        ("a", Outcome::Answered(answer(1, Some(1)))),
+        ("replica", Outcome::Answered(answer(2, None))),
+        ("full", Outcome::Full(Some(answer(3, None)))),
+    ] {
         router.step(address, SECOND_US);
-        hear(router, address, answer(node, index), 0);
+        tell(router, address, outcome, 0);
     }
     let now_us = SECOND_US + 10_000;
-    assert!(matches!(router.step("new", now_us), Step::Ask(Question { wait_ms: 2000, .. })));
-    assert_eq!(router.step("old", now_us), Step::WaitUntil(SECOND_US + 250_000));
+    assert!(matches!(router.step("replica", now_us), Step::Ask(Question { wait_ms: 2000, .. })));
+    assert_eq!(router.step("full", now_us), Step::WaitUntil(SECOND_US + 250_000));
     tell(router, "a", Outcome::Failed("closed".into()), 10);
-    assert!(matches!(router.step("old", now_us), Step::Ask(Question { wait_ms: 0, .. })));
+    assert!(matches!(router.step("full", now_us), Step::Ask(Question { wait_ms: 0, .. })));
 }
 
 #[test]
@@ -167,7 +171,7 @@ fn the_login_of_a_connected_client_outlasts_any_number_of_deleted_users() {
     for now_us in (SECOND_US..2 * SECOND_US).step_by(1000) {
         let Step::Ask(question) = router.step("a", now_us) else { continue };
         let mut answer = answer(1, Some(1));
-        answer.probe.addresses.extend((question.login == Some(app.clone())).then(|| "b".into()));
+        answer.addresses.extend((question.login == Some(app.clone())).then(|| "b".into()));
         router.report("a", &question, &Outcome::Answered(answer), now_us);
     }
     assert_eq!(router.addresses(), ["a", "b"].into());
@@ -186,7 +190,7 @@ fn a_login_is_tried_although_an_earlier_one_has_ended_the_connection() {
         let is_accepted = is_open && question.login == Some(current.clone());
         is_open = question.login.is_none();
         let mut answer = answer(1, Some(1));
-        answer.probe.addresses.extend(is_accepted.then(|| "b".into()));
+        answer.addresses.extend(is_accepted.then(|| "b".into()));
         router.report("a", &question, &Outcome::Answered(answer), now_us);
     }
     assert_eq!(router.addresses(), ["a", "b"].into());

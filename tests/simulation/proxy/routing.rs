@@ -149,7 +149,7 @@ impl World {
         }
         let Some(number) = routing.router.route().master else { return };
         let node = routing.master_node();
-        let incarnation = outcome.answer().and_then(Answer::node);
+        let incarnation = outcome.answer().map(|it| it.node);
         let what = match routing.latest {
             Some((known, known_node, _)) if known == number && known_node == node => return,
             Some((known, ..)) if known == number => Some("another node has the master's number"),

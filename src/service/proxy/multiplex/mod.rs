@@ -59,7 +59,7 @@ pub struct Multiplexer(Arc<Mutex<State>>);
 struct State {
     side: Side,
     stream_budget: Arc<StreamBudget>,
-    /// See [`Name::key`]. A proxy of release 0.8.0 has none.
+    /// See [`Name::key`]. A node serves no stream of a connection without one.
     key: Option<u64>,
     /// The streams that have a [`Substream`].
     streams: BTreeMap<u64, Box<Entry>>,

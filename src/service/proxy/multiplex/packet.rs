@@ -25,8 +25,7 @@ pub enum Kind {
     Restrict,
     /// Ends that restriction.
     Unrestrict,
-    /// Asks the node for `Pong`, and has the connection's key in place of a stream. It is the first packet of a
-    /// proxy from release 0.9.0 on. Only after it may a side send this kind and the following ones.
+    /// Asks the node for `Pong`, and has the connection's key in place of a stream. It is a proxy's first packet.
     Ping,
     /// Says that the proxy's bytes are arriving.
     Pong,

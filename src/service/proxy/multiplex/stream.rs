@@ -73,7 +73,7 @@ pub(super) enum Mobility {
     Undecided,
     /// It is a successor, or has been told to stay.
     Settled,
-    /// Its proxy is of release 0.8.0.
+    /// Its connection has no key.
     Fixed,
 }
 

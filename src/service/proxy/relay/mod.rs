@@ -11,7 +11,6 @@
 //! - A client whose state a new connection does not have exactly gets an invalidation, or is closed.
 
 mod abandoning;
-mod ending;
 mod kept;
 mod memory;
 mod outage;
@@ -217,12 +216,10 @@ pub struct Relay {
     /// Whether the client is in a transaction that will fail. The relay can cause that itself.
     is_aborted: bool,
     round: Option<OpenRound>,
-    /// How far the client has been served as a subscriber. A node of 0.3.0 does not say that.
+    /// How far the client has been served as a subscriber.
     position: Option<Position>,
     /// A log index from before the oldest SUBSCRIBE that was sent, but is not known to have succeeded.
     subscribing_since: Option<u64>,
-    /// See [`super::resumption::PACES_CHANGES`].
-    node_paces_changes: bool,
     /// Makes other clients wait for this one after a change of the master.
     claim: Option<Claim>,
     /// Makes the writes of other clients wait until this one has sent its subscriptions.
@@ -241,7 +238,7 @@ pub struct Relay {
     sends_early: bool,
     /// The master of the latest connection.
     master: u64,
-    /// The process of that master; `None` until it has answered, and if it is of 0.3.0.
+    /// The process of that master; `None` until it has answered.
     process: Option<u64>,
     /// The scripts that were sent on the connection, until a request that names them is answered.
     offered: BTreeSet<Name>,
@@ -308,7 +305,6 @@ impl Relay {
             round: None,
             position: None,
             subscribing_since: None,
-            node_paces_changes: false,
             claim: None,
             unsent: None,
             held_since_us: None,
@@ -375,7 +371,12 @@ impl Relay {
         self.requests.take_no_more();
     }
 
-    /// Records that the connection to the master is open, and that the node runs 0.8.0 or later.
+    /// Returns whether [`Relay::finish`] would drop input that has arrived.
+    pub fn has_waiting_input(&self) -> bool {
+        self.requests.has_input()
+    }
+
+    /// Records that the connection to the master is open.
     ///
     /// A new client's requests then go right behind its attachment, if the master lets clients in without
     /// a login. While they waited for the first frame, the requests of other clients would pass them.
@@ -388,7 +389,7 @@ impl Relay {
             && let Some((master, process)) = *self.context.open_master.lock()
             && master == self.master
         {
-            (self.sends_early, self.process, self.node_paces_changes) = (true, process, true);
+            (self.sends_early, self.process) = (true, process);
         }
     }
 
@@ -486,10 +487,6 @@ impl Relay {
         }
         self.update_claim(now_us);
         self.update_unsent(now_us);
-        if self.must_reconnect_for_script() {
-            self.fail(now_us, "CLUSTERDOWN the proxy cannot send a script".to_owned(), true);
-        }
-        self.answer_quit();
         self.check_closing(now_us, route);
         let (close_at_us, held) = (self.close_at_us(now_us), self.held.take());
         if self.is_closing || close_at_us.is_some_and(|us| us <= now_us) {

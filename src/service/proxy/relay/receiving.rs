@@ -6,7 +6,7 @@ use super::requests::Queued;
 use super::scripts::ScriptUse;
 use super::{Blocked, Login, Relay, Upstream};
 use crate::proxy::protocol::{FRAME_TAG, HEADER_BYTES, Header, Note, Part, ROUND_REQUESTS_MAX};
-use crate::proxy::resumption::{PACES_CHANGES, Progress};
+use crate::proxy::resumption::Progress;
 use crate::proxy::symptoms::Trouble;
 
 /// The longest error that a node sends outside of a frame.
@@ -53,12 +53,7 @@ impl Relay {
         }
         let notes: Result<Vec<Note>, _> = match notes_bytes {
             0 => Ok(Vec::new()),
-            _ => postcard::take_from_bytes(&self.from_node.split_to(notes_bytes)).map(
-                |(notes, trailer)| {
-                    self.node_paces_changes = trailer.first() == Some(&PACES_CHANGES);
-                    notes
-                },
-            ),
+            _ => postcard::from_bytes(&self.from_node.split_to(notes_bytes)),
         };
         match notes {
             Ok(notes) if self.has_lost_state(header, &notes) => {
@@ -97,12 +92,10 @@ impl Relay {
         if !notes.iter().any(|note| matches!(note, Note::Ready | Note::Unknown)) {
             return false;
         }
-        let is_welcome = |note: &Note| matches!(note, Note::Progress(Progress::Welcome { .. }));
         // A login without AUTH cannot be repeated once `default` has a password.
         // A round that was sent early may have run under such a login.
         let had_login = self.flags.map_or(self.round.is_some(), |flags| flags.is_logged_in);
         had_login && !self.sends_early && !header.flags.is_logged_in
-            || self.is_subscriber() && !notes.iter().any(is_welcome)
     }
 
     /// Takes the notes that concern a frame's replies. Returns whether they report a SCRIPT FLUSH.
@@ -158,7 +151,7 @@ impl Relay {
             }
             return self.is_closing = true;
         }
-        let may_have_flushed = self.note_scripts(&notes) || self.process.is_none();
+        let may_have_flushed = self.note_scripts(&notes);
         let mut has_unsubscribed = false;
         for left in (0..answered).rev() {
             let Some(request) = self.requests.pop() else { break };
@@ -207,7 +200,6 @@ impl Relay {
                     [Part::Settings, Part::Watches, Part::Database, Part::Last]
                         .into_iter()
                         .for_each(|it| self.kept.forget(it));
-                    self.position = self.position.filter(|_| self.process.is_some());
                     if is_reconnect {
                         // The node has not tracked recovered replies, or what the application has
                         // read on other connections in the meantime.

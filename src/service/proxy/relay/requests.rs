@@ -67,15 +67,6 @@ impl Queued {
         self.changes_subscriptions() || self.command == Some(Connection::Ping)
     }
 
-    /// Returns true if the request may begin subscriptions, and false if it can only end them.
-    fn subscription_change(&self) -> Option<bool> {
-        use Connection::{Exec, PUnsubscribe, Reset, SUnsubscribe, Unsubscribe};
-        match self.command? {
-            Unsubscribe | PUnsubscribe | SUnsubscribe | Reset => Some(false),
-            command => (command == Exec || self.subscribes()).then_some(true),
-        }
-    }
-
     /// Returns the names of the scripts that a node must have for this request.
     pub fn script_names(&self) -> &[Name] {
         match self.script.as_deref() {
@@ -198,15 +189,6 @@ impl Requests {
     /// Returns the unanswered requests, oldest first.
     pub fn unanswered(&self) -> &VecDeque<Queued> {
         &self.queue
-    }
-
-    /// Returns whether the request at `position` ends subscriptions while an earlier one begins some, or the
-    /// reverse. It must then wait for a node of 0.6.0, which keeps only a client's last change.
-    pub fn follows_opposite_change(&self, position: usize) -> bool {
-        self.queue[position].subscription_change().is_some_and(|begins| {
-            self.queue.range(..position).rev().find_map(Queued::subscription_change)
-                == Some(!begins)
-        })
     }
 
     pub fn first(&self) -> Option<&Queued> {

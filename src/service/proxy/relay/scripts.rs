@@ -63,7 +63,7 @@ fn parse_name(digits: &[u8]) -> Option<Name> {
     Some(Name::try_from(digits).ok()?.map(|digit| digit.to_ascii_lowercase()))
 }
 
-/// Identifies one cache of scripts: the number of a master, and its process if it has named that.
+/// Identifies one cache of scripts: the number of a master, and its process once it has named that.
 pub type Holder = (u64, Option<u64>);
 
 /// The scripts of all clients. The least recently used ones are dropped when the memory is full.
@@ -160,11 +160,6 @@ impl Scripts {
         }
     }
 
-    /// Returns whether the proxy has a script that `holder` may lack.
-    pub fn is_missing(&self, name: &Name, holder: Holder) -> bool {
-        self.0.lock().find(name).is_some_and(|script| script.holder != Some(holder))
-    }
-
     /// Appends the message that gives a script to a node, unless `holder` has it. Returns whether it has
     /// done so.
     pub fn offer(&self, name: &Name, holder: Option<Holder>, out: &mut BytesMut) -> bool {
@@ -173,7 +168,7 @@ impl Scripts {
         let Some(text) = lacked.map(|script| script.text.clone()) else { return false };
         let flushed_at = store.flushed_at;
         drop(store);
-        Message::CacheScript(text).encode_with(&flushed_at, out);
+        Message::CacheScript { text, flushed_at }.encode(out);
         true
     }
 }

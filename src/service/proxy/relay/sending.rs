@@ -31,7 +31,6 @@ impl Relay {
         self.restore_scripts();
         self.kept.restore_transaction(&mut self.to_node);
         let close = self.round.as_ref().map(|open| (open.round, open.answered));
-        let restored = Message::Restored { is_aborted: self.is_aborted, close };
         let left = self.unanswered_in_round();
         let mut in_round = self.requests.unanswered().iter().take(left as usize);
         let awaits_count = self.context.timeout_us() > PUBLISH_DELAY_US_MAX
@@ -41,37 +40,22 @@ impl Relay {
                 .any(|it| matches!(it.command, Some(Connection::Publish | Connection::SPublish)));
         let in_doubt = InDoubt { subscribing_since: self.subscribing_since, awaits_count };
         let position = self.position.filter(|_| self.is_subscriber());
-        restored.encode_with(&(position, in_doubt, true), &mut self.to_node);
+        Message::Restored {
+            is_aborted: self.is_aborted,
+            close,
+            position,
+            in_doubt,
+            is_paced: true,
+        }
+        .encode(&mut self.to_node);
     }
 
-    /// Sends the scripts that the open transaction names. A node of 0.3.0 takes scripts only now, so after
-    /// such a node those of the unanswered requests are sent too.
+    /// Sends the scripts that the open transaction names.
     fn restore_scripts(&mut self) {
         let scripts = &self.context.scripts;
-        let was_released = self.process.take().is_none();
-        self.flushed_at = scripts.flushed_at();
-        self.offered.clear();
-        let unanswered = self.requests.unanswered().iter();
-        let unanswered = unanswered.filter(|_| was_released && self.is_logged_in());
-        let names = unanswered.flat_map(Queued::script_names).chain(self.kept.script_names());
-        for name in names.copied().collect::<BTreeSet<Name>>() {
-            if scripts.offer(&name, None, &mut self.to_node) {
-                self.offered.insert(name);
-            }
-        }
-    }
-
-    /// Returns whether the node is of 0.3.0, and needs a new connection to get a script for the next requests.
-    pub(super) fn must_reconnect_for_script(&self) -> bool {
-        let is_missing = |name: &Name| {
-            !self.offered.contains(name) && self.context.scripts.is_missing(name, self.holder())
-        };
-        self.process.is_none()
-            && matches!(self.upstream, Upstream::Ready(_))
-            && self.sent == 0
-            && self.is_logged_in()
-            && self.is_replaceable()
-            && self.requests.unanswered().iter().flat_map(Queued::script_names).any(is_missing)
+        (self.process, self.flushed_at) = (None, scripts.flushed_at());
+        let is_offered = |name: &&Name| scripts.offer(name, None, &mut self.to_node);
+        self.offered = self.kept.script_names().filter(is_offered).copied().collect();
     }
 
     /// Returns the node's cache of scripts, if scripts can be added to it now.
@@ -94,9 +78,7 @@ impl Relay {
         for request in
             unsent.take_while(|it| it.class == Class::Harmless && first != Class::Unrepeatable)
         {
-            if self.to_node.len() >= OUTPUT_BYTES_MAX
-                || !self.node_paces_changes && self.requests.follows_opposite_change(self.sent)
-            {
+            if self.to_node.len() >= OUTPUT_BYTES_MAX {
                 break;
             }
             offer_scripts(scripts, holder, request, &mut self.offered, &mut self.to_node);
@@ -111,8 +93,7 @@ impl Relay {
 
     /// Returns whether the first unanswered request begins a batch of changes of subscriptions.
     fn begins_with_change(&self) -> bool {
-        self.node_paces_changes
-            && !self.is_in_transaction()
+        !self.is_in_transaction()
             && self.requests.first().is_some_and(Queued::changes_subscriptions)
     }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use super::Outcome;
 use crate::proxy::control::Answer;
-use crate::proxy::protocol::Probe;
 
 /// A cluster that was restored or recovered has a new identity. It is accepted once no node with the old
 /// one has answered for this long.
@@ -40,12 +39,12 @@ pub struct ClusterChoice {
 }
 
 impl Cluster {
-    pub fn of(probe: &Probe) -> Cluster {
-        Cluster { name: probe.name, identity: probe.identity }
+    pub fn of(answer: &Answer) -> Cluster {
+        Cluster { name: answer.name, identity: answer.identity }
     }
 
-    pub fn includes(&self, probe: &Probe) -> bool {
-        self.name == probe.name && self.identity.is_none_or(|it| probe.identity == Some(it))
+    pub fn includes(&self, answer: &Answer) -> bool {
+        self.name == answer.name && self.identity.is_none_or(|it| answer.identity == Some(it))
     }
 
     fn contradicts(&self, other: &Cluster) -> bool {
@@ -88,11 +87,11 @@ impl ClusterChoice {
             Outcome::Failed(reason) => return Err(Problem::passing(reason)),
         };
         match self.chosen {
-            None => self.check_seeds(seeds, &answer.probe, now_us)?,
-            Some(chosen) => self.check_chosen(chosen, &answer.probe, now_us)?,
+            None => self.check_seeds(seeds, answer, now_us)?,
+            Some(chosen) => self.check_chosen(chosen, answer, now_us)?,
         }
-        if answer.probe.is_master {
-            self.chosen = Some(Cluster::of(&answer.probe));
+        if answer.is_master {
+            self.chosen = Some(Cluster::of(answer));
         }
         self.seen_at_us = now_us;
         Ok(answer)
@@ -100,20 +99,20 @@ impl ClusterChoice {
 
     fn note_seed(&mut self, address: &str, answer: Option<&Answer>, now_us: u64) {
         let known = self.seeds.entry(address.to_owned()).or_default();
-        let Some(Answer { probe, details }) = answer else {
+        let Some(answer) = answer else {
             // A seed that restarts or stalls still belongs to its cluster.
             known.take_if(|(_, at_us)| now_us >= *at_us + NEW_IDENTITY_AFTER_US);
             return;
         };
-        let is_live = probe.is_master || details.is_some_and(|it| it.knows_master);
-        let identity = probe.identity.filter(|_| is_live);
-        *known = Some((Cluster { name: probe.name, identity }, now_us));
+        let is_live = answer.is_master || answer.knows_master;
+        let identity = answer.identity.filter(|_| is_live);
+        *known = Some((Cluster { name: answer.name, identity }, now_us));
         self.first_answer_us.get_or_insert(now_us);
     }
 
     /// Keeps the proxy from choosing one of several clusters by chance.
-    fn check_seeds(&self, seeds: &[String], probe: &Probe, now_us: u64) -> Result<(), Problem> {
-        let contradicts = |(it, _): (Cluster, u64)| it.contradicts(&Cluster::of(probe));
+    fn check_seeds(&self, seeds: &[String], answer: &Answer, now_us: u64) -> Result<(), Problem> {
+        let contradicts = |(it, _): (Cluster, u64)| it.contradicts(&Cluster::of(answer));
         if let Some((other, _)) = self.seeds.iter().find(|(_, it)| it.is_some_and(contradicts)) {
             return Err(Problem::mistake(&format!(
                 "--connect names nodes of several clusters, this one and that of {other}; correct it, or stop the wrong node and wait {} s",
@@ -127,16 +126,21 @@ impl ClusterChoice {
         }
     }
 
-    fn check_chosen(&mut self, chosen: Cluster, probe: &Probe, now_us: u64) -> Result<(), Problem> {
-        if chosen.name != probe.name {
+    fn check_chosen(
+        &mut self,
+        chosen: Cluster,
+        answer: &Answer,
+        now_us: u64,
+    ) -> Result<(), Problem> {
+        if chosen.name != answer.name {
             return Err(Problem::mistake(
                 "it belongs to another cluster; correct --connect, or restart the proxy to use that cluster",
             ));
         }
-        if chosen.includes(probe) {
+        if chosen.includes(answer) {
             return Ok(());
         }
-        if now_us < self.seen_at_us + NEW_IDENTITY_AFTER_US || !probe.is_master {
+        if now_us < self.seen_at_us + NEW_IDENTITY_AFTER_US || !answer.is_master {
             let text = "it belongs to another cluster of the same name, or has not joined yet";
             return Err(Problem::passing(text));
         }

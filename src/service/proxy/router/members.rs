@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::proxy::protocol::Probe;
+use crate::proxy::control::Answer;
 
 #[derive(Default)]
 pub struct Members {
@@ -34,16 +34,16 @@ impl Members {
         !self.lists.is_empty()
     }
 
-    /// Takes the member list of a probe. Returns its hash if it is new, and the node has withheld it.
-    pub fn learn(&mut self, probe: &Probe, is_from_master: bool) -> Option<u64> {
-        if !self.knows(probe.members) {
-            if probe.addresses.is_empty() {
-                return Some(probe.members);
+    /// Takes the member list of an answer. Returns its hash if it is new, and the node has withheld it.
+    pub fn learn(&mut self, answer: &Answer, is_from_master: bool) -> Option<u64> {
+        if !self.knows(answer.members) {
+            if answer.addresses.is_empty() {
+                return Some(answer.members);
             }
-            self.lists.insert(probe.members, probe.addresses.clone());
+            self.lists.insert(answer.members, answer.addresses.clone());
         }
         if is_from_master {
-            self.lists.retain(|list, _| *list == probe.members);
+            self.lists.retain(|list, _| *list == answer.members);
         }
         None
     }

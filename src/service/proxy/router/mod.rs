@@ -2,8 +2,7 @@
 //! the simulator runs it too.
 //!
 //! A master that is paused or cut off closes no connection, so the router asks all nodes. A node that is not
-//! the master holds its answer back until it becomes the master, which costs neither time nor polling. Nodes
-//! of release 0.3.0 answer at once, and are asked often while the master is late.
+//! the master holds its answer back until it becomes the master, which costs neither time nor polling.
 //!
 //! Invariants:
 //! - An address is only a way to reach a node. Nodes and clusters are compared by their identities.
@@ -66,7 +65,7 @@ pub struct Question {
 pub enum Outcome {
     /// The node has answered.
     Answered(Answer),
-    /// The node has refused the connection at its `maxclients`. Release 0.3.0 then does not answer.
+    /// The node has refused the connection at its `maxclients`. It does not answer if it refuses many at once.
     Full(Option<Answer>),
     /// The time limit has passed.
     Silent,
@@ -140,7 +139,7 @@ impl Question {
 impl Target {
     /// Returns whether `answer` comes from this master's node.
     pub fn has_sent(&self, answer: &Answer) -> bool {
-        self.cluster.includes(&answer.probe) && self.node.is_none_or(|it| answer.node() == Some(it))
+        self.cluster.includes(answer) && self.node == Some(answer.node)
     }
 }
 
@@ -273,9 +272,9 @@ impl Router {
         }
         let is_searching = self.route.master.is_none();
         let listing = checked.as_ref().ok().filter(|_| is_master || is_searching);
-        let withheld_list = listing.and_then(|it| self.members.learn(&it.probe, is_master));
+        let withheld_list = listing.and_then(|it| self.members.learn(it, is_master));
         if let Some(login) = &question.login
-            && answer.is_some_and(|it| !it.probe.addresses.is_empty())
+            && answer.is_some_and(|it| !it.addresses.is_empty())
         {
             self.logins.note_accepted(login);
         }
@@ -291,9 +290,8 @@ impl Router {
         };
         let watch = self.watches.entry(address.to_owned()).or_default();
         watch.has_answered = answer.is_some();
-        watch.can_wait =
-            !is_full && answer.is_some_and(|it| it.details.is_some() && !it.probe.is_master);
-        watch.node = checked.as_ref().ok().and_then(|it| it.node());
+        watch.can_wait = !is_full && answer.is_some_and(|it| !it.is_master);
+        watch.node = checked.as_ref().ok().map(|it| it.node);
         // Both end the connection, and a new one gets no login. It would count as failed without a try.
         watch.withheld_list = withheld_list.filter(|_| !is_full && question.login.is_none());
         watch.is_urgent |= question.login.is_some();
@@ -309,34 +307,30 @@ impl Router {
 
     /// Takes the answer of a node of this cluster, and returns whether that node is now the proxy's master.
     fn follow(&mut self, address: &str, answer: &Answer, now_us: u64) -> bool {
-        if !answer.probe.is_master {
+        if !answer.is_master {
             return false;
         }
-        let (index, has_master) = (answer.probe.applied_index, self.route.master.is_some());
-        let is_same = match (self.master.node, answer.node()) {
-            _ if plants(Bug::MasterKnownByAddress) => self.master.address == address,
-            (Some(known), Some(node)) => known == node,
-            _ => self.master.address == address,
+        let (index, has_master) = (answer.applied_index, self.route.master.is_some());
+        let is_same = match plants(Bug::MasterKnownByAddress) {
+            true => self.master.address == address,
+            false => self.master.node == Some(answer.node),
         };
-        // Without identities, the answer may be the master's own. Only its silence shows that it is not.
-        let is_other = self.master.node.or(answer.node()).is_some()
-            || now_us >= self.confirmed_at_us + MASTER_LATE_AFTER_US;
         if has_master && is_same {
             self.route.since = self.route.since.max(index);
-        } else if !has_master || self.is_current(address) || is_other && index > self.route.since {
+        } else if !has_master || self.is_current(address) || index > self.route.since {
             self.use_master(address, answer, is_same, now_us);
         } else {
             return false;
         }
-        (self.master.node, self.master.cluster) = (answer.node(), Cluster::of(&answer.probe));
+        (self.master.node, self.master.cluster) = (Some(answer.node), Cluster::of(answer));
         self.confirmed_at_us = now_us;
         true
     }
 
     fn use_master(&mut self, address: &str, answer: &Answer, is_same: bool, now_us: u64) {
         tracing::info!(address, "the proxy has found the master");
-        let lease = answer.details.map(|it| Duration::from_millis(it.lease_ms));
-        if let Some(lease) = lease.filter(|it| self.master.number == 0 && *it >= self.timeout) {
+        let lease = Duration::from_millis(answer.lease_ms);
+        if self.master.number == 0 && lease >= self.timeout {
             let [timeout, lease] = [self.timeout, lease].map(humantime::format_duration);
             tracing::warn!(
                 "the proxy's timeout ({timeout}) is not above the cluster's lease ({lease}), so its clients can get errors in a failover; set it to several times the lease"
@@ -349,7 +343,7 @@ impl Router {
         address.clone_into(&mut self.master.address);
         self.watches.values_mut().for_each(|watch| watch.problem = None);
         self.route.master = Some(self.master.number);
-        (self.route.since, self.route.changed_at_us) = (answer.probe.applied_index, now_us);
+        (self.route.since, self.route.changed_at_us) = (answer.applied_index, now_us);
     }
 
     fn lose_master(&mut self, is_silent: bool) {

@@ -17,7 +17,6 @@ use crate::proxy::control::{ORIGIN_TEXT_BYTES_MAX, Origin};
 pub(in crate::server) struct Forwarded {
     origin: OnceLock<Origin>,
     is_trusted: AtomicBool,
-    is_released: AtomicBool,
 }
 
 /// Returns whether the node believes a proxy, once that or its client has logged in as `user`.
@@ -36,6 +35,10 @@ impl Forwarded {
         is_word(&origin.address)
             && is_word(&origin.local_address)
             && self.origin.set(origin).is_ok()
+    }
+
+    pub fn has_origin(&self) -> bool {
+        self.origin.get().is_some()
     }
 
     pub fn trust(&self) {
@@ -67,14 +70,5 @@ impl Forwarded {
             (None, Some(origin)) => format!(" forwarded-for={}", origin.address),
             (None, None) => String::new(),
         }
-    }
-
-    /// Records that the client has left, and that the proxy keeps the connection for another.
-    pub fn release(&self) {
-        self.is_released.store(true, Ordering::Relaxed);
-    }
-
-    pub fn is_released(&self) -> bool {
-        self.is_released.load(Ordering::Relaxed)
     }
 }

@@ -168,10 +168,6 @@ impl Mailbox {
         self.is_resumable.store(true, Ordering::Relaxed);
     }
 
-    pub fn end_resumable(&self) {
-        self.is_resumable.store(false, Ordering::Relaxed);
-    }
-
     /// Records that a resumable subscriber may have missed a message.
     pub fn interrupt(&self) {
         self.waiting.lock().position = None;

@@ -168,7 +168,7 @@ impl Client {
     }
 
     /// Returns the address of the connection that the client shares with others, if it does.
-    pub(super) fn via(&self) -> Option<&str> {
+    pub(in crate::server) fn via(&self) -> Option<&str> {
         self.moved_via.get().or(self.via.as_ref()).map(|via| &**via)
     }
 

@@ -32,6 +32,7 @@ pub const IDLE: Event = ("it was idle for longer than the setting `timeout`", Ha
 pub const STEPPED_DOWN: Event = ("the node stopped being the master", Harm::IfLasting);
 pub const UNANSWERED: Event =
     ("it or the network closed it while a request was unanswered", Harm::IfLasting);
+pub const OUTDATED: Event = ("its proxy is older than 0.9.0, and must be upgraded", Harm::Always);
 pub const OUT_OF_FILES: Event = ("the node has reached its limit on open files", Harm::Always);
 
 #[derive(Clone, Debug, Default)]

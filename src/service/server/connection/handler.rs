@@ -83,11 +83,6 @@ pub trait ConnectionHandler: Send + 'static {
         false
     }
 
-    /// Returns whether [`Step::Close`] ends only the client, because a proxy keeps the connection for another.
-    fn is_released(&self) -> bool {
-        false
-    }
-
     /// Called once when the connection ends. No request is handled afterwards.
     fn on_close(&mut self) {}
 

@@ -79,14 +79,6 @@ const WRITE_RETRIES: u32 = 60;
 const BEFORE_LOGIN_BYTES_MAX: usize = 16 * 1024;
 const MALFORMED: Event = ("its request was malformed or too large", Harm::Always);
 
-/// A socket or pipe that outlives its client.
-enum Kept {
-    /// A proxy will use it for another client.
-    Released(AnyStream),
-    /// A proxy will use it for many clients at once.
-    Shared(Stream),
-}
-
 /// How a connection ends.
 enum End {
     /// The client gets time to read the remaining replies.
@@ -202,13 +194,8 @@ impl<H: ConnectionHandler> Connection<H> {
         Connection { stream, state: Box::new(state) }
     }
 
-    /// Serves the client until it has gone. Returns the stream if a proxy keeps it for another client.
-    pub async fn run(self) -> Option<AnyStream> {
-        let Kept::Released(stream) = self.serve().await? else { return None };
-        Some(stream)
-    }
-
-    async fn serve(mut self) -> Option<Kept> {
+    /// Serves the client until it has gone. Returns the socket if a proxy has asked to share it.
+    pub async fn run(mut self) -> Option<Stream> {
         let mut pending_step = None;
         loop {
             let next = match pending_step.take() {
@@ -248,17 +235,12 @@ impl<H: ConnectionHandler> Connection<H> {
                     self.state.progress_at = None;
                     pending_step = Some(step);
                 }
-                Err(End::Graceful) if self.state.is_released() => {
-                    self.state.handler.on_close();
-                    let Transport::Own(stream) = self.stream else { return None };
-                    return Some(Kept::Released(stream));
-                }
                 Err(End::Shared) => {
                     self.state.handler.on_close();
                     let Transport::Own(AnyStream::Socket(socket)) = self.stream else {
                         return None;
                     };
-                    return Some(Kept::Shared(socket));
+                    return Some(socket);
                 }
                 Err(End::Graceful) => {
                     self.linger().await;
@@ -657,14 +639,6 @@ impl<H: ConnectionHandler> State<H> {
         if self.input.requests.len() > before {
             self.registration.client().notify();
         }
-    }
-
-    /// Returns whether a proxy has ended its client, and nothing of that client is left in the buffers.
-    fn is_released(&self) -> bool {
-        self.handler.is_released()
-            && !self.has_unsent_output()
-            && self.input.undecoded_bytes() == 0
-            && !self.registration.client().must_finish()
     }
 
     /// Returns whether [`SHARE`] is all that the buffers hold.

@@ -1,20 +1,14 @@
 //! Serves the connections of one port, from their admission to their end.
-//!
-//! A proxy may use one connection for many clients, at once or in turn. Each of them
-//! gets a new registration and a new handler, so only the socket outlives a client.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use tokio::time::timeout;
-
 use super::movable::Movable;
 use super::opening::{ClientPortTls, send_and_close};
 use super::refusal::Refusals;
-use super::{Connection, ConnectionHandler, Kept};
+use super::{Connection, ConnectionHandler};
 use crate::net::{AnyStream, Stream};
-use crate::proxy::control::RELEASED;
 use crate::proxy::transport::Transport;
 use crate::server::clients::tally::{Event, Harm};
 use crate::server::limits::ConnectionLimits;
@@ -86,7 +80,7 @@ impl<H: ConnectionHandler> Port<H> {
         address: SocketAddr,
         thread: usize,
     ) {
-        if let Some(connection) = Box::pin(self.admit(stream, address, true, thread)).await {
+        if let Some(connection) = Box::pin(self.admit_node(stream, address, thread)).await {
             self.serve(connection, thread).await;
         }
     }
@@ -114,67 +108,32 @@ impl<H: ConnectionHandler> Port<H> {
     async fn serve(self: &Arc<Self>, mut connection: Connection<H>, thread: usize) {
         let client = connection.state.registration.client();
         let (address, is_from_node) = (client.address(), client.is_from_node());
-        loop {
-            connection.state.may_share =
-                matches!(connection.stream, Transport::Own(AnyStream::Socket(_)));
-            let stream = match connection.serve().await {
-                Some(Kept::Released(stream)) => stream,
-                Some(Kept::Shared(socket)) => {
-                    return Box::pin(self.serve_shared(socket, address, is_from_node, thread))
-                        .await;
-                }
-                None => return,
-            };
-            let next = async {
-                let stream = self.await_next_client(stream, address).await?;
-                self.admit(stream, address, is_from_node, thread).await
-            };
-            let Some(next) = Box::pin(next).await else { return };
-            connection = next;
+        connection.state.may_share =
+            matches!(connection.stream, Transport::Own(AnyStream::Socket(_)));
+        if let Some(socket) = connection.run().await {
+            Box::pin(self.serve_shared(socket, address, is_from_node, thread)).await;
         }
     }
 
-    /// Confirms the release of a connection, and waits until the proxy uses it again. It counts towards the
-    /// limit on clients meanwhile, but has no session.
-    async fn await_next_client(&self, stream: AnyStream, address: SocketAddr) -> Option<AnyStream> {
-        let AnyStream::Socket(mut stream) = stream else { return None };
-        let spare = self.admission.registry.register(address)?;
-        let used = async { stream.send(RELEASED).await.is_ok() && stream.has_input().await };
-        let is_used = tokio::select! {
-            used = timeout(self.admission.limits.login_timeout, used) => used == Ok(true),
-            () = spare.client().finished() => false,
-        };
-        is_used.then_some(AnyStream::Socket(stream))
-    }
-
-    /// Registers a client on an open stream, or refuses it.
-    async fn admit(
+    /// Registers the connection of a node's own proxy, or refuses it.
+    async fn admit_node(
         &self,
         stream: AnyStream,
         address: SocketAddr,
-        is_from_node: bool,
         thread: usize,
     ) -> Option<Connection<H>> {
-        let Admission { registry, limits, tls, refusals, .. } = &self.admission;
+        let Admission { registry, limits, refusals, .. } = &self.admission;
         let Some(registration) = registry.register(address) else {
             refusals.refuse(stream, true).await;
             return None;
         };
         let client = registration.client();
-        let mut handler = (self.make_handler)(client.clone(), thread);
-        match (&stream, tls) {
-            (AnyStream::Socket(stream), Some(tls)) if !is_from_node => {
-                tls.introduce(stream, client, &mut handler)
-            }
-            (AnyStream::Socket(stream), _)
-                if is_from_node && let Some(idle) = handler.keepalive() =>
-            {
-                // The connection works without keepalive probes too.
-                let _ = stream.enable_keepalive(idle);
-            }
-            _ => (),
+        let handler = (self.make_handler)(client.clone(), thread);
+        if let (AnyStream::Socket(stream), Some(idle)) = (&stream, handler.keepalive()) {
+            // The connection works without keepalive probes too.
+            let _ = stream.enable_keepalive(idle);
         }
-        client.set_from_node(is_from_node);
+        client.set_from_node(true);
         Some(Connection::new(stream, handler, registration, *limits))
     }
 }

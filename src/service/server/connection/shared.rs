@@ -20,9 +20,11 @@ use super::port::{Admission, PROTECTED, Port};
 use super::refusal::TOO_MANY_CLIENTS;
 use super::{Connection, ConnectionHandler, MALFORMED};
 use crate::net::{Stream, tasks};
+use crate::proxy::control::OUTDATED_PROXY;
 use crate::proxy::multiplex::{Carrier, Multiplexer, Side, Substream};
 use crate::proxy::pacing;
 use crate::proxy::transport::Transport;
+use crate::server::clients::tally::OUTDATED;
 use crate::server::registry::Registration;
 
 /// What the streams of a connection have in common.
@@ -96,6 +98,11 @@ impl<H: ConnectionHandler> Port<H> {
             movable.hand_over(name, stream, &source.via);
             return drop(place.take_if(|_| source.multiplexer.has_streams()));
         }
+        // Later proxies begin a connection with a ping, which names its streams.
+        let Some(name) = stream.name() else {
+            registry.losses().add(OUTDATED, || None);
+            return refuse(stream, format!("-ERR {OUTDATED_PROXY}\r\n").as_bytes());
+        };
         let has_place = place.as_ref().is_some_and(|it| !it.client().must_finish());
         let clients_max = registry.clients_max().saturating_add(has_place.into());
         let Some(registration) = registry.register_stream(clients_max, source.address, &source.via)
@@ -107,8 +114,7 @@ impl<H: ConnectionHandler> Port<H> {
         if is_closed.load(Ordering::SeqCst) {
             registration.client().finish();
         }
-        let list = |name| movable.list(name, &source.multiplexer, registration.client());
-        let listing = stream.name().map(list);
+        let listing = movable.list(name, &source.multiplexer, registration.client());
         let (port, source) = (self.clone(), source.clone());
         if stream.is_deferred() {
             tasks::spawn(async move {
@@ -124,7 +130,7 @@ impl<H: ConnectionHandler> Port<H> {
         &self,
         stream: Substream,
         registration: Registration,
-        listing: Option<Listing>,
+        listing: Listing,
         source: &Source,
     ) {
         let (client, limits) = (registration.client(), self.admission.limits);
@@ -140,7 +146,7 @@ impl<H: ConnectionHandler> Port<H> {
             return refuse(stream, error.as_bytes());
         }
         let connection = Connection::on(Transport::Shared(stream), handler, registration, limits);
-        tasks::spawn(async move { drop((connection.serve().await, listing)) });
+        tasks::spawn(async move { drop((connection.run().await, listing)) });
     }
 }
 

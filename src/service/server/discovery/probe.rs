@@ -3,15 +3,14 @@
 use resp::Reply;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::proxy::control::{Answer, Details};
-use crate::proxy::protocol::Probe;
+use crate::proxy::control::Answer;
 use crate::server::Backend;
 
 /// Returns the reply to a probe. A stranger learns only hashes; `names_members` adds the addresses.
 pub fn reply(backend: &dyn Backend, names_members: bool) -> Reply {
     let (node, is_master) = (backend.topology(), backend.lease(u64::MAX).is_ok());
     let addresses = node.data_addresses();
-    let probe = Probe {
+    let answer = Answer {
         is_master,
         // A replica's store may be waiting for its disk, and nobody needs its exact index.
         applied_index: match is_master {
@@ -22,11 +21,9 @@ pub fn reply(backend: &dyn Backend, names_members: bool) -> Reply {
         identity: node.cluster_identity.as_ref().map(|it| xxh3_64(it.as_bytes())),
         members: xxh3_64(addresses.join(" ").as_bytes()),
         addresses: if names_members { addresses } else { Vec::new() },
-    };
-    let details = Details {
         node: xxh3_64(format!("{} {}", node.name, node.incarnation).as_bytes()),
         knows_master: node.master_address.is_some(),
         lease_ms: node.lease_ms,
     };
-    Answer { probe, details: Some(details) }.reply()
+    answer.reply()
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::proxy::protocol::{Flags, Note};
-use crate::proxy::resumption::{Position, Progress};
+use crate::proxy::resumption::Position;
 use crate::server::ClientRefusal;
 use crate::server::clients::mailbox::Kind;
 
@@ -34,19 +34,19 @@ pub struct Attachment {
     pub flags: Flags,
     /// Whether a write has been applied whose reply is in no frame yet.
     pub has_unsent_write: bool,
-    /// Whether the proxy leaves it to this node to keep only one batch of changes in doubt.
-    pub paces_changes: bool,
     /// Whether the log has a batch of changes whose replies the proxy is not known to have.
     pub has_logged_change: bool,
     pub is_irreplaceable: bool,
     /// Whether the node has ended the connection so that the proxy opens another.
     pub is_refused: bool,
+    /// Whether the proxy has said that its subscriber has gone for good.
+    pub is_released: bool,
     /// What the proxy knows of the connection's state.
     pub mirror: Mirror,
     /// When the round of a blocked command is next confirmed, on the monotonic clock. It is `None` until
     /// the command has blocked.
     pub confirm_at_us: Option<u64>,
-    /// It is `None` for a proxy of 0.3.0.
+    /// It is `None` until the client's state has been restored.
     pub resumption: Option<Resumption>,
 }
 
@@ -82,13 +82,6 @@ pub struct Mirror {
 }
 
 impl Attachment {
-    /// Adds a note to the next frame, if the proxy understands it.
-    pub fn report(&mut self, progress: Progress) {
-        if self.resumption.is_some() {
-            self.notes.push(Note::Progress(progress));
-        }
-    }
-
     /// Records that the output has a subscriber's messages up to `position`. `None` says that this node
     /// has missed some, so that the proxy must continue from the last frame on another connection.
     pub fn note_served(&mut self, position: Option<Position>) {

@@ -252,10 +252,6 @@ impl ConnectionHandler for SessionHandler {
         self.session.needs_outcome()
     }
 
-    fn is_released(&self) -> bool {
-        self.session.client.forwarded().is_released()
-    }
-
     fn on_close(&mut self) {
         self.session.close(&*self.backend);
     }

@@ -332,7 +332,8 @@ impl Drop for Session {
         state.publisher.forget_all(&shared.pubsub);
         if client.has_subscribed() {
             let departure = match &state.attachment {
-                _ if client.is_dismissed() || client.forwarded().is_released() => Departure::Final,
+                _ if client.is_dismissed() => Departure::Final,
+                Some(it) if it.is_released => Departure::Final,
                 Some(it) if it.is_refused || client.is_replaced() => Departure::Temporary,
                 Some(it) if it.phase != attachment::Phase::Ended => Departure::Unexplained,
                 _ => Departure::Final,

@@ -10,14 +10,13 @@ use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 
 use super::{Host, addresses};
-use crate::config::{ClientCertificates, ClientTlsMode, PROXY_TIMEOUT_DEFAULT};
+use crate::config::{ClientTlsMode, PROXY_TIMEOUT_DEFAULT};
 use crate::directory::ServerOptions;
-use crate::keyspace::V4;
+use crate::net::AnyStream;
 use crate::net::tasks;
-use crate::net::{AnyStream, ClientTls, ClientTlsOptions};
 use crate::node::PeerOutbox;
 use crate::paxos::{Membership, NodeId};
-use crate::proxy::{self, ClientSideTls, Dialed, Dialing, Listener, Options, OwnNode, Proxy};
+use crate::proxy::{self, ClientSideTls, Dialing, Listener, Options, OwnNode, Proxy};
 use crate::server::connection::node_links::NodeLinks;
 use crate::server::tls;
 
@@ -32,15 +31,7 @@ struct ThisNode {
     links: NodeLinks,
     members: watch::Receiver<Arc<Membership>>,
     peers: Arc<PeerOutbox>,
-    others: Mutex<HashMap<NodeId, Other>>,
-}
-
-#[derive(Clone)]
-struct Other {
-    /// The highest cluster version that it supports, as of its last connection. The proxy goes on for a moment
-    /// after the node has closed those connections.
-    version: Option<u16>,
-    handshakes: Arc<Semaphore>,
+    handshakes: Mutex<HashMap<NodeId, Arc<Semaphore>>>,
 }
 
 /// Starts the node's proxy, if it has one. Its clients need TLS and certificates exactly if those of the
@@ -61,16 +52,16 @@ pub(super) async fn start(
             is_required: mode == ClientTlsMode::Require,
         }),
     };
-    let this_node = ThisNode { links, members: members.clone(), peers, others: Mutex::default() };
+    let this_node =
+        ThisNode { links, members: members.clone(), peers, handshakes: Mutex::default() };
     let nodes = names(&members.borrow_and_update());
     let options = Options {
         nodes,
         own_node: Some(Arc::new(this_node)),
-        node_tls: tls_for_old_members(options)?,
+        node_tls: None,
         login: None,
         client_tls,
         timeout: node.proxy_timeout.unwrap_or(PROXY_TIMEOUT_DEFAULT),
-        // A client takes two descriptors while the master is of a release before 0.8.0.
         clients_max: super::open_files::proxy_clients_allowed(host.limits.clients_max),
         memory_bytes: proxy::MEMORY_DEFAULT
             .min(crate::directory::open::memory_bytes(options) as usize / 8),
@@ -95,50 +86,22 @@ fn names(membership: &Membership) -> Vec<String> {
     membership.iter().filter(|(_, it)| !it.is_witness()).map(|(_, it)| it.name.clone()).collect()
 }
 
-/// Returns the TLS for the client ports of members that still run release 0.3.0.
-fn tls_for_old_members(options: &ServerOptions) -> anyhow::Result<Option<ClientTls>> {
-    let settings = &options.config.tls;
-    // In the mode `accept`, other nodes may not have been restarted with TLS yet.
-    let tls = (settings.clients == ClientTlsMode::Require).then(|| {
-        let own = (settings.client_certificates == ClientCertificates::Required)
-            .then_some(&options.node().tls.for_clients);
-        let (cert, key) = own.map(|files| (files.cert.clone(), files.key.clone())).unzip();
-        ClientTls::load(&ClientTlsOptions {
-            ca: settings.ca.clone(),
-            cert,
-            key,
-            ..ClientTlsOptions::default()
-        })
-    });
-    tls.transpose().context("the proxy cannot use TLS with the nodes")
-}
-
 impl ThisNode {
-    async fn connect(&self, name: &str, thread: Option<usize>) -> io::Result<Dialed> {
+    async fn connect(&self, name: &str, thread: Option<usize>) -> io::Result<AnyStream> {
         let membership = self.members.borrow().clone();
         let found = membership.iter().find(|(_, member)| member.name == name);
-        let (id, member) = found.ok_or_else(|| io::Error::other("it is no longer a member"))?;
+        let (id, _) = found.ok_or_else(|| io::Error::other("it is no longer a member"))?;
         if id == membership.own_id() {
-            return Ok(Dialed::Link(AnyStream::Memory(self.links.connect(thread.unwrap_or(0))?)));
+            return Ok(AnyStream::Memory(self.links.connect(thread.unwrap_or(0))?));
         }
         let unknown = || io::Error::other("this node has no connection to its peer port");
         let peers = self.peers.get().ok_or_else(unknown)?;
-        let Other { version, handshakes } = self.note_version(id, peers.versions().of(id));
-        if version.ok_or_else(unknown)? < V4 {
-            return Ok(Dialed::ClientPort(member.client_address.clone()));
-        }
+        let new = || Arc::new(Semaphore::new(HANDSHAKES_MAX));
+        let handshakes = self.handshakes.lock().entry(id).or_insert_with(new).clone();
         // A probe must not wait behind the clients.
         let _turn = if thread.is_some() { handshakes.acquire().await.ok() } else { None };
         let stream = self.links.secure(peers.dial_for_proxy(id).await?, ANY_NODE).await?;
-        Ok(Dialed::Link(AnyStream::Socket(stream)))
-    }
-
-    fn note_version(&self, id: NodeId, version: Option<u16>) -> Other {
-        let new = || Other { version, handshakes: Arc::new(Semaphore::new(HANDSHAKES_MAX)) };
-        let mut others = self.others.lock();
-        let other = others.entry(id).or_insert_with(new);
-        other.version = version.or(other.version);
-        other.clone()
+        Ok(AnyStream::Socket(stream))
     }
 }
 

@@ -301,18 +301,6 @@ impl Registrar {
         self.advance(local);
     }
 
-    /// Takes over a client of a proxy of 0.3.0, which cannot say what a subscriber has missed.
-    pub fn resume_without_position(&mut self, client: &ClientState) -> Result<(), NotResumed> {
-        let mailbox = client.mailbox();
-        mailbox.end_resumable();
-        if mailbox.all_names().iter().any(|name| counted_after(self.scopes(), name).is_some()) {
-            return Err(NotResumed::Inexact("its proxy runs 0.3.0"));
-        }
-        mailbox.set_exempt(false);
-        self.add_missing(client.id(), mailbox, mailbox.all_names());
-        Ok(())
-    }
-
     /// Takes over a proxy's client with its rows, and gives it the messages for which it was counted.
     pub(in crate::server::pubsub) fn resume(
         &mut self,

@@ -1,17 +1,19 @@
-//! Handles the messages with which a proxy finds the master, describes a client, and reuses a connection.
+//! Handles the messages with which a proxy finds the master and describes a client.
 
 use bytes::Bytes;
 use resp::Reply;
 
 use super::Next;
 use crate::command::users::DeniedIn;
-use crate::proxy::control::{Control, Origin};
+use crate::proxy::control::{Control, OUTDATED_PROXY, Origin};
 use crate::proxy::protocol::Message;
 use crate::server::ClientRefusal;
 use crate::server::clients::forwarded::may_vouch;
 use crate::server::clients::login::authenticate;
 use crate::server::clients::promotion::PROBE_NAME;
+use crate::server::clients::tally::OUTDATED;
 use crate::server::discovery;
+use crate::server::session::attachment::Attachment;
 use crate::server::session::context::{Context, Reason, Response, Wait, log_failure};
 use crate::server::session::respond::Responder;
 use crate::server::statistics::acl_log::Denied;
@@ -63,10 +65,17 @@ pub fn note_symptoms(cx: Context, args: &[Bytes]) {
     }
 }
 
-/// Ends the session, but not its connection.
-pub fn release(cx: Context) -> Next {
-    cx.client.forwarded().release();
-    Next::Close
+/// Returns whether a separate proxy has opened a socket for this client alone. From 0.9.0 on, it does that
+/// only for a closer, which sends no requests.
+pub fn has_own_socket(cx: Context) -> bool {
+    cx.client.forwarded().has_origin()
+        && cx.client.connection().is_some_and(|it| it.via().is_none() && !it.is_from_node())
+}
+
+/// Refuses the client of a proxy before 0.9.0. That proxy passes the error on at its timeout.
+pub fn refuse_outdated(cx: Context, attachment: &mut Attachment) {
+    attachment.refuse(ClientRefusal::ClusterDown(OUTDATED_PROXY.into()));
+    cx.client.note_loss(OUTDATED);
 }
 
 /// Logs a client that has just been attached in by the certificate that it has shown to a node's own proxy.

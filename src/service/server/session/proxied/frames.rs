@@ -73,7 +73,7 @@ pub fn close(responder: Responder, start: usize) {
     header.output_bytes = (out.len() - output_start) as u64 + state.reader.spooled.bytes();
     if !attachment.notes.is_empty() {
         let mut notes = protocol::encode(&std::mem::take(&mut attachment.notes));
-        notes.extend(attachment.paces_changes.then_some(PACES_CHANGES));
+        notes.push(PACES_CHANGES);
         header.notes_bytes = notes.len() as u32;
         out.extend_from_slice(&notes);
     }

@@ -8,7 +8,6 @@ use crate::command::admission::NodePolicy;
 use crate::keyspace::{Round, V3, Version};
 use crate::proxy::control::Control;
 use crate::proxy::protocol::{Message, Note, ROUND_REQUESTS_MAX};
-use crate::proxy::resumption::InDoubt;
 use crate::server::clients::Attached;
 use crate::server::session::attachment::{Attachment, Phase};
 use crate::server::session::context::{Context, Reason, Response, Wait};
@@ -44,6 +43,10 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
         return Ok(next);
     };
     match (Message::decode(args), attachment.phase) {
+        (None, Phase::Restoring) => control::refuse_outdated(cx, attachment),
+        (Some(Message::Begin { .. }), _) if control::has_own_socket(cx) => {
+            control::refuse_outdated(cx, attachment);
+        }
         (Some(Message::Begin { round, waited_ms }), Phase::Serving | Phase::Skipping) => {
             let (round, count) = round.unwrap_or_default();
             let round = of_user(cx, round).unwrap_or_default();
@@ -53,25 +56,27 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             // A proxy begins only when it has the replies to all that this session has handled.
             (attachment.phase, attachment.has_logged_change) = (Phase::Serving, false);
         }
-        (Some(Message::CacheScript(script)), _) => {
-            if script.len() > SHORT_TEXT_BYTES_MAX {
+        (Some(Message::CacheScript { text, flushed_at }), _) => {
+            if text.len() > SHORT_TEXT_BYTES_MAX {
                 cx.require_long_step()?;
             }
-            let is_flushed = |known: u64| known < cx.shared.scripts.flushed_at();
-            if cx.rights.user().is_some() && !Message::trailer(args).is_some_and(is_flushed) {
-                cx.shared.scripts.cache.add(&script);
+            if cx.rights.user().is_some() && flushed_at >= cx.shared.scripts.flushed_at() {
+                cx.shared.scripts.cache.add(&text);
             }
         }
         (Some(Message::WatchedVersion { key, index, position }), Phase::Restoring) => {
             state.transaction.set_watched_version(cx.client.db(), key, Version { index, position });
         }
         (Some(Message::WatchFailed), Phase::Restoring) => state.transaction.mark_watch_failed(),
-        (Some(Message::Restored { is_aborted, close }), Phase::Restoring) => {
+        (
+            Some(Message::Restored { is_aborted, close, position, in_doubt, .. }),
+            Phase::Restoring,
+        ) => {
             // Below version 3, no log entry confirms that the round is closed.
             if close.is_some() && !cx.has_cluster_version(V3) {
                 cx.await_read_lease()?;
             }
-            if InDoubt::of(args).awaits_count {
+            if in_doubt.awaits_count {
                 cx.await_subscribers()?;
             }
             if is_aborted {
@@ -82,7 +87,7 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             attachment.mirror.touched.clear();
             (attachment.answered, attachment.mirror.is_outdated) =
                 (state.pipeline.round.handled, true);
-            resumption::begin(cx, attachment, args);
+            resumption::begin(cx, attachment, position, in_doubt);
             if attachment.phase != Phase::Ended {
                 close_round(cx, responder, close);
             }
@@ -90,7 +95,8 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             return Ok(Next::Yield);
         }
         (Some(Message::Control(Control::Release)), Phase::Serving | Phase::Skipping) => {
-            return Ok(control::release(cx));
+            attachment.is_released = true;
+            return Ok(Next::Close);
         }
         _ => attachment.end_with(Note::Goodbye),
     }

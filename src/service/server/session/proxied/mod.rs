@@ -97,7 +97,6 @@ pub fn before_request(
         _ => spec.changes_subscriptions() && !transaction.is_open(),
     };
     let awaits_proxy = attachment.has_logged_change
-        && attachment.paces_changes
         && attachment.phase == Phase::Serving
         && spec.is_some_and(begins_batch);
     if round.is_active() && round.must_end() || awaits_proxy {
@@ -225,7 +224,7 @@ pub fn while_parked(
     let Some((waiter, repeated_args)) = parking.blocked_call() else { return longest };
     let now_us = cx.now_us();
     if attachment.confirm_at_us.is_none() {
-        attachment.report(Progress::Blocked(waiter.place));
+        attachment.notes.push(Note::Progress(Progress::Blocked(waiter.place)));
         if let Some(args) = repeated_args {
             let mut request = BytesMut::new();
             encode_request(args, &mut request);

@@ -1,9 +1,7 @@
 //! Continues a subscriber where its last connection ended, and tells the proxy what the next connection
 //! needs; see [`crate::proxy::resumption`].
 
-use bytes::Bytes;
-
-use crate::proxy::protocol::{Message, Note};
+use crate::proxy::protocol::Note;
 use crate::proxy::resumption::{InDoubt, Position, Progress};
 use crate::server::clients::state::ClientState;
 use crate::server::pubsub::sequence::NotResumed;
@@ -11,26 +9,16 @@ use crate::server::session::attachment::{Attachment, Resumption};
 use crate::server::session::context::Context;
 use crate::server::{ClientRefusal, Shared};
 
-/// Handles the trailer of the message that ends a restoration. It may end the connection.
-pub fn begin(cx: Context, attachment: &mut Attachment, args: &[Bytes]) {
-    let trailer: Option<Option<Position>> = Message::trailer(args);
-    let broker = &cx.shared.pubsub;
-    let resumed = match trailer {
-        None => broker.with_registrar(|it, _| it.resume_without_position(cx.client)),
-        Some(from) => {
-            attachment.resumption = Some(Resumption::default());
-            attachment.paces_changes = Message::trailer::<(Option<Position>, InDoubt, bool)>(args)
-                .is_some_and(|(.., is_paced)| is_paced);
-            attachment.report(Progress::Welcome { process: cx.shared.seed });
-            broker.resume(cx.client, from, InDoubt::of(args).subscribing_since)
-        }
-    };
-    match resumed {
+/// Ends a restoration, and continues a subscriber at `from`. It may end the connection.
+pub fn begin(cx: Context, attachment: &mut Attachment, from: Option<Position>, in_doubt: InDoubt) {
+    attachment.resumption = Some(Resumption::default());
+    attachment.notes.push(Note::Progress(Progress::Welcome { process: cx.shared.seed }));
+    match cx.shared.pubsub.resume(cx.client, from, in_doubt.subscribing_since) {
         Ok(()) => (),
         Err(NotResumed::Behind) => attachment.refuse(ClientRefusal::Loading),
         Err(NotResumed::Inexact(reason)) => {
             let (id, address) = (cx.client.id(), cx.client.address());
-            let index = trailer.flatten().map_or(0, |from| from.entry);
+            let index = from.map_or(0, |from| from.entry);
             tracing::warn!(
                 "closed subscriber {id} from {address}, which cannot continue after index {index}: {reason}"
             );
