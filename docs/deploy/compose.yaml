@@ -53,13 +53,11 @@ services:
     ports: ["127.0.0.1:8003:8000"]
   master:
     <<: *container
-    # The timeout leaves room for the cluster's long lease.
     command:
       - proxy
       - --listen=0.0.0.0:4000
       - --connect=n1:4000,n2:4000,n3:4000
       - --http=0.0.0.0:8000
-      - --timeout=10s
     ports: ["127.0.0.1:4000:4000"]
 
 configs:

@@ -83,7 +83,7 @@ data:
   cluster.toml: |
     [cluster]
     id = "arakoon"
-    lease = "2s"
+    lease = "800ms"
 
     [auth]
     password_env = "ARAKOON_PASSWORD"
@@ -223,7 +223,7 @@ spec:
             - --listen=0.0.0.0:6379
             - --http=0.0.0.0:8000
             - --connect=arakoon-0.arakoon-nodes.$(POD_NAMESPACE).svc.cluster.local:4000,arakoon-1.arakoon-nodes.$(POD_NAMESPACE).svc.cluster.local:4000,arakoon-2.arakoon-nodes.$(POD_NAMESPACE).svc.cluster.local:4000
-            - --timeout=10s
+            - --timeout=3s
             - --memory=256MiB
           env:
             - name: POD_NAMESPACE
@@ -272,7 +272,7 @@ spec:
         app.kubernetes.io/name: arakoon
         app.kubernetes.io/part-of: arakoon
       annotations:
-        checksum/config: 2ed364a496899fadbdc45c5e7b3c8d1ada8bd50b9223670aa5d9d756a6e00ece
+        checksum/config: 4b4b68957ae65b7ff60397d3949051b64487ae12fcd3bf5ad28ebf5d5125a6bd
         kubectl.kubernetes.io/default-container: arakoon
     spec:
       automountServiceAccountToken: false

@@ -40,8 +40,9 @@ engine: sled
 
 # The keys of the config's [cluster] table, except `id`.
 settings:
-  # Pods share their machines, and can stall for longer than the default lease.
-  lease: 2s
+  # Pods share their machines, and can stall for longer than the default lease. This and `proxy.timeout` add up
+  # to the longest wait for an error, which must stay below the timeout of your library.
+  lease: 800ms
 
 # The data centers, as values of the machines' label `zoneLabel`. The nodes are divided evenly among them, and every
 # write is on disk in each. They cannot change after the installation.
@@ -86,7 +87,7 @@ proxy:
   # Keeps the proxies on this tag, so that a new image for the nodes closes no connection. The default is `image`.
   imageTag: ""
   # How long a request waits for a master. Keep it below the minute that a stopping proxy gets.
-  timeout: 10s
+  timeout: 3s
   # The limit for the buffers of all clients. The process can briefly take three times as much.
   bufferMemory: 256MiB
   # How long a stopping proxy still accepts connections, while the machines remove it from the Service.

@@ -104,8 +104,9 @@ impl ConfigFile {
     }
 }
 
-/// How long the requests of a node's proxy wait for a master, unless `proxy_timeout` is set.
-pub const PROXY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
+/// How long the requests of a proxy wait for a master, unless `proxy_timeout` or `--timeout` is set. Together
+/// with a lease, it must stay well below the 5 s after which redis-py sends a request again.
+pub const PROXY_TIMEOUT_DEFAULT: Duration = Duration::from_secs(3);
 
 /// Parses how long a proxy's requests wait for a master. The error says what to write.
 pub fn parse_proxy_timeout(text: &str) -> Result<Duration, String> {

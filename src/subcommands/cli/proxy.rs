@@ -14,7 +14,9 @@ use super::cluster_args::ClusterArgs;
 use super::path_parser;
 use super::serve::signals;
 use super::serve::{exit_with_parent, notify};
-use crate::config::{parse_listening_address, parse_memory};
+use crate::config::{
+    PROXY_TIMEOUT_DEFAULT, parse_listening_address, parse_memory, parse_proxy_timeout,
+};
 use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
 use crate::net::{host_of, resolve};
 use crate::proxy::{self, ClientSideTls, Listener, Options, Proxy};
@@ -37,9 +39,9 @@ pub struct ProxyArgs {
     /// The address on which the proxy serves /livez, /readyz and /metrics.
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_listening_address)]
     http: Option<String>,
-    /// How long a request waits for a master before it gets CLUSTERDOWN or UNCERTAIN.
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = crate::config::parse_proxy_timeout)]
-    timeout: Duration,
+    /// How long a request waits for a master before it gets CLUSTERDOWN or UNCERTAIN. Defaults to 3s.
+    #[arg(long, value_name = "TIME", value_parser = parse_proxy_timeout)]
+    timeout: Option<Duration>,
     /// The most clients at a time. Each also counts towards the master's maxclients.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_clients: u32,
@@ -133,7 +135,7 @@ fn options(args: &ProxyArgs) -> anyhow::Result<Options> {
         node_tls: connector.tls().cloned(),
         login: connector.login_request(),
         client_tls: client_tls(args)?,
-        timeout: args.timeout,
+        timeout: args.timeout.unwrap_or(PROXY_TIMEOUT_DEFAULT),
         clients_max,
         memory_bytes: args.memory.map_or(proxy::MEMORY_DEFAULT, |bytes| bytes as usize),
         threads: args.threads.into(),
@@ -199,6 +201,7 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
         Some(address) => Some(addresses::listen(address, "HTTP").await?.into_std()?),
         None => None,
     };
+    let grace_period = options.timeout + CLOSING_TIME;
     let proxy = Proxy::start(options, listeners, http).context("cannot start the proxy")?;
     notify::started();
     stop_signals.receive().await;
@@ -206,7 +209,7 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
     tracing::info!("shutting down once the requests in progress have their replies");
     drop(files);
     tokio::select! {
-        () = proxy.shutdown(args.timeout + CLOSING_TIME) => {}
+        () = proxy.shutdown(grace_period) => {}
         _ = stop_signals.receive() => {}
     }
     Ok(())

@@ -15,6 +15,7 @@ mod sharing;
 mod silence;
 mod sockets;
 pub mod subscribers;
+mod workers;
 
 use test_support::{Client, Proxy, WAIT_TIMEOUT, eventually, text};
 

@@ -63,6 +63,8 @@ pub struct Cluster {
     pub lagging: Option<usize>,
     /// The frames for this client are lost.
     pub deaf: Option<usize>,
+    /// The same for all that this client's relay sends.
+    pub mute: Option<usize>,
     /// How many more requests reach the master. The later ones are lost.
     pub arrivals_left: usize,
     route: Route,
@@ -100,6 +102,7 @@ impl Cluster {
             store,
             lagging: None,
             deaf: None,
+            mute: None,
             arrivals_left: usize::MAX,
             route: Route { master: Some(3), ..Route::default() },
             context: Arc::new(Context::new([7; 32], Duration::from_secs(60))),
@@ -130,6 +133,11 @@ impl Cluster {
         let mut bytes = BytesMut::new();
         lines.split("; ").for_each(|line| encode_request(&request(line).arguments, &mut bytes));
         self.clients[client].relay.receive_from_client(&bytes);
+    }
+
+    /// Closes the sending side of a client.
+    pub fn end_input(&mut self, client: usize) {
+        self.clients[client].relay.end_input(self.now_us.load(Ordering::SeqCst));
     }
 
     pub fn ask(&mut self, client: usize, lines: &str) -> String {
@@ -178,6 +186,16 @@ impl Cluster {
         self.route.changed_at_us = self.now_us.fetch_add(silent_us, Ordering::SeqCst);
     }
 
+    /// Lets the proxy find the master that it has lost.
+    pub fn find_master(&mut self) {
+        self.route.master = self.lost_master.take();
+        self.route.changed_at_us = self.now_us.load(Ordering::SeqCst);
+    }
+
+    pub fn pass_time(&self, us: u64) {
+        self.now_us.fetch_add(us, Ordering::SeqCst);
+    }
+
     /// Makes the nodes forget all that is not in the store, and fails over.
     pub fn restart_all(&mut self) {
         self.nodes = start_nodes(&self.store, &self.now_us);
@@ -186,7 +204,7 @@ impl Cluster {
 
     /// Ends all connections between the proxy and the master.
     pub fn cut(&mut self) {
-        (self.deaf, self.arrivals_left) = (None, usize::MAX);
+        (self.deaf, self.mute, self.arrivals_left) = (None, None, usize::MAX);
         for client in &mut self.clients {
             client.end = None;
             client.relay.lose_node(self.now_us.load(Ordering::SeqCst), "cut");
@@ -222,7 +240,7 @@ impl Cluster {
         let mut decoder = RequestDecoder::default();
         decoder.set_authenticated(true);
         while let Some(request) = decoder.decode(&mut sent).expect("RESP") {
-            if self.arrivals_left > 0 {
+            if self.arrivals_left > 0 && self.mute != Some(number) {
                 self.arrivals_left -= 1;
                 end.requests.push_back(request);
             }

@@ -114,19 +114,26 @@ fn a_proxy_tells_its_caches_and_subscribers_as_soon_as_it_fails_requests() {
 }
 
 #[test]
-fn a_request_outlasts_the_timeout_while_subscribers_reach_the_new_master() {
+fn only_a_blocked_command_outlasts_the_timeout_while_subscribers_reach_the_new_master() {
     // The timeout is 60 s, each call of `take` lasts 1.3 s, and the other client is back after 30 calls.
-    for (other, calls) in [("PING", 47), ("SUBSCRIBE news", 77)] {
+    for (line, other, calls) in [
+        ("XREAD BLOCK 0 STREAMS s $", "PING", 47),
+        ("XREAD BLOCK 0 STREAMS s $", "SUBSCRIBE news", 77),
+        ("GET k", "SUBSCRIBE news", 47),
+    ] {
         let mut cluster = Cluster::new();
         let [client, _] = ["PING", other].map(|lines| cluster.connect(lines));
+        cluster.send(client, line);
+        if line.contains("BLOCK") {
+            assert_eq!(cluster.take(client), "");
+        }
         cluster.fail_over();
         cluster.arrivals_left = 0;
-        cluster.send(client, "GET k");
         (0..30).for_each(|_| assert_eq!(cluster.take(client), ""));
         cluster.cut();
         cluster.deaf = Some(client);
         (31..calls).for_each(|_| assert_eq!(cluster.take(client), ""));
-        assert!(cluster.take(client).starts_with("-CLUSTERDOWN"), "beside {other}");
+        assert!(cluster.take(client).starts_with("-CLUSTERDOWN"), "{line} beside {other}");
     }
 }
 

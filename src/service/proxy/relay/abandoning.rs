@@ -2,6 +2,9 @@
 //!
 //! The bytes of such a round may still be on their way. A *closer* is a relay without a client, which logs
 //! in as the round's user and has the log close the round. Writes that arrive meanwhile wait for it.
+//!
+//! If the round is only a pop of a client that has left, requests that may only read do not wait. The worst
+//! that can then happen is that the pop takes an element which a script has pushed within one network hop.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,8 +13,9 @@ use std::task::Waker;
 
 use parking_lot::Mutex;
 
-use super::requests::Class;
+use super::requests::{Class, Writes};
 use super::{OpenRound, Relay, Route, Upstream};
+use crate::command::connection::Connection;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::ROUND_REQUESTS_MAX;
 
@@ -28,7 +32,8 @@ const ATTEMPTS_MIN: u32 = 3;
 /// The abandoned rounds that are not closed yet, numbered in the order in which they were abandoned.
 #[derive(Default)]
 pub struct Abandoned {
-    numbers: Mutex<BTreeSet<u64>>,
+    /// Each comes with the least that a request must write in order to wait for it.
+    rounds: Mutex<BTreeSet<(Writes, u64)>>,
     next_number: AtomicU64,
     /// Their count, which spares writes the lock.
     count: AtomicUsize,
@@ -37,10 +42,14 @@ pub struct Abandoned {
     next_turn: AtomicU64,
 }
 
-/// The part of a relay that makes it a closer. Dropping it lets the waiting writes go.
-pub struct Closing {
+/// Makes later writes wait for a round until it is dropped.
+pub struct Hold {
     abandoned: Arc<Abandoned>,
-    number: u64,
+    round: (Writes, u64),
+}
+
+/// The part of a relay that makes it a closer.
+pub struct Closing {
     /// Whether the round's session is the closer's to give back.
     pub owns_session: bool,
     /// Since when it has failed to reach the current master.
@@ -52,25 +61,36 @@ pub struct Held {
     /// The number of the first round that they need not wait for.
     number: u64,
     count: usize,
+    writes: Writes,
     /// Their place among all held requests.
     turn: u64,
 }
 
 impl Abandoned {
-    fn add(self: &Arc<Self>, owns_session: bool) -> Closing {
-        let mut numbers = self.numbers.lock();
-        let number = self.next_number.fetch_add(1, SeqCst);
-        numbers.insert(number);
-        self.count.store(numbers.len(), SeqCst);
-        Closing { abandoned: self.clone(), number, owns_session, failing_since_us: None }
+    fn add(self: &Arc<Self>, holds_back: Writes) -> Hold {
+        let mut rounds = self.rounds.lock();
+        let round = (holds_back, self.next_number.fetch_add(1, SeqCst));
+        rounds.insert(round);
+        self.count.store(rounds.len(), SeqCst);
+        Hold { abandoned: self.clone(), round }
     }
 }
 
-impl Drop for Closing {
+impl Held {
+    fn waits_for(&self, rounds: &BTreeSet<(Writes, u64)>) -> bool {
+        let has_earlier = |kind| rounds.range((kind, 0)..(kind, self.number)).next().is_some();
+        [Writes::Perhaps, Writes::Surely]
+            .into_iter()
+            .filter(|it| *it <= self.writes)
+            .any(has_earlier)
+    }
+}
+
+impl Drop for Hold {
     fn drop(&mut self) {
-        let mut numbers = self.abandoned.numbers.lock();
-        numbers.remove(&self.number);
-        self.abandoned.count.store(numbers.len(), SeqCst);
+        let mut rounds = self.abandoned.rounds.lock();
+        rounds.remove(&self.round);
+        self.abandoned.count.store(rounds.len(), SeqCst);
         std::mem::take(&mut *self.abandoned.waiting.lock()).into_values().for_each(Waker::wake);
     }
 }
@@ -79,7 +99,7 @@ impl Relay {
     /// Returns the closer of a round that this relay has abandoned. The caller must ask after each
     /// [`Relay::advance`], before it sends any output, and run the closer like a relay until it closes.
     pub fn take_closer(&mut self) -> Option<Box<Relay>> {
-        let (round, owns_session) = self.abandoned_round.take()?;
+        let (round, hold, owns_session) = self.abandoned_round.take()?;
         if plants(Bug::AbandonedRoundStaysOpen) {
             return None;
         }
@@ -88,15 +108,35 @@ impl Relay {
         // The node sends no recorded reply that the proxy claims to have.
         let (answered, count) = (ROUND_REQUESTS_MAX, ROUND_REQUESTS_MAX + 1);
         closer.round = Some(OpenRound { round, count, answered });
-        closer.closing = Some(self.context.abandoned.add(owns_session));
+        closer.closing = Some(Closing { owns_session, failing_since_us: None });
+        closer.hold = Some(hold);
         Some(closer)
     }
 
     /// Leaves the open round to a closer, because the client has gone or gets an error.
     pub fn abandon_round(&mut self) {
-        if let Some(open) = self.round.take_if(|_| self.closing.is_none()) {
-            self.abandoned_round = Some((open.round, true));
+        if self.closing.is_none() {
+            self.leave_round_to_closer(true);
+            self.round = None;
         }
+    }
+
+    fn leave_round_to_closer(&mut self, owns_session: bool) {
+        if let Some(round) = self.round.as_ref().map(|open| open.round) {
+            let hold = self.hold.take().unwrap_or_else(|| self.hold_later_writes());
+            self.abandoned_round = Some((round, hold, owns_session));
+        }
+    }
+
+    /// Makes the writes that arrive from now on wait for the open round.
+    pub(super) fn hold_later_writes(&self) -> Hold {
+        // The node runs nothing behind a blocked command in the same round.
+        let is_pop = self.blocked.is_some()
+            || self.unanswered_in_round() == 1
+                && self.requests.first().is_some_and(|it| it.may_block);
+        // UNCERTAIN promises the order for all later requests.
+        let spares_reads = is_pop && !self.has_given_up;
+        self.context.abandoned.add(if spares_reads { Writes::Surely } else { Writes::Perhaps })
     }
 
     /// Takes a client whose input ends now for gone if it has waited in vain for a write. It may retry on
@@ -105,26 +145,26 @@ impl Relay {
     pub(super) fn check_departure(&mut self, now_us: u64) {
         let has_waited = now_us >= self.active_at_us + GONE_AFTER_US
             || now_us >= self.unanswered_since_us + GONE_WHILE_SENDING_AFTER_US;
-        if has_waited && !self.requests.has_input() && !self.is_output_full() {
+        if has_waited && self.is_blocked() {
+            self.requests.take_no_more();
+        } else if has_waited && !self.requests.has_input() && !self.is_output_full() {
             self.take_for_gone();
         }
     }
 
     /// Records that the client's connection has failed. An element that it pops would be lost.
     pub(in crate::proxy) fn note_reset(&mut self) {
-        if self.may_block() && !self.has_gone {
-            self.take_for_gone();
-        }
+        self.is_closing |= self.is_blocked() || self.may_block() && self.has_unanswered_write();
     }
 
-    fn may_block(&self) -> bool {
+    pub(super) fn may_block(&self) -> bool {
         self.requests.unanswered().iter().any(|it| it.may_block)
     }
 
     fn take_for_gone(&mut self) {
-        self.has_gone = !self.is_blocked() && self.has_unanswered_write();
-        if let Some(open) = self.round.as_ref().filter(|_| self.has_gone) {
-            self.abandoned_round = Some((open.round, false));
+        self.has_gone = self.has_unanswered_write();
+        if self.has_gone {
+            self.leave_round_to_closer(false);
         }
     }
 
@@ -134,6 +174,15 @@ impl Relay {
 
     pub(super) fn has_unanswered_write(&self) -> bool {
         self.requests.unanswered().iter().any(|it| it.class == Class::MayWrite)
+    }
+
+    /// Returns the most that any unanswered request writes.
+    fn unanswered_writes(&self) -> Writes {
+        let writes = self.requests.unanswered().iter().map(|it| match it.command {
+            Some(Connection::Exec) => self.kept.transaction_writes(),
+            _ => it.writes,
+        });
+        writes.max().unwrap_or_default()
     }
 
     /// Returns when to ask again, if the client's next round must wait for a closer. A blocked command that
@@ -150,9 +199,10 @@ impl Relay {
         let held = held.unwrap_or_else(|| Held {
             number: abandoned.next_number.load(SeqCst),
             count: self.requests.unanswered().len(),
+            writes: self.unanswered_writes(),
             turn: abandoned.next_turn.fetch_add(1, SeqCst),
         });
-        if abandoned.numbers.lock().first().is_none_or(|first| *first >= held.number) {
+        if !held.waits_for(&abandoned.rounds.lock()) {
             // The requests behind these may have arrived after a later round was abandoned.
             self.window = self.window.min(held.count);
             return None;
@@ -164,8 +214,8 @@ impl Relay {
     /// Has `waker` woken when held requests may go. A thread then sends them in the order of their arrival.
     pub(in crate::proxy) fn wake_when_released(&self, waker: &Waker) {
         let (Some(held), abandoned) = (&self.held, &self.context.abandoned) else { return };
-        let numbers = abandoned.numbers.lock();
-        if numbers.first().is_some_and(|first| *first < held.number) {
+        let rounds = abandoned.rounds.lock();
+        if held.waits_for(&rounds) {
             abandoned.waiting.lock().insert(held.turn, waker.clone());
         } else {
             waker.wake_by_ref();

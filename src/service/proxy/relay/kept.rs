@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
 
-use super::requests::Queued;
+use super::requests::{Queued, Writes};
 use crate::command::scripting::Name;
 use crate::planted::{Bug, plants};
 use crate::proxy::protocol::{Message, Part};
@@ -20,6 +20,7 @@ pub struct Kept {
     /// The answered requests of the open transaction, from MULTI on.
     transaction: VecDeque<Bytes>,
     transaction_bytes: usize,
+    transaction_writes: Writes,
     /// The scripts that those requests name.
     script_names: BTreeSet<Name>,
 }
@@ -31,6 +32,10 @@ impl Kept {
 
     pub fn transaction_bytes(&self) -> usize {
         self.transaction_bytes
+    }
+
+    pub fn transaction_writes(&self) -> Writes {
+        self.transaction_writes
     }
 
     /// Sets the requests for a part of the state. If they are empty, the part needs none.
@@ -87,6 +92,7 @@ impl Kept {
 
     pub fn add_to_transaction(&mut self, request: &Queued) {
         self.transaction_bytes += request.bytes.len() + ELEMENT_BYTES;
+        self.transaction_writes = self.transaction_writes.max(request.writes);
         self.script_names.extend(request.script_names());
         // The copy avoids keeping the input buffer alive.
         self.transaction.push_back(Bytes::copy_from_slice(&request.bytes));
@@ -102,6 +108,7 @@ impl Kept {
         if count == 0 {
             self.transaction.shrink_to_fit();
             self.script_names.clear();
+            self.transaction_writes = Writes::Never;
         }
     }
 

@@ -6,7 +6,9 @@
 //! Invariants:
 //! - A request that may write is sent only in a round, and a round only while nothing else is unanswered.
 //! - No request of a round is sent again before a node has said that it has not run and never will.
-//! - A round that has lost its client is closed before any write that arrives later is sent.
+//! - A round that has lost its client is closed before any write that arrives later is sent; see
+//!   `abandoning`.
+//! - A client that can still read gets the outcome of its pop before it is closed.
 //! - The client gets the output of a frame only together with the frame's effect on this state.
 //! - A client whose state a new connection does not have exactly gets an invalidation, or is closed.
 
@@ -20,6 +22,7 @@ mod requests;
 mod scripts;
 mod sending;
 mod sessions;
+mod withdrawing;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -30,7 +33,7 @@ use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
 use resp::Protocol;
 
-use self::abandoning::{Abandoned, Closing, Held};
+use self::abandoning::{Abandoned, Closing, Held, Hold};
 use self::kept::Kept;
 use self::precedence::{Claim, Precedence, Rank, Unsent, UnsentSubscriptions};
 use self::requests::{Class, Requests};
@@ -58,12 +61,13 @@ const IDLE_DELAY_US: u64 = 100_000;
 const BACKOFF_US_MAX: u64 = 50_000;
 /// An idle client reconnects within this time, after those that are waiting.
 const IDLE_RECONNECT_US: u64 = 1_000_000;
-/// While other clients are reaching a new master, a client waits for its turn for up to this many timeouts.
+/// While other clients are reaching a new master, a listener or a blocked client waits for its turn for up to
+/// this many timeouts.
 const CROWDED_TIMEOUTS_MAX: u64 = 3;
 /// How long a client may take to log in, as on a node.
 const LOGIN_TIMEOUT_US: u64 = 10_000_000;
 /// How much longer than the timeout a reply is awaited for a client that has closed its sending side.
-const HALF_CLOSED_US: u64 = 6_000_000;
+const HALF_CLOSED_US: u64 = 8_000_000;
 /// A client is busy if it sends a request within this time after its latest request or reply.
 const BUSY_PAUSE_US: u64 = 1_000_000;
 
@@ -229,7 +233,9 @@ pub struct Relay {
     /// The requests that wait for abandoned rounds to be closed.
     held: Option<Held>,
     /// A round that needs a closer, and whether this relay is done with its session.
-    abandoned_round: Option<(Round, bool)>,
+    abandoned_round: Option<(Round, Hold, bool)>,
+    /// It is set while this relay closes a round whose client has left.
+    hold: Option<Hold>,
     /// It is set if this relay is a closer.
     closing: Option<Closing>,
 
@@ -276,7 +282,7 @@ pub struct Relay {
     /// Whether the client has stopped waiting, so that nothing more is sent for it.
     has_gone: bool,
     has_given_up: bool,
-    /// Whether a blocked command is being withdrawn. The relay closes once its round has ended.
+    /// Whether a blocked command is being withdrawn. The relay closes if its round ends without a reply.
     is_withdrawing: bool,
     is_closing: bool,
     new_login: Option<Login>,
@@ -310,6 +316,7 @@ impl Relay {
             held_since_us: None,
             held: None,
             abandoned_round: None,
+            hold: None,
             closing: None,
             upstream: Upstream::Down(0),
             sends_early: false,
@@ -552,16 +559,6 @@ impl Relay {
         None
     }
 
-    /// A relay that must finish does not wait for a blocked command. That may be popping an element right now,
-    /// so its round is closed on a new connection, and the client gets any recorded reply.
-    fn withdraw_blocked_command(&mut self, now_us: u64) {
-        let is_blocked = self.flags.is_some_and(|flags| flags.is_blocked);
-        if is_blocked && self.requests.takes_no_more() && !self.is_withdrawing {
-            self.is_withdrawing = true;
-            self.fail(now_us, "CLUSTERDOWN the proxy is shutting down".to_owned(), true);
-        }
-    }
-
     fn decode_requests(&mut self, now_us: u64, even_before_first_frame: bool, route: Route) {
         let is_logged_in =
             self.flags.map(|it| it.is_logged_in).or(self.sends_early.then_some(true));
@@ -604,12 +601,35 @@ impl Relay {
             self.waiting_since_us = None;
             return None;
         }
+        // A master that comes and goes does not start the timeout again, unless it has had the requests for
+        // that long.
         let since_us = match route.master {
-            None => route.changed_at_us,
+            None => {
+                self.forget_wait_if_served_until(route.changed_at_us);
+                let began_us = route.changed_at_us.max(self.unanswered_since_us);
+                route.changed_at_us.min(*self.waiting_since_us.get_or_insert(began_us))
+            }
             Some(_) if is_ready => return None,
-            Some(_) => self.context.crowded_since_us(*self.waiting_since_us.get_or_insert(now_us)),
+            Some(_) => match (*self.waiting_since_us.get_or_insert(now_us), self.blocked) {
+                (since_us, Some(_)) => self.context.crowded_since_us(since_us),
+                (since_us, None) => since_us,
+            },
         };
         Some(since_us.saturating_add(self.context.timeout_us()))
+    }
+
+    /// Gives a request that has been waiting for another reason than a master the whole timeout again.
+    fn forget_wait_if_served_until(&mut self, until_us: u64) {
+        if let Upstream::Ready(ready_us) = self.upstream
+            && until_us.saturating_sub(ready_us) >= self.context.timeout_us()
+        {
+            self.waiting_since_us.take_if(|since_us| *since_us <= ready_us);
+        }
+    }
+
+    /// Returns whether the client's input has ended, or the proxy takes no more of it.
+    fn has_ended(&self) -> bool {
+        self.input_ended_at_us.is_some() || self.requests.takes_no_more()
     }
 
     /// Returns when the client's connection is closed unless something happens first.
@@ -617,11 +637,8 @@ impl Relay {
         if self.is_withdrawing {
             return self.round.is_none().then_some(now_us);
         }
-        if self.has_gone && self.has_nothing_on_its_way() {
-            return Some(now_us);
-        }
-        let has_ended = self.input_ended_at_us.is_some() || self.requests.takes_no_more();
-        if has_ended && (self.requests.is_exhausted() || self.flags.is_some_and(|it| it.is_blocked))
+        if self.has_gone && self.has_nothing_on_its_way()
+            || self.has_ended() && self.requests.is_exhausted()
         {
             return Some(now_us);
         }
@@ -715,17 +732,14 @@ impl Relay {
     /// Drops the connection to the node, if there is one. `is_uncertain` says that requests which it was
     /// sent may have run.
     fn fail(&mut self, now_us: u64, error: String, is_uncertain: bool) {
+        self.forget_wait_if_served_until(now_us);
         match std::mem::replace(&mut self.upstream, Upstream::Down(now_us)) {
             down @ Upstream::Down(_) => return self.upstream = down,
             Upstream::Attaching if std::mem::take(&mut self.sends_early) && !is_uncertain => {
                 self.end_round();
             }
             Upstream::Attaching => (),
-            Upstream::Ready(since_us) => {
-                // A request that has been waiting for another reason gets the whole timeout again.
-                if now_us.saturating_sub(since_us) >= self.context.timeout_us() {
-                    self.waiting_since_us = None;
-                }
+            Upstream::Ready(_) => {
                 if !is_uncertain {
                     self.end_round();
                 }
@@ -737,7 +751,7 @@ impl Relay {
             (true, self.failures + 1, Some(error));
         (self.from_node, self.to_node, self.is_frame_reserved) = Default::default();
         // The client may have a part of a reply.
-        if self.streaming.take().is_some() || !self.is_replaceable() {
+        if self.streaming.take().is_some() || !self.is_replaceable() && !self.is_withdrawing {
             self.close_unrestored();
         }
         let was_sent = std::mem::take(&mut self.sent) > 0;
@@ -779,6 +793,7 @@ impl Relay {
     }
 
     fn end_round(&mut self) {
+        self.hold = None;
         if let Some(open) = self.round.take()
             && self.closing.as_ref().is_none_or(|it| it.owns_session)
         {

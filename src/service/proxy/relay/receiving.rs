@@ -189,13 +189,18 @@ impl Relay {
         self.logged_out_at_us =
             (!header.flags.is_logged_in).then(|| self.logged_out_at_us.unwrap_or(now_us));
 
+        let is_withdrawing = self.is_withdrawing;
+        // A client that has closed only its sending side may have further pops that find elements.
+        self.is_withdrawing &= answered == 0 || self.requests.takes_no_more();
         let is_unknown = notes.contains(&Note::Unknown);
         for note in notes {
             match note {
                 Note::Ready | Note::Unknown => {
                     self.upstream = Upstream::Ready(now_us);
-                    self.context.counters.reconnects.add(is_reconnect.into());
-                    self.context.counters.recovered_replies.add(header.answered.into());
+                    if !is_withdrawing {
+                        self.context.counters.reconnects.add(is_reconnect.into());
+                        self.context.counters.recovered_replies.add(header.answered.into());
+                    }
                     // The notes that follow replace these parts.
                     [Part::Settings, Part::Watches, Part::Database, Part::Last]
                         .into_iter()

@@ -9,7 +9,7 @@ use super::scripts::ScriptUse;
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::scripting::Name;
-use crate::command::spec::{Behaviour, Kind, Spec};
+use crate::command::spec::{Behaviour, Group, Kind, Spec};
 use crate::command::table;
 use crate::net::tls::HANDSHAKE_BYTE;
 use crate::proxy::argument_limit;
@@ -37,10 +37,22 @@ pub enum Class {
     Unrepeatable,
 }
 
+/// Whether a request changes anything, as far as its name shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Writes {
+    /// EXEC counts as this too. The requests of its transaction decide.
+    #[default]
+    Never,
+    /// It may only read, as a script or SORT does.
+    Perhaps,
+    Surely,
+}
+
 pub struct Queued {
     /// The request in its encoding.
     pub bytes: Bytes,
     pub class: Class,
+    pub writes: Writes,
     /// The command, if it is one of the connection or the node.
     pub command: Option<Connection>,
     /// Whether no request may run after this one unless a node has handled it.
@@ -238,6 +250,7 @@ fn classify(request: RawRequest) -> Queued {
         return Queued {
             bytes,
             class: Class::MayWrite,
+            writes: Writes::Perhaps,
             command: None,
             is_barrier,
             may_block: false,
@@ -249,14 +262,15 @@ fn classify(request: RawRequest) -> Queued {
     let command = if let Kind::Connection(command) = spec.kind { Some(command) } else { None };
     let is_barrier = command == Some(Connection::Client) && is(argument, "REPLY");
     let may_block = spec.more.waits.is_some();
-    Queued {
-        class: class_of(spec, argument),
-        command,
-        is_barrier,
-        may_block,
-        script,
-        bytes: request.bytes,
-    }
+    let class = class_of(spec, argument);
+    let writes = match spec.kind {
+        _ if class != Class::MayWrite || command == Some(Connection::Exec) => Writes::Never,
+        _ if spec.group == Group::Scripting || spec.more.variant.is_some() => Writes::Perhaps,
+        Kind::Write { .. } => Writes::Surely,
+        _ if spec.does(Behaviour::RunsOnce) => Writes::Surely,
+        _ => Writes::Perhaps,
+    };
+    Queued { class, writes, command, is_barrier, may_block, script, bytes: request.bytes }
 }
 
 fn class_of(spec: &Spec, argument: &[u8]) -> Class {

@@ -33,7 +33,7 @@ impl Relay {
         let close = self.round.as_ref().map(|open| (open.round, open.answered));
         let left = self.unanswered_in_round();
         let mut in_round = self.requests.unanswered().iter().take(left as usize);
-        let awaits_count = self.context.timeout_us() > PUBLISH_DELAY_US_MAX
+        let awaits_count = self.context.timeout_us() >= PUBLISH_DELAY_US_MAX
             && !self.is_subscriber()
             && self.blocked.is_none()
             && in_round
