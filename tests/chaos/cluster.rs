@@ -20,7 +20,7 @@ const SETTINGS: &str = "\
 lease = \"500ms\"
 log_segment = \"128KiB\"
 log_keep = \"64KiB\"
-head_every = \"64KiB\"
+snapshot_every = \"64KiB\"
 disk_reserve = \"32MiB\"
 ";
 /// The `disk_reserve` of [`SETTINGS`]. A master with less free space refuses writes.

@@ -52,6 +52,8 @@ REFUSED = {
     "resources.limits.memory=4GB": "memory",
     "commonLabels.team=a/b": "team",
     "engine=rocks": "engine",
+    "image.tag=0.8.0": "the chart of 0.9.0 first",
+    "proxy.imageTag=v0.4.0": "the chart of 0.9.0 first",
     "backup.to=/backups": "backup",
     "backup.to=s3://a/b backup.encryptTo=AGE-SECRET-KEY-1": "encryptTo",
     "replicaCount=7 witness.enabled=true": "At most 7",

@@ -140,7 +140,7 @@ backup:
   keep: 7d
   # A public key, age1..., to which the backup is encrypted. Separate several by commas. Other keys need a new prefix.
   encryptTo: ""
-  # The pod is ready only while it saves. Turn this off for an image of 0.4.0 whose tag does not show that.
+  # The pod is ready only while it saves.
   probe: true
   extraArgs: []
   # These also apply to the tools, for example for the authority of a private object store.

@@ -249,8 +249,6 @@ pub struct NodeConfig {
     pub io_threads: Option<u8>,
     /// How long a request to the node's proxy waits for a master. `None` is [`PROXY_TIMEOUT_DEFAULT`].
     pub proxy_timeout: Option<Duration>,
-    /// Whether the obsolete key `keep_awake` is present. It has no effect.
-    pub has_keep_awake: bool,
     /// The node's certificates, from the `[tls]` table, and its `tls_name`.
     pub tls: NodeTlsConfig,
 }
@@ -357,7 +355,6 @@ impl Config {
                 engine: Engine::DEFAULT,
                 io_threads: None,
                 proxy_timeout: None,
-                has_keep_awake: false,
                 tls: NodeTlsConfig::in_directory(&tls.dir, "n1"),
             }],
             auth: AuthConfig::default(),
@@ -409,11 +406,6 @@ impl Config {
                 "{nodes} nodes tolerate no more failures than {} would; use an odd number of nodes",
                 nodes - 1
             ));
-        }
-        if self.nodes.iter().any(|node| node.has_keep_awake) {
-            warnings.push(
-                "keep_awake is obsolete and has no effect; remove it from the config".to_owned(),
-            );
         }
         let has = |is_wanted: &dyn Fn(&NodeConfig) -> bool| {
             nodes == 1 || self.nodes.iter().any(is_wanted)

@@ -34,7 +34,6 @@ const NODE_KEYS: &[&str] = &[
     "cache",
     "engine",
     "io_threads",
-    "keep_awake",
     "tls_name",
     "http",
     "peer_listen",
@@ -43,9 +42,12 @@ const NODE_KEYS: &[&str] = &[
     "proxy_timeout",
 ];
 
-/// Config keys that have two names, as pairs of the preferred name and an older name that is still
-/// accepted.
-const ALIASES: &[(&str, &str)] = &[("snapshot_every", "head_every")];
+/// The keys of earlier releases, each with its table and the step that replaces it. Only a config in a data
+/// directory may still have them, because it is a part of that node's data.
+const REMOVED_KEYS: &[(&str, &str, &str)] = &[
+    ("[cluster]", "head_every", "rename it to snapshot_every"),
+    ("[[node]]", "keep_awake", "delete this line, which had no effect"),
+];
 
 const KIB: u64 = 1024;
 const MIB: u64 = 1024 * KIB;
@@ -58,12 +60,26 @@ const MEMORY_BYTES: std::ops::RangeInclusive<u64> = super::MEMORY_BYTES_MIN..=16
 const IO_THREADS_MAX: u8 = 128;
 
 pub(super) fn read(file: &Path, text: &str) -> Result<Config, ConfigError> {
-    Reader { file, text }.config()
+    let mut reader = Reader { file, text, is_stored: false };
+    let document = DeTable::parse(text).map_err(|error| reader.syntax_error(&error))?;
+    let top = Table { title: "the file", entries: document.get_ref(), span: 0..0 };
+    reader.is_stored = is_in_data_directory(file, &top).unwrap_or(false);
+    reader.config(&top)
+}
+
+/// Returns whether `file` lies in the `dir` of one of its nodes.
+fn is_in_data_directory(file: &Path, top: &Table) -> Option<bool> {
+    let file = std::path::absolute(file).ok()?;
+    let (parent, nodes) = (file.parent()?, top.get("node")?.get_ref().as_array()?);
+    let mut dirs = nodes.iter().filter_map(|node| node.get_ref().get("dir")?.get_ref().as_str());
+    Some(dirs.any(|dir| parent.starts_with(parent.join(dir))))
 }
 
 struct Reader<'a> {
     file: &'a Path,
     text: &'a str,
+    /// Whether the file may have [`REMOVED_KEYS`].
+    is_stored: bool,
 }
 
 /// A TOML table. Errors about missing keys point to its span.
@@ -82,10 +98,8 @@ impl<'a> Table<'a> {
 type Checked<T> = Result<T, ConfigError>;
 
 impl<'a> Reader<'a> {
-    fn config(&self) -> Checked<Config> {
-        let document = DeTable::parse(self.text).map_err(|error| self.syntax_error(&error))?;
-        let top = Table { title: "the file", entries: document.get_ref(), span: 0..0 };
-        self.refuse_unknown(&top, TOP_KEYS)?;
+    fn config(&self, top: &Table<'a>) -> Checked<Config> {
+        self.refuse_unknown(top, TOP_KEYS)?;
 
         let cluster = match top.get("cluster") {
             None => {
@@ -95,7 +109,7 @@ impl<'a> Reader<'a> {
             }
             Some(value) => self.cluster(&self.table("[cluster]", value)?)?,
         };
-        let tls = self.tls(&top)?;
+        let tls = self.tls(top)?;
         let nodes = match top.get("node") {
             None => {
                 return Err(self.file_error(
@@ -105,7 +119,7 @@ impl<'a> Reader<'a> {
             }
             Some(value) => self.nodes(value, &tls)?,
         };
-        Ok(Config { cluster, nodes, auth: self.auth(&top)?, tls: tls.config })
+        Ok(Config { cluster, nodes, auth: self.auth(top)?, tls: tls.config })
     }
 
     fn syntax_error(&self, error: &toml::de::Error) -> ConfigError {
@@ -224,7 +238,6 @@ impl<'a> Reader<'a> {
             engine,
             io_threads: self.io_threads(table)?,
             proxy_timeout: self.proxy_timeout(table)?,
-            has_keep_awake: self.has_flag(table, "keep_awake")?,
         };
         self.refuse_shared_port(table, &node)?;
         Ok(node)
@@ -330,7 +343,7 @@ impl<'a> Reader<'a> {
 
     fn proxy_timeout(&self, table: &Table<'a>) -> Checked<Option<std::time::Duration>> {
         let Some(_) = table.get("proxy_timeout") else { return Ok(None) };
-        let (text, span) = self.required(table, "proxy_timeout", "5s")?;
+        let (text, span) = self.required(table, "proxy_timeout", "3s")?;
         let timeout = super::parse_proxy_timeout(text).map(Some);
         timeout.map_err(|advice| self.error(span, format!("proxy_timeout \"{text}\": {advice}")))
     }
@@ -346,13 +359,6 @@ impl<'a> Reader<'a> {
                 Err(self.error(value.span(), text))
             }
         }
-    }
-
-    /// Returns whether `table` sets the obsolete boolean option `key`. A value that is not a
-    /// boolean is still an error.
-    fn has_flag(&self, table: &Table<'a>, key: &str) -> Checked<bool> {
-        self.flag(table, key, false)?;
-        Ok(table.get(key).is_some())
     }
 
     fn flag(&self, table: &Table<'a>, key: &str, default: bool) -> Checked<bool> {
@@ -506,30 +512,24 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the name under which `table` sets `key`: its older name if that is present,
-    /// otherwise `key`. It is an error to use both.
-    fn name_in_use(&self, table: &Table<'a>, key: &'static str) -> Checked<&'static str> {
-        let alias = ALIASES.iter().find(|(preferred, _)| *preferred == key);
-        let Some(&(_, older)) = alias else { return Ok(key) };
-        match (table.get(key), table.get(older)) {
-            (_, None) => Ok(key),
-            (None, Some(_)) => Ok(older),
-            (Some(_), Some(value)) => Err(self.error(
-                value.span(),
-                format!("{older} is the older name of {key}, and both are set; remove {older}"),
-            )),
-        }
-    }
-
     fn refuse_unknown(&self, table: &Table<'a>, known: &[&str]) -> Checked<()> {
+        let step_for = |key: &str| {
+            let removed = REMOVED_KEYS.iter().find(|it| (it.0, it.1) == (table.title, key));
+            removed.map(|(_, _, step)| step)
+        };
+        let is_known =
+            |key: &str| known.contains(&key) || self.is_stored && step_for(key).is_some();
         let unknown = table
             .entries
             .iter()
             .map(|(name, _)| name)
-            .filter(|name| !known.contains(&preferred_name(name.get_ref())))
+            .filter(|name| !is_known(name.get_ref()))
             .min_by_key(|name| name.span().start);
         let Some(name) = unknown else { return Ok(()) };
         let key = name.get_ref();
+        if let Some(step) = step_for(key) {
+            return Err(self.error(name.span(), format!("the key {key} has been removed; {step}")));
+        }
         let nearest = known
             .iter()
             .map(|candidate| (edit_distance(&key.to_lowercase(), candidate), *candidate))
@@ -559,10 +559,6 @@ impl<'a> Reader<'a> {
 /// The names, addresses and directories seen so far, with their line numbers.
 #[derive(Default)]
 struct Seen(HashMap<(&'static str, String), usize>);
-
-fn preferred_name(key: &str) -> &str {
-    ALIASES.iter().find(|(_, older)| *older == key).map_or(key, |(preferred, _)| preferred)
-}
 
 /// Parses a value for `memory` that was given on the command line.
 pub fn parse_memory(text: &str) -> Result<u64, String> {

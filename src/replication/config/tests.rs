@@ -110,10 +110,10 @@ fn peer_listen_does_not_change_where_other_nodes_connect() {
 #[test]
 fn optional_keys_are_read() {
     let text = DEMO
-        .replace("lease = \"500ms\"", "head_every = \"1MiB\"\nlog_segment = \"2 MiB\"")
+        .replace("lease = \"500ms\"", "snapshot_every = \"1MiB\"\nlog_segment = \"2 MiB\"")
         .replace(
             "dir = ",
-            "zone = \"dc1\"\ncache = \"1GiB\"\nengine = \"sled\"\nkeep_awake = false\nio_threads = 3\ndir = ",
+            "zone = \"dc1\"\ncache = \"1GiB\"\nengine = \"sled\"\nio_threads = 3\ndir = ",
         );
     let config = parse(&text).expect("all keys are known");
     assert_eq!(config.cluster.lease, LEASE_DEFAULT);
@@ -122,7 +122,6 @@ fn optional_keys_are_read() {
     assert_eq!(config.nodes[0].zone.as_deref(), Some("dc1"));
     assert_eq!(config.nodes[0].cache_bytes, Some(1 << 30));
     assert_eq!(config.nodes[0].io_threads, Some(3));
-    assert!(config.warnings().iter().any(|it| it.contains("keep_awake is obsolete")));
 }
 
 #[test]
@@ -165,7 +164,7 @@ fn unknown_keys_are_refused_with_a_suggestion() {
     refused(
         ("dir =", "password = \"x\"\ndir ="),
         "etc/demo.toml:9: unknown key \"password\" in [[node]]; valid keys are name, client, \
-         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, keep_awake, tls_name, http, peer_listen, sentinel, proxy, proxy_timeout",
+         advertise, peer, dir, zone, role, memory, cache, engine, io_threads, tls_name, http, peer_listen, sentinel, proxy, proxy_timeout",
     );
     refused(
         ("[cluster]", "[clutser]"),
@@ -253,8 +252,8 @@ fn zones_are_on_all_nodes_or_on_none() {
 #[test]
 fn sizes_engines_names_and_syntax_are_checked() {
     refused(
-        ("lease = \"500ms\"", "head_every = \"64 MB\""),
-        "etc/demo.toml:3: head_every \"64 MB\" is not a size in B, KiB, MiB or GiB; write for \
+        ("lease = \"500ms\"", "snapshot_every = \"64 MB\""),
+        "etc/demo.toml:3: snapshot_every \"64 MB\" is not a size in B, KiB, MiB or GiB; write for \
          example \"64MiB\"",
     );
     refused(
@@ -265,10 +264,6 @@ fn sizes_engines_names_and_syntax_are_checked() {
     refused(
         ("dir =", "engine = \"rocksdb\"\ndir ="),
         "etc/demo.toml:9: unknown engine \"rocksdb\"; write \"sled\" or \"sled-rows\"",
-    );
-    refused(
-        ("dir =", "keep_awake = \"no\"\ndir ="),
-        "etc/demo.toml:9: keep_awake must be true or false",
     );
     refused(
         ("\"n1\"", "\"n 1\""),
@@ -458,20 +453,28 @@ fn upgrade_after_is_a_duration_or_never() {
 }
 
 #[test]
-fn snapshot_every_and_head_every_are_one_setting() {
-    for key in ["snapshot_every", "head_every"] {
-        let text = DEMO.replace("id = ", &format!("{key} = \"3MiB\"\nid = "));
-        assert_eq!(parse(&text).expect("the key is known").cluster.snapshot_every_bytes, 3 << 20);
-        let error = parse(&text.replace("3MiB", "3")).expect_err("the unit is missing");
-        assert!(error.message.starts_with(key), "{error}");
-        let in_node = DEMO.replace("dir =", &format!("{key} = \"3MiB\"\ndir ="));
-        assert!(parse(&in_node).expect_err("wrong table").message.starts_with("unknown key"));
-    }
+fn removed_keys_are_refused_except_in_a_data_directory() {
     refused(
-        ("id = ", "snapshot_every = \"1MiB\"\nhead_every = \"1MiB\"\nid = "),
-        "etc/demo.toml:3: head_every is the older name of snapshot_every, and both are set; \
-         remove head_every",
+        ("id = ", "head_every = \"3MiB\"\nid = "),
+        "etc/demo.toml:2: the key head_every has been removed; rename it to snapshot_every",
     );
+    refused(
+        ("dir =", "keep_awake = true\ndir ="),
+        "etc/demo.toml:9: the key keep_awake has been removed; delete this line, which had no effect",
+    );
+    let old = "[cluster]\nid = 'c'\nhead_every = '3MiB'\n\
+        [[node]]\nname = 'a'\nclient = 'h:1'\npeer = 'h:2'\nkeep_awake = true\n";
+    for (file, dir, opens) in [
+        ("node.toml", ".", true),
+        ("d/node.toml", ".", true),
+        ("/var/d/node.toml", "/var/d", true),
+        ("/etc/node.toml", "/var/d", false),
+        ("node.toml", "d", false),
+    ] {
+        let config = Config::parse(file.as_ref(), &format!("{old}dir = '{dir}'"));
+        let bytes = config.ok().map(|it| it.cluster.snapshot_every_bytes);
+        assert_eq!(bytes, opens.then_some(3 << 20), "{file} with dir {dir}");
+    }
 }
 
 fn with_tls(table: &str) -> Result<Config, ConfigError> {

@@ -55,7 +55,6 @@ pub struct BackupArgs {
     /// Without it, nothing is removed.
     #[arg(
         long,
-        alias = "retention",
         value_name = "DURATION",
         conflicts_with_all = ["verify", "list"],
         value_parser = humantime::parse_duration

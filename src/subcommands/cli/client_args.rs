@@ -17,18 +17,11 @@ pub struct ClientArgs {
     user: Option<String>,
     /// The password. Other users of this machine can see it in the process list, so prefer
     /// --pass-file or the environment variable REDISCLI_AUTH.
-    #[arg(
-        long,
-        short = 'a',
-        alias = "password",
-        value_name = "PASSWORD",
-        allow_hyphen_values = true
-    )]
+    #[arg(long, short = 'a', value_name = "PASSWORD", allow_hyphen_values = true)]
     pass: Option<Password>,
     /// A file that holds the password.
     #[arg(
         long,
-        alias = "password-file",
         value_name = "FILE",
         conflicts_with = "pass",
         value_parser = path_parser()

@@ -15,7 +15,7 @@ pub struct ClusterArgs {
     /// Any node, as HOST:PORT or as a redis:// or rediss:// URL. Name several, separated by commas, in
     /// case one is down. Without --connect and --config, the variable ARAKOON_CONNECT or ARAKOON_CONFIG
     /// names the cluster, or else it is that of `arakoon dev`.
-    #[arg(long, short_alias = 'u', value_name = "SERVER")]
+    #[arg(long, value_name = "SERVER")]
     pub(super) connect: Vec<String>,
     /// The cluster's config file, instead of --connect. Its TLS settings and password are used too.
     #[arg(long, value_name = "FILE", conflicts_with = "connect", value_parser = path_parser())]

@@ -70,7 +70,6 @@ pub struct RestoreKeysArgs {
     /// several patterns.
     #[arg(
         long = "match",
-        alias = "pattern",
         value_name = "PATTERN",
         allow_hyphen_values = true,
         value_parser = OsStringValueParser::new().map(|text| Pattern::parse(text.as_bytes()))

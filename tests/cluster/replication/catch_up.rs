@@ -93,8 +93,9 @@ fn threads(pid: u32) -> Vec<(String, String)> {
 /// priority and keep it.
 #[test]
 fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
-    let mut cluster =
-        Cluster::start_with("head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"");
+    let mut cluster = Cluster::start_with(
+        "snapshot_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"",
+    );
     let value = "v".repeat(64 << 10);
     eventually("the log no longer begins with the first entry", || {
         for number in 0..16 {
@@ -124,8 +125,9 @@ fn threads_return_to_normal_priority_after_a_snapshot_catch_up() {
 #[test]
 fn a_node_behind_the_compacted_log_receives_a_snapshot() {
     run_alone();
-    let mut cluster =
-        Cluster::start_with("head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"");
+    let mut cluster = Cluster::start_with(
+        "snapshot_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"",
+    );
     let load = Load::start(&cluster);
     load.wait_for(100);
     let replica = cluster.replica();

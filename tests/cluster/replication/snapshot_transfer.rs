@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt;
 use resp::Reply;
 use test_support::{Cluster, eventually};
 
-const SHORT_LOG: &str = "head_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
+const SHORT_LOG: &str = "snapshot_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
 
 /// Flips a bit in the first block of a node's newest snapshot.
 pub fn damage_newest_snapshot(cluster: &Cluster, member_id: usize) {

@@ -104,7 +104,7 @@ fn a_full_disk_refuses_writes_and_still_serves_reads() {
     let cluster = Cluster::start_in(
         dir,
         3,
-        "disk_reserve = \"160MiB\"\nlog_segment = \"4MiB\"\nhead_every = \"16MiB\"",
+        "disk_reserve = \"160MiB\"\nlog_segment = \"4MiB\"\nsnapshot_every = \"16MiB\"",
     );
     let load = Load::start(&cluster);
     load.wait_for(200);

@@ -12,8 +12,9 @@ fn every_way_to_give_credentials_reaches_all_nodes() {
     write(&cluster, "ann.txt", "\u{feff}sesame/:%1");
     let address = cluster.address(cluster.replica());
     let status = format!("status --cacert tls/ca.crt --connect {address}");
-    let url =
-        |credentials| format!("status --cacert tls/ca.crt -u rediss://{credentials}@{address}");
+    let url = |credentials| {
+        format!("status --cacert tls/ca.crt --connect rediss://{credentials}@{address}")
+    };
     let reaches_all = |outcome: Outcome| {
         outcome.succeeds_with(&["TLS on n1: clients require, peers require, valid", "n2:", "n3:"]);
         assert!(!outcome.has(&["Warning"]), "{}", outcome.text);
@@ -38,7 +39,8 @@ fn every_way_to_give_credentials_reaches_all_nodes() {
     with_variable("status --help", PASSWORD).succeeds_with(&["REDISCLI_AUTH"]);
 
     // The variable names the file of the system's authorities.
-    let mut by_system = command(&cluster, &format!("status -u rediss://{PASSWORD}@{address}"));
+    let mut by_system =
+        command(&cluster, &format!("status --connect rediss://{PASSWORD}@{address}"));
     reaches_all(Outcome::of(by_system.env("SSL_CERT_FILE", "tls/ca.crt")));
 
     // This user cannot run INFO, so it reaches the master only through a redirect.

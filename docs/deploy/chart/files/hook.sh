@@ -1,7 +1,7 @@
 #!/bin/bash
 # Runs before an upgrade or a rollback. It refuses one that cannot work, and only then changes the members.
 #
-# Each directory has a config, and a file `facts` of NAME=VALUE lines. A release of 0.4.0 has no facts.
+# Each directory has a config, and a file `facts` of NAME=VALUE lines. With manifestCompatible, the present one has none.
 present=/etc/arakoon wanted=/etc/arakoon-wanted
 
 fact() { sed -n "s/^$2=//p" "$1/facts" 2>/dev/null; }

@@ -27,7 +27,7 @@ proxies:
       summary: "The proxy {{ $labels.instance }} does not run, or reaches no master."
       description: Check its pod and its log.
 backup:
-  # It also fires if the backup has never run. The nodes' metric covers an image whose backup has no probe.
+  # It also fires if the backup has never run. The nodes' metric covers a backup without a probe.
   - alert: ArakoonBackupNotSaving
     expr: >-
       absent(arakoon_backup_ready{job="backup/JOB"} == 1)

@@ -221,8 +221,7 @@ part of the pod, so that a pod keeps its script while the release changes.
 {{- mulf (toString . | trimSuffix $unit) (get $units $unit) | printf "%.3f" -}}
 {{- end -}}
 
-{{/* It is empty unless there is a backup with a probe, which the images up to 0.4.0 lack. */}}
+{{/* It is empty unless there is a backup with a probe. */}}
 {{- define "arakoon.probesBackup" -}}
-{{- $isOld := regexMatch `^v?0\.[0-4]\.` (toString .Values.image.tag) -}}
-{{- if and .Values.backup.to (dig "probe" true .Values.backup) (not $isOld) }}true{{ end -}}
+{{- if and .Values.backup.to (dig "probe" true .Values.backup) }}true{{ end -}}
 {{- end -}}

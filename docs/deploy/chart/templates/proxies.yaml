@@ -81,6 +81,10 @@ spec:
             - --memory={{ .Values.proxy.bufferMemory }}
             {{- if $tls }}
             - --cacert=/etc/arakoon-tls/ca.crt
+            {{- else if $acceptsBoth }}
+            - --listen-plain
+            {{- end }}
+            {{- if or $tls $acceptsBoth }}
             - --listen-cert=/etc/arakoon-tls/tls.crt
             - --listen-key=/etc/arakoon-tls/tls.key
             {{- end }}
@@ -92,12 +96,6 @@ spec:
             # The proxy logs in only to ask for the members. Clients need their own password.
             - name: REDISCLI_AUTH
               valueFrom: { secretKeyRef: { {{ include "arakoon.passwordRef" . }} } }
-            {{- if $acceptsBoth }}
-            # Unlike flags, these leave a proxy of 0.4.0 working, without TLS.
-            - { name: ARAKOON_LISTEN_CERT, value: /etc/arakoon-tls/tls.crt }
-            - { name: ARAKOON_LISTEN_KEY, value: /etc/arakoon-tls/tls.key }
-            - { name: ARAKOON_LISTEN_PLAIN, value: "true" }
-            {{- end }}
             {{- include "arakoon.more" (list $.Values.proxy.extraEnv 12) }}
           ports:
             - { name: proxy, containerPort: 6379 }

@@ -127,8 +127,10 @@ impl<'a> Reader<'a> {
         self.refuse_unknown(table, &known)?;
         let mut config = ClusterConfig::new(self.name(table, "id", "demo")?.0);
         for key in KEYS {
-            let name = self.name_in_use(table, key.name)?;
-            if table.get(name).is_some() {
+            // Only a stored config gets here with the earlier name.
+            let earlier = (key.name == "snapshot_every").then_some("head_every");
+            let mut names = std::iter::once(key.name).chain(earlier);
+            if let Some(name) = names.find(|name| table.get(name).is_some()) {
                 (key.read)(&Entry { reader: self, table, key: name }, &mut config)?;
             }
         }

@@ -116,7 +116,8 @@ fn redis_7_loads_all_types() {
     export(&cluster, "--file ours")
         .succeeds_with(&["917 keys and 1 function library", "redis-7.0"]);
     Outcome::of(&mut redis_cli(&cluster, 0, "--rdb theirs")).succeeds_with(&["success"]);
-    let piped = run(&mut command(&cluster, &format!("export --file - -u {}", cluster.address(0))));
+    let piped =
+        run(&mut command(&cluster, &format!("export --file - --connect {}", cluster.address(0))));
     std::fs::write(file(&cluster, "piped"), piped.stdout).expect("write the file");
     for name in ["ours", "theirs", "piped"] {
         check_rdb(&cluster, name).succeeds_with(&["Checksum OK"]);

@@ -54,7 +54,8 @@ fn cutting_proxy(server: &str) -> String {
 #[test]
 fn a_lost_connection_restarts_a_file_and_fails_a_pipe() {
     let cluster = node_with(3);
-    let line = |file| format!("export --file {file} -u {}", cutting_proxy(cluster.address(0)));
+    let line =
+        |file| format!("export --file {file} --connect {}", cutting_proxy(cluster.address(0)));
     arakoon(&cluster, &line("dump.rdb")).succeeds_with(&["starts again", "3 keys"]);
     check_rdb(&cluster, "dump.rdb").succeeds_with(&["Checksum OK"]);
 
@@ -70,12 +71,13 @@ fn a_failed_export_keeps_the_old_file() {
     export(&cluster, "--file missing/dump.rdb").fails_with(&["cannot write missing/dump.rdb"]);
     export(&cluster, "--file .").fails_with(&["directory"]);
     let (_, unread) = io::pipe().expect("a pipe");
-    let mut piped = command(&cluster, &format!("export --file - -u {}", cluster.address(0)));
+    let mut piped = command(&cluster, &format!("export --file - --connect {}", cluster.address(0)));
     Outcome::of(piped.stdout(unread)).fails_with(&["cannot write standard output"]);
 
     let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
     silent.set_nonblocking(true).expect("set the mode");
-    let line = format!("export --file dump.rdb -u {}", silent.local_addr().expect("an address"));
+    let line =
+        format!("export --file dump.rdb --connect {}", silent.local_addr().expect("an address"));
     let child = command(&cluster, &line).stderr(Stdio::piped()).spawn().expect("start the export");
     let _connection = eventually("the export connects", || silent.accept().ok());
     kill_process(Pid::from_child(&child), Signal::TERM).expect("send the signal");

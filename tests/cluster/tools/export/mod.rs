@@ -84,7 +84,10 @@ fn an_export_under_a_writer_is_one_moment_after_all_acknowledged_writes() {
     let step = "MULTI,SELECT 0,INCR a,RPUSH m x,SELECT 9,INCR z,EXEC";
     let step: Vec<Vec<&str>> = step.split(',').map(|line| line.split(' ').collect()).collect();
     let commands = [
-        command(&cluster, &format!("export --file 0 -u {}", cluster.address(cluster.replica()))),
+        command(
+            &cluster,
+            &format!("export --file 0 --connect {}", cluster.address(cluster.replica())),
+        ),
         redis_cli(&cluster, cluster.master(), "--rdb 1"),
     ];
     let exports = std::thread::scope(|scope| {
