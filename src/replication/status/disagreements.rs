@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde::Serialize;
-
 use crate::config::{AuthConfig, Config, check_name, is_unspecified};
 use crate::node::Status;
 use crate::paxos::{Member, Membership};
@@ -26,7 +24,7 @@ pub fn profile_of(config: &Config) -> Profile {
 }
 
 /// What one node has found. Nodes that find the same problem use the same sentence.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Disagreements {
     /// A sentence for each setting that differs between connected nodes.
     pub settings: Vec<String>,

@@ -4,8 +4,6 @@
 
 use std::net::SocketAddr;
 
-use serde::Serialize;
-
 use crate::config::{ClientCertificates, ClientTlsMode, PeerTlsMode, TlsConfig};
 
 /// The warning about a client port, for the log and for `arakoon status`.
@@ -16,7 +14,7 @@ pub const PEER_PORT_WARNING: &str = "the peer port listens beyond loopback and d
     authenticate other nodes; move to peers = \"require\" in [tls] (docs/operate/security.md)";
 
 /// Which of a node's ports listen beyond loopback and admit anyone.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UnauthenticatedPorts {
     /// A client needs neither a password nor a certificate.
     pub clients: bool,

@@ -1,46 +1,42 @@
 //! The status of a node, and the verdicts that follow from it.
 //!
-//! All status that a node reports comes from [`NodeInfo`]. The backend collects it, and INFO,
-//! HELLO, ROLE, CLUSTER and SENTINEL format it. [`info_fields`] encodes it as the section `arakoon`
-//! of INFO, and decodes that section into the same type for `arakoon status`, `recover`, `dev` and
-//! `bench`.
-//!
-//! Programs build these types field by field, so they gain no field. The status grows by further named fields
-//! of INFO, which a reader finds in [`info_fields::RawFields`].
+//! All status that a node reports comes from [`NodeInfo`]. The backend collects it, and HELLO, ROLE,
+//! CLUSTER and SENTINEL format it. The rows of [`table`] name its fields in the section `arakoon` of
+//! INFO, in the metrics and on the status page. The tools decode that section into the same type.
 
 pub mod description;
 pub mod diagnosis;
 pub mod disagreements;
 pub mod exposure;
+mod figure;
 pub mod hello;
 pub mod info_fields;
 pub mod modules;
 pub mod probes;
 pub mod process;
+pub mod redis_replicas;
+pub mod table;
 pub mod tls;
 pub mod top;
 pub mod trouble;
 pub mod user_warnings;
 
-use serde::Serialize;
-
 use self::disagreements::Disagreements;
 use self::exposure::UnauthenticatedPorts;
-use self::info_fields::serialize_as_text;
+use self::redis_replicas::ReplicaStream;
 use self::tls::TlsInfo;
 use self::user_warnings::UserWarnings;
 use crate::keyspace::{ClusterOrigin, DataLimits, EventClasses};
 use crate::paxos::{MemberRole, MemberState, Membership, Rank};
 
 /// The status of a node at one moment. A number that the node does not know is 0.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeInfo {
     /// The cluster's `id` in the config file.
     pub cluster_id: String,
     /// The random identity that the cluster chose at bootstrap, in hexadecimal.
     pub cluster_identity: Option<String>,
     /// The recovery or restore that has made the cluster, if any.
-    #[serde(skip)]
     pub origin: Option<ClusterOrigin>,
     /// This node's name in the config file.
     pub name: String,
@@ -53,10 +49,15 @@ pub struct NodeInfo {
     pub role: NodeRole,
     /// The state that operators see. It is `None` if the status was decoded from a server that is
     /// not Arakoon.
-    #[serde(serialize_with = "serialize_as_text")]
     pub state: Option<NodeState>,
     /// The node cannot serve reads yet, and replies LOADING.
     pub loading: bool,
+    /// The entries that the node has yet to apply, while it replays its log after a start.
+    pub replay_left_entries: Option<u64>,
+    /// Why `/readyz` fails, if it does.
+    pub not_ready: Option<String>,
+    /// Whether `/master` passes.
+    pub passes_as_master: bool,
     /// The node has a vote.
     pub votes: bool,
     /// The node is the master and reaches enough nodes to acknowledge writes.
@@ -97,8 +98,14 @@ pub struct NodeInfo {
     pub config_differs: bool,
     /// The zones that may lack acknowledged writes because they were lost, separated by commas.
     pub suspended_zones: String,
+    /// This node's zone, if it has one.
+    pub zone: String,
+    /// The key `on_zone_loss` of `[cluster]`, unless it has its default.
+    pub on_zone_loss: String,
     /// The other members that can serve clients, ordered by member id.
     pub peers: Vec<PeerInfo>,
+    /// The names of the `peers` that are not reachable, separated by commas.
+    pub unreachable_peers: String,
     /// The replication progress of the other members. Only a leader knows it.
     pub followers: Vec<FollowerInfo>,
     /// The cluster version, and the versions that the members support.
@@ -112,11 +119,12 @@ pub struct NodeInfo {
     pub chosen_index: u64,
     /// The index of the last entry that was applied to the store.
     pub applied_index: u64,
+    /// The number of chosen entries that the node has not both synced and applied.
+    pub lag_entries: u64,
     /// The index of the last entry that was flushed to the storage engine.
     pub flushed_index: u64,
     /// The log's rank (ballot and last index), by which disaster recovery finds the most up-to-date
-    /// log. Releases before 0.2.0 do not report it.
-    #[serde(serialize_with = "serialize_as_text")]
+    /// log.
     pub log_rank: Option<Rank>,
     /// The number of submitted write requests that are waiting to be proposed.
     pub queued_submissions: u64,
@@ -140,6 +148,16 @@ pub struct NodeInfo {
     pub snapshot_failures: u64,
     /// The number of snapshots that this process has written.
     pub snapshots_written: u64,
+    /// What the background check has done.
+    pub check: CheckInfo,
+    /// What the node knows about the backups of its cluster.
+    pub backups: Backups,
+    /// The Redis replicas that follow this node.
+    pub stream: ReplicaStream,
+    /// Why `arakoon redis-server` could not write its RDB file at the last attempt.
+    pub dump_failure: Option<String>,
+    /// The import, while one is open.
+    pub import: ImportInfo,
 
     /// The number of keys in all databases.
     pub keys: u64,
@@ -148,11 +166,11 @@ pub struct NodeInfo {
     /// The same for the fields of hashes.
     pub expired_fields: u64,
     /// The number of keys that were evicted since the process started.
-    #[serde(skip)]
     pub evicted_keys: u64,
     /// The number of databases, and the limit on their size.
-    #[serde(skip)]
     pub data: DataLimits,
+    /// The name of the storage engine. It is empty on a witness.
+    pub engine: String,
     /// The memory of the memtables, in bytes.
     pub memtables_bytes: u64,
     /// The absolute path of the data directory.
@@ -172,6 +190,8 @@ pub struct NodeInfo {
     pub findings: Vec<diagnosis::Finding>,
     /// The free space on the data directory's file system, in bytes.
     pub disk_free_bytes: u64,
+    /// The free space below which a master refuses writes, in bytes.
+    pub disk_reserve_bytes: u64,
 
     /// When the process started, in ms since the epoch.
     pub started_ms: u64,
@@ -209,7 +229,6 @@ pub struct NodeInfo {
     /// The most client connections that the node accepts.
     pub clients_max: u64,
     /// The enabled classes of keyspace notifications.
-    #[serde(serialize_with = "serialize_as_text")]
     pub events: EventClasses,
 }
 
@@ -255,8 +274,7 @@ impl NodeInfo {
 }
 
 /// The role of a node, as Redis clients see it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NodeRole {
     /// The node is the leader and holds the lease, so it serves clients.
     Master,
@@ -320,7 +338,7 @@ impl NodeState {
 }
 
 /// The problems that a node has detected. The default is a healthy node.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Health {
     /// Why the node or its cluster cannot work normally, in one sentence.
     pub trouble: Option<String>,
@@ -340,8 +358,10 @@ pub struct Health {
     pub engine_warning: Option<String>,
     /// If background work is paused, a sentence that says so, with the remedy.
     pub job_warning: Option<String>,
-    /// Whether a backup that follows the cluster saves nothing, if the node knows of such a backup.
-    pub backup_stalled: Option<bool>,
+    /// Whether too little is free for `disk_reserve` and the next snapshot.
+    pub is_disk_full: bool,
+    /// How often the node's data was found to differ from the majority's since it started.
+    pub divergences: u64,
     /// The settings and addresses on which the nodes disagree.
     pub disagreements: Disagreements,
 }
@@ -360,10 +380,55 @@ impl Health {
     }
 }
 
+/// The progress and the findings of the background check since the process started.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct CheckInfo {
+    /// What it is reading: `log`, `snapshot`, `store` or `none`. It is empty on a node without a check.
+    pub part: String,
+    /// The bytes that it has verified.
+    pub bytes: u64,
+    /// The passes that have ended.
+    pub passes: u64,
+    /// The damaged files, by part.
+    pub damage_found: Vec<(String, u64)>,
+    /// Whether the snapshot or the log is still to be replaced.
+    pub is_repairing: bool,
+}
+
+/// What backups have reported to a node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Backups {
+    /// The key `expected_backups` of `[cluster]`, unless it has its default.
+    pub expected: String,
+    /// Whether a backup that follows the cluster saves nothing, if the node knows of such a backup.
+    pub stalled: Option<bool>,
+    /// The latest moment that a backup has saved, in ms since the epoch.
+    pub saved_ms: u64,
+    /// Whether a backup has lost files that its latest moments need.
+    pub is_damaged: bool,
+    /// `HOST: CAUSE` for each backup that cannot save, separated by ` | `.
+    pub failing: String,
+    /// The hosts of known backups whose reports are only refused, separated by commas.
+    pub locked_out: String,
+    /// The hosts of all clients whose report was refused, separated by commas.
+    pub refused: String,
+}
+
+/// The open import. All fields are empty without one.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ImportInfo {
+    /// Its name, as printable text.
+    pub name: String,
+    /// The number of its sources.
+    pub sources: Option<u64>,
+    /// The number of groups that it has written.
+    pub groups: u64,
+}
+
 /// The cluster version, as one node sees it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Versions {
-    /// The current cluster version. Releases before 0.2.0 do not report it.
+    /// The current cluster version. It is `None` until the node has opened its log.
     pub current: Option<u16>,
     /// The highest cluster version that this node supports.
     pub supported: u16,
@@ -376,7 +441,7 @@ pub struct Versions {
 }
 
 /// The progress of a snapshot that a node is fetching.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SnapshotTransfer {
     /// The number of bytes of the snapshot that have been received so far.
     pub received_bytes: u64,
@@ -385,7 +450,7 @@ pub struct SnapshotTransfer {
 }
 
 /// The name and addresses of a member.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberInfo {
     /// The member's name in the config file.
     pub name: String,
@@ -435,7 +500,7 @@ impl MemberInfo {
 }
 
 /// The status of another member. Every node reports this, not only the leader.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeerInfo {
     /// The member's name in the config file.
     pub name: String,
@@ -453,7 +518,7 @@ pub struct PeerInfo {
 }
 
 /// Another member, as the leader sees it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FollowerInfo {
     /// The follower's name in the config file.
     pub name: String,

@@ -1,21 +1,15 @@
 //! The part of a node's status that describes its TLS.
 
-use serde::Serialize;
-
-use super::info_fields::{InfoValue, serialize_as_text};
-use crate::config::{Choice, ClientCertificates, ClientTlsMode, PeerTlsMode};
+use crate::config::{ClientCertificates, ClientTlsMode, PeerTlsMode};
 
 /// The TLS modes of a node, and the state of its two ports. The default is a node without TLS.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TlsInfo {
     /// Whether clients may or must use TLS.
-    #[serde(serialize_with = "serialize_as_text")]
     pub clients: ClientTlsMode,
     /// Whether the connections between nodes use TLS.
-    #[serde(serialize_with = "serialize_as_text")]
     pub peers: PeerTlsMode,
     /// Whether clients may or must present a certificate.
-    #[serde(serialize_with = "serialize_as_text")]
     pub client_certificates: ClientCertificates,
     /// The state of the client port.
     pub client_port: PortTlsInfo,
@@ -31,7 +25,7 @@ impl TlsInfo {
 }
 
 /// The state of one port. All numbers are 0 while the port's mode is off.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PortTlsInfo {
     /// When the node's certificate or one of its issuers expires, in seconds since the epoch.
     pub expires_s: u64,
@@ -41,14 +35,4 @@ pub struct PortTlsInfo {
     pub tls_connections: u64,
     /// The number of open connections without TLS. A client counts from its first byte on.
     pub plain_connections: u64,
-}
-
-impl<T: Choice> InfoValue for T {
-    fn to_text(&self) -> String {
-        self.name().to_owned()
-    }
-
-    fn from_text(text: &str) -> Option<T> {
-        T::parse(text)
-    }
 }

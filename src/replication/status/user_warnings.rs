@@ -1,7 +1,5 @@
 //! The warnings about users that protect less than an operator would expect, or that lock everyone out.
 
-use serde::Serialize;
-
 /// The warning about certificates in an open cluster, for the log, `status` and `check`.
 pub const OPEN_TO_CERTIFICATES_WARNING: &str = "client certificates log users in, but the user \
     default needs no password, so the holder of any certificate can act as default, even after its \
@@ -15,7 +13,7 @@ const NO_ADMINISTRATOR_WARNING: &str = "no enabled user can log in and run ACL S
     open, such as with ACL SETUSER default on, or see docs/operate/lock-out.md";
 
 /// What is wrong with the users that a node enforces.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct UserWarnings {
     /// Certificates log users in, but the cluster is open.
     pub open_to_certificates: bool,

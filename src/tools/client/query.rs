@@ -37,7 +37,7 @@ pub fn fetch_all(
 /// Returns whether the node that has replied is loading its data or replaying its log.
 pub fn is_loading(reply: &Result<Report, ClientError>) -> bool {
     match reply {
-        Ok(report) => report.status.loading || report.replay_left().is_some(),
+        Ok(report) => report.status.loading || report.status.replay_left_entries.is_some(),
         Err(error) => matches!(error, ClientError::Loading(_)),
     }
 }

@@ -41,11 +41,6 @@ impl Report {
         }
     }
 
-    /// Returns how many entries the node has yet to apply, while it replays its log after a start.
-    pub fn replay_left(&self) -> Option<u64> {
-        self.fields.get("replay_left_entries")?.parse().ok()
-    }
-
     /// Decodes the text of a reply.
     pub fn parse(text: &str) -> Report {
         let fields = info_fields::split(text);

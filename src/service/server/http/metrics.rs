@@ -1,9 +1,9 @@
 //! `/metrics`. Each scrape reads the counters that INFO reads, so metrics add no work to requests.
+//! The figures of the status are rows of `status::table`. This file adds histograms and the counters of clients.
 //!
-//! A label's value is a command of the table, a member's name or a word of this file. No client can
+//! A label's value is a command of the table, a member's name or a fixed word. No client can
 //! choose one, except that a Redis replica announces its port.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use prometheus_client::collector::Collector;
@@ -11,17 +11,16 @@ use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet, prometheus_text
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 
-use crate::node::check::CheckStatus;
 use crate::node::timings::Timing;
-use crate::paxos::MemberRole;
 use crate::proxy;
 use crate::server::diagnosis::CAUSES;
 use crate::server::http::reports::Reporter;
+use crate::server::info::completed;
 use crate::server::statistics::histogram::{Histogram, coarse_bound_us};
 use crate::server::{Backend, Shared};
 use crate::status::NodeInfo;
 use crate::status::diagnosis::SYMPTOMS;
-use crate::status::probes::{self, Observation};
+use crate::status::table::{self, Metric};
 
 /// The error codes that have a label value of their own. Scripts can invent further codes, even from
 /// keys, so those count as `other`.
@@ -63,23 +62,20 @@ struct Metrics(Vec<(&'static str, &'static str, Vec<Series>)>);
 
 /// Returns the metrics in Prometheus' text format, or `None` while the node is loading.
 pub(super) fn text(node: &Reporter, elections: u64) -> Option<String> {
-    let info = NodeInfo { tls: node.shared.tls.info(), ..node.backend.info_with_process() };
+    node.backend.observe()?;
+    let info = completed(node.backend.info_with_process(), &node.shared);
     let mut metrics = Metrics::default();
-    metrics.add_health(&info, &node.backend.observe()?);
+    metrics.add_members(&info, node);
+    table::metrics(&info).for_each(|metric| metrics.add_figure(metric));
     metrics.add(
         "elections",
         "Elections whose winner this node has known as the master.",
         count(elections),
     );
-    metrics.add_replication(&info, node);
-    metrics.add_redis_replicas(&node.shared);
     metrics.add_commands(&node.shared);
     metrics.add_clients(&info, &node.shared);
-    metrics.add_storage(&info, node);
-    metrics.add_check(node.shared.snapshots.get().map(CheckStatus::of).unwrap_or_default());
-    metrics.add_backlogs(&info);
-    metrics.add_causes(&info, node);
-    metrics.add_process(&info);
+    metrics.add_timings(node);
+    metrics.add_findings(&info);
     let mut registry = Registry::with_prefix("arakoon");
     registry.register_collector(Box::new(metrics));
     if let Some(counters) = node.shared.proxy.get() {
@@ -96,10 +92,6 @@ fn gauge(value: u64) -> Value {
 
 fn flag(value: bool) -> Value {
     gauge(value.into())
-}
-
-fn seconds(ms: u64) -> Value {
-    Value::Gauge(ms as f64 / 1e3)
 }
 
 fn count(value: u64) -> Value {
@@ -128,124 +120,28 @@ impl Metrics {
         self.0.push((name, help, series.into_iter().map(labelled).collect()));
     }
 
-    fn add_health(&mut self, info: &NodeInfo, node: &Observation) {
-        let (own, health) = (node.status.membership.own(), &info.health);
+    fn add_figure(&mut self, Metric { name, help, is_counter, label, series }: Metric) {
+        let value = if is_counter { Value::Counter } else { Value::Gauge };
+        let labelled = |(text, number)| (Vec::from_iter(label.zip(Some(text))), value(number));
+        self.0.push((name, help, series.into_iter().map(labelled).collect()));
+    }
+
+    fn add_members(&mut self, info: &NodeInfo, node: &Reporter) {
+        let membership = node.backend.membership();
         let labels = vec![
             ("cluster_id", info.cluster_id.clone()),
             ("name", info.name.clone()),
-            ("zone", own.zone.clone().unwrap_or_default()),
-            ("role", own.role.name().to_owned()),
+            ("zone", info.zone.clone()),
+            ("role", membership.own().role.name().to_owned()),
             ("version", env!("CARGO_PKG_VERSION").to_owned()),
         ];
         self.0.push(("node_info", "The node's identity and release.", vec![(labels, gauge(1))]));
-        self.add("ready", "Whether /readyz passes.", flag(probes::readiness(Some(node)).is_ok()));
-        self.add("master", "Whether /master passes.", flag(probes::mastership(Some(node)).is_ok()));
-        self.add(
-            "lag_entries",
-            "Chosen entries that this node has not both synced and applied.",
-            gauge(node.status.lag_entries()),
-        );
-        self.add(
-            "suspended_zones",
-            "Zones without which writes are acknowledged.",
-            gauge(node.status.suspended_zones.len() as u64),
-        );
-        self.add("trouble", "Whether INFO reports trouble.", flag(health.trouble.is_some()));
-        self.add(
-            "writes_refused",
-            "Whether writes are refused for lack of disk space or nodes.",
-            flag(health.writes_refused.is_some()),
-        );
-        self.add(
-            "disk_full",
-            "Whether too little is free for disk_reserve and the next snapshot.",
-            flag(node.status.disk.is_short()),
-        );
-        self.add(
-            "divergences",
-            "Times that this node's data was found to differ from the majority's.",
-            count(node.status.divergences),
-        );
-        self.add(
-            "snapshot_mismatch",
-            "Whether the snapshots of two nodes differ.",
-            flag(health.snapshot_mismatch.is_some()),
-        );
-        self.add(
-            "history_conflict",
-            "Whether the master's log contradicts this node's.",
-            flag(health.history_conflict.is_some()),
-        );
-        self.add(
-            "engine_outgrown",
-            "Whether the data approaches the limit of the engine sled-rows.",
-            flag(health.engine_warning.is_some()),
-        );
-        self.add(
-            "clock_offset_seconds",
-            "The system clock minus the cluster's time; 0 if that is small.",
-            Value::Gauge(health.clock_off_ms as f64 / 1e3),
-        );
-        let ports = [("client", &info.tls.client_port), ("peer", &info.tls.peer_port)];
-        let ports = ports.into_iter().filter(|(_, port)| port.expires_s > 0);
-        self.add_by(
-            ("certificate_expiry_timestamp_seconds", "port"),
-            "When the certificate or one of its issuers expires.",
-            ports.map(|(name, port)| (name, gauge(port.expires_s))),
-        );
-    }
-
-    fn add_replication(&mut self, info: &NodeInfo, node: &Reporter) {
-        let membership = node.backend.membership();
-        let members = |role| membership.iter().filter(|(_, it)| it.role == role).count() as u64;
-        let roles = [MemberRole::Voter, MemberRole::Witness, MemberRole::Learner];
-        self.add_by(
-            ("members", "role"),
-            "Members of the cluster.",
-            roles.map(|role| (role.name(), gauge(members(role)))),
-        );
         self.add_by(
             ("peer_connected", "peer"),
             "Whether the connections to and from a member are established.",
             membership
                 .other_ids()
                 .map(|id| (membership.name(id), flag(node.backend.is_connected(id)))),
-        );
-        self.add_by(
-            ("follower_lag_entries", "peer"),
-            "Chosen entries that a member has not synced. Only the master reports it.",
-            info.followers
-                .iter()
-                .map(|it| (&*it.name, gauge(info.chosen_index.saturating_sub(it.matched_index)))),
-        );
-        self.add("ballot_round", "The round of the highest promised ballot.", gauge(info.epoch));
-        self.add("lease_seconds", "The configured lease.", seconds(info.lease_ms));
-        self.add(
-            "lease_remaining_seconds",
-            "The time left on this node's lease.",
-            seconds(info.lease_left_ms),
-        );
-        self.add("log_last_index", "The last entry in the log.", gauge(info.last_index));
-        self.add(
-            "log_chosen_index",
-            "The last entry known to be chosen.",
-            gauge(info.chosen_index),
-        );
-        self.add("log_applied_index", "The last applied entry.", gauge(info.applied_index));
-        self.add(
-            "queued_writes",
-            "Batches of writes that are waiting or in flight.",
-            gauge(info.queued_submissions),
-        );
-        self.add(
-            "cluster_version",
-            "The cluster version in effect.",
-            gauge(info.versions.current.unwrap_or(0).into()),
-        );
-        self.add(
-            "cluster_version_supported",
-            "The highest cluster version that this node supports.",
-            gauge(info.versions.supported.into()),
         );
     }
 
@@ -303,95 +199,13 @@ impl Metrics {
         self.add("client_sent_bytes", "Bytes sent to clients.", count(sent));
     }
 
-    fn add_check(&mut self, check: CheckStatus) {
-        self.add(
-            "check_bytes",
-            "What the background check has verified.",
-            count(check.checked_bytes),
-        );
-        self.add("check_passes", "Its passes over all files.", count(check.passes));
-        self.add_by(
-            ("damage_found", "part"),
-            "Damaged log segments, snapshots and stores.",
-            check.findings().map(|(part, found)| (part, count(found))),
-        );
-        self.add(
-            "repair_pending",
-            "Whether a damaged snapshot or log is still to be replaced.",
-            flag(check.is_repairing),
-        );
-    }
-
-    fn add_storage(&mut self, info: &NodeInfo, node: &Reporter) {
+    fn add_timings(&mut self, node: &Reporter) {
         let (syncs, sync_us) = node.shared.stats.log_syncs();
-        let backup = node.backup_report();
         self.add(
             "log_sync_duration_seconds",
             "The time that syncs of the log took.",
             durations(syncs, sync_us),
         );
-        self.add("keys", "Keys in all databases.", gauge(info.keys));
-        self.add("expired_keys", "Keys that have expired.", count(info.expired_keys));
-        self.add("evicted_keys", "Keys that maxmemory has evicted.", count(info.evicted_keys));
-        self.add(
-            "maxmemory_bytes",
-            "The limit on the data, or 0.",
-            gauge(info.data.maxmemory_bytes),
-        );
-        self.add(
-            "maxmemory_used_bytes",
-            "The data that counts towards that limit.",
-            gauge(info.data.used_bytes),
-        );
-        self.add("disk_used_bytes", "The size of the data directory.", gauge(info.disk_used_bytes));
-        self.add(
-            "disk_free_bytes",
-            "The free space on its file system.",
-            gauge(info.disk_free_bytes),
-        );
-        self.add(
-            "disk_reserve_bytes",
-            "The free space below which a master refuses writes.",
-            gauge(node.backend.disk_reserve_bytes()),
-        );
-        self.add(
-            "snapshot_timestamp_seconds",
-            "The time of the newest snapshot, or 0.",
-            seconds(info.snapshot_stamp_ms),
-        );
-        self.add(
-            "snapshot_failures",
-            "Failed attempts to write a snapshot.",
-            count(info.snapshot_failures),
-        );
-        self.add(
-            "dump_failing",
-            "Whether the last attempt of `arakoon redis-server` to write its RDB file has failed.",
-            flag(node.shared.dumps.get().is_some_and(|dumps| dumps.failure().is_some())),
-        );
-        self.add(
-            "backup_timestamp_seconds",
-            "The last moment that a backup has saved from this node since it started, or 0.",
-            seconds(backup.saved_ms),
-        );
-        self.add(
-            "backup_damaged",
-            "1 while the backup reports that it has lost files which its latest moments need.",
-            flag(backup.is_damaged),
-        );
-        self.add(
-            "backup_following",
-            "1 if a backup with --follow is expected, or has reported to this node within 26 hours.",
-            flag(info.health.backup_stalled.is_some()),
-        );
-        self.add(
-            "backup_stalled",
-            "1 while a backup with --follow saves nothing.",
-            flag(info.health.backup_stalled == Some(true)),
-        );
-    }
-
-    fn add_causes(&mut self, info: &NodeInfo, node: &Reporter) {
         let total = |timing: &Timing| {
             let (histogram, sum_us) = timing.total();
             durations(histogram, sum_us)
@@ -412,18 +226,10 @@ impl Metrics {
             "The round trip of the master's heartbeats, which need no disk.",
             peers.iter().map(|(name, it)| (name.as_str(), total(&it.heartbeat))),
         );
-        self.add_by(
-            ("disk_part_bytes", "part"),
-            "The parts of the data directory.",
-            info.disk_parts.iter().map(|(name, bytes)| (name.as_str(), gauge(*bytes))),
-        );
-        self.add_by(
-            ("log_held_bytes", "holder"),
-            "The log that cannot be removed, by what needs the most of it.",
-            info.log_held_bytes.map(|bytes| (info.log_held_by.as_str(), gauge(bytes))),
-        );
-        let findings = node.shared.stats.findings.anonymous();
-        let found = |cause| findings.iter().filter(|it| it.cause == cause).count() as u64;
+    }
+
+    fn add_findings(&mut self, info: &NodeInfo) {
+        let found = |cause| info.findings.iter().filter(|it| it.cause == cause).count() as u64;
         self.add_by(
             ("findings", "cause"),
             "The symptoms and likely causes of an incident that this node names now.",
@@ -439,71 +245,6 @@ impl Metrics {
             "The limits that are nearly or fully reached, such as maxmemory.",
             gauge(found("near_limit") + found("limit_reached")),
         );
-    }
-
-    fn add_redis_replicas(&mut self, shared: &Shared) {
-        let mut report = shared.replicas.report();
-        // Replicas behind one NAT can share an address, which then stands for the slowest.
-        report.replicas.sort_by_key(|it| it.bytes);
-        let lags: BTreeMap<_, _> =
-            report.replicas.iter().map(|it| (it.address.to_string(), it)).collect();
-        let connected = gauge(report.replicas.len() as u64);
-        self.add("stream_replicas", "The Redis replicas that follow this node.", connected);
-        self.add(
-            "stream_refused",
-            "Whether Redis replicas are refused, because their target cannot hold the data.",
-            flag(report.refuses),
-        );
-        self.add("stream_copies", "Full copies begun for Redis replicas.", count(report.copies));
-        self.add_by(
-            ("stream_lag_bytes", "replica"),
-            "The writes that a Redis replica has not acknowledged.",
-            lags.iter().map(|(address, it)| (address.as_str(), gauge(it.bytes))),
-        );
-        self.add_by(
-            ("stream_lag_seconds", "replica"),
-            "The age of the oldest write that a Redis replica has not acknowledged.",
-            lags.iter()
-                .map(|(address, it)| (address.as_str(), Value::Gauge(it.time.as_secs_f64()))),
-        );
-    }
-
-    fn add_backlogs(&mut self, info: &NodeInfo) {
-        let all = || info.backlogs.iter().map(|(name, value)| (name.as_str(), *value));
-        let with = |unit| all().filter_map(move |(name, it)| Some((name.strip_suffix(unit)?, it)));
-        self.add_by(
-            ("backlog_seconds", "kind"),
-            "How long ago the oldest work of a background job became due.",
-            with("_ms").map(|(job, ms)| (job, seconds(ms))),
-        );
-        self.add_by(
-            ("backlog_bytes", "kind"),
-            "The data that a background job has yet to delete.",
-            with("_bytes").map(|(job, bytes)| (job, gauge(bytes))),
-        );
-        let counted = all().filter(|(name, _)| !name.ends_with("_ms") && !name.ends_with("_bytes"));
-        self.add_by(
-            ("backlog_items", "kind"),
-            "The tasks or rows that wait for a background job.",
-            counted.map(|(job, count)| (job, gauge(count))),
-        );
-        self.add(
-            "jobs_paused",
-            "Whether background work waits for disk space. Only the master reports it.",
-            flag(info.health.job_warning.is_some()),
-        );
-    }
-
-    fn add_process(&mut self, info: &NodeInfo) {
-        let cpu_us = info.cpu_user_us + info.cpu_system_us;
-        self.add("memory_used_bytes", "The resident memory.", gauge(info.memory_bytes));
-        self.add(
-            "memory_limit_bytes",
-            "The setting memory, or its default.",
-            gauge(info.memory_limit_bytes),
-        );
-        self.add("cpu_seconds", "The processor time used.", Value::Counter(cpu_us as f64 / 1e6));
-        self.add("start_time_seconds", "When the node started.", seconds(info.started_ms));
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Site;
 use super::history::Event;
@@ -30,7 +30,7 @@ struct Node<'a> {
     address: &'a str,
     zone: Option<&'a str>,
     is_connected: bool,
-    /// It is `None` if the node is not connected, is too slow, or runs a release without reports.
+    /// It is `None` if the node is not connected or is too slow.
     report: Option<NodeReport>,
 }
 
@@ -42,9 +42,10 @@ pub(super) async fn json(site: &Site, node: Arc<Reporter>) -> Option<String> {
     let status = node.backend.observe()?.status;
     let (membership, own_id) = (&status.membership, status.membership.own_id());
     reports.insert(own_id, own_report);
-    let findings =
-        membership.iter().filter_map(|(id, it)| Some((&*it.name, &*reports.get(&id)?.findings)));
-    let findings = diagnosis::merge(&findings.collect::<Vec<_>>());
+    let findings_of = |id| Vec::deserialize(reports.get(&id)?.get("findings")?).ok();
+    let findings = membership.iter().filter_map(|(id, it)| Some((&*it.name, findings_of(id)?)));
+    let findings: Vec<_> = findings.collect();
+    let findings = diagnosis::merge(&Vec::from_iter(findings.iter().map(|it| (it.0, &*it.1))));
     let nodes = membership.iter().map(|(id, member)| Node {
         name: &member.name,
         address: &member.client_address,

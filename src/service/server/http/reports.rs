@@ -9,21 +9,20 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 
-use super::usage::{Usage, UsageMeter};
-use crate::keyspace::V2;
-use crate::node::backup::{BackupReport, Source};
+use super::usage::UsageMeter;
 use crate::node::clock::wall_ms;
 use crate::node::{Outbox, PeerMessage, PeerOutbox};
 use crate::paxos::{Membership, NodeId};
+use crate::server::Shared;
+use crate::server::info::completed;
 use crate::server::node_backend::NodeBackend;
 use crate::server::statistics::histogram::COARSE_BUCKETS;
-use crate::server::{Backend, Shared};
-use crate::status::diagnosis::Finding;
-use crate::status::probes;
+use crate::status::NodeInfo;
+use crate::status::table::{self, Part};
 
 /// A larger report is dropped.
 const REPORT_BYTES_MAX: usize = 64 << 10;
@@ -34,34 +33,8 @@ const ANSWER_EVERY: Duration = Duration::from_millis(50);
 /// An older report is not shown.
 const AGE_MAX: Duration = Duration::from_secs(3);
 
-/// What a node says about itself. It holds no keys or values.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct NodeReport {
-    /// The name of the node's [`crate::status::NodeState`].
-    state: String,
-    /// Why `/readyz` fails, if it does.
-    not_ready: Option<String>,
-    /// The problems that the node has detected.
-    troubles: Vec<String>,
-    lag_entries: u64,
-    /// It is `None` if the node serves no status page.
-    page_url: Option<String>,
-    release: String,
-    uptime_ms: u64,
-    clients: u64,
-    /// The number of commands that the node has run.
-    commands: u64,
-    /// Their durations, in the buckets of [`crate::server::statistics::histogram::Histogram::coarse`].
-    durations: Vec<u64>,
-    /// It is `None` in a first report, and from releases up to 0.2.0.
-    usage: Option<Usage>,
-    /// The age of the latest moment that a backup has reported to this node, if it has reported one.
-    backup_age_ms: Option<u64>,
-    is_backup_damaged: bool,
-    write_stages_us: Vec<(String, u64)>,
-    pub(super) findings: Vec<Finding>,
-}
+/// What a node says about itself. It holds no keys or values, and `page.js` lists its fields.
+pub type NodeReport = Map<String, Value>;
 
 /// The requests and reports that have arrived. The consensus thread adds them without waiting.
 #[derive(Default)]
@@ -115,9 +88,11 @@ impl Reporter {
     /// Returns this node's report, or `None` while it is loading. It waits for neither the store nor
     /// the disk.
     pub fn own_report(&self) -> Option<NodeReport> {
-        let node = self.backend.observe()?;
-        let (health, tls) = (self.backend.health(&node.status), self.shared.tls.info());
-        let disagreements = health.disagreements.sentences(&node.status.membership.own().name);
+        let observed = self.backend.observe()?;
+        let node = completed(self.backend.immediate_status(Some(&observed)), &self.shared);
+        let mut report = table::page(&node, Part::Immediate);
+        let NodeInfo { name, health, tls, backups, .. } = node;
+        let disagreements = health.disagreements.sentences(&name);
         let troubles = [
             health.trouble.or(health.writes_refused),
             health.snapshot_mismatch.map(|mismatch| format!("SNAPSHOT MISMATCH {mismatch}")),
@@ -134,29 +109,20 @@ impl Reporter {
         for (_, histogram) in counters.histograms() {
             durations.iter_mut().zip(histogram.coarse()).for_each(|(sum, count)| *sum += count);
         }
-        let backup = self.backup_report();
-        Some(NodeReport {
-            state: self.backend.role_and_state(&node.status).1.name().to_owned(),
-            not_ready: probes::readiness(Some(&node)).err().map(str::to_owned),
-            troubles: troubles.into_iter().flatten().chain(disagreements).collect(),
-            lag_entries: node.status.lag_entries(),
-            page_url: self.page_url.clone(),
-            release: env!("CARGO_PKG_VERSION").to_owned(),
-            uptime_ms: self.backend.uptime_ms(),
-            clients: self.shared.clients.connected() as u64,
-            commands: counters.commands().iter().map(|(_, count)| count.calls).sum(),
-            durations,
-            usage: self.usage.read(&self.backend),
-            backup_age_ms: (backup.saved_ms > 0).then(|| wall_ms().saturating_sub(backup.saved_ms)),
-            is_backup_damaged: backup.is_damaged,
-            write_stages_us: self.backend.write_stages_us(),
-            findings: self.shared.stats.findings.anonymous(),
-        })
-    }
-
-    /// Returns what a backup has last reported to this node.
-    pub fn backup_report(&self) -> BackupReport {
-        self.backend.backup_source().map(Source::report).unwrap_or_default()
+        let commands: u64 = counters.commands().iter().map(|(_, count)| count.calls).sum();
+        let backup_age_ms = (backups.saved_ms > 0).then(|| wall_ms().saturating_sub(backups.saved_ms));
+        let further = [
+            ("troubles", troubles.into_iter().flatten().chain(disagreements).collect()),
+            ("page_url", json!(self.page_url)),
+            ("release", json!(env!("CARGO_PKG_VERSION"))),
+            ("clients", json!(self.shared.clients.connected())),
+            ("commands", json!(commands)),
+            ("durations", json!(durations)),
+            ("usage", json!(self.usage.read(&self.backend))),
+            ("backup_age_ms", json!(backup_age_ms)),
+        ];
+        report.extend(further.map(|(name, value)| (name.to_owned(), value)));
+        Some(report)
     }
 
     /// Sends this node's report to the peers that ask for it. It never returns.
@@ -175,11 +141,7 @@ impl Reporter {
 
     /// Returns the recent reports of the connected peers.
     pub async fn peer_reports(&self, membership: &Membership) -> HashMap<NodeId, NodeReport> {
-        // Older releases would log a warning for each request.
-        let can_report = |node: &NodeId| {
-            self.peers.is_connected(*node) && self.peers.peer_version(*node) >= Some(V2)
-        };
-        let nodes: Vec<NodeId> = membership.other_ids().filter(can_report).collect();
+        let nodes = Vec::from_iter(membership.other_ids().filter(|it| self.peers.is_connected(*it)));
         let asked_at = self.ask(&nodes);
         let mut reports = self.inbox.reports.subscribe();
         let all_have_replied = reports.wait_for(|reports| {

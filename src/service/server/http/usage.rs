@@ -8,28 +8,19 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
 
 use crate::server::backend::Backend;
 use crate::server::node_backend::NodeBackend;
+use crate::status::table::{self, Part};
 
 /// A result of this age is renewed.
 const RENEW_AFTER: Duration = Duration::from_millis(500);
 /// An older result is not reported.
 const AGE_MAX: Duration = Duration::from_secs(10);
 
-/// What a node holds and uses.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct Usage {
-    keys: u64,
-    memory_bytes: u64,
-    memory_limit_bytes: u64,
-    disk_used_bytes: u64,
-    disk_free_bytes: u64,
-    disk_parts: Vec<(String, u64)>,
-    log_held_by: String,
-}
+/// The fields of [`Part::Usage`].
+type Usage = Map<String, Value>;
 
 /// Keeps the last [`Usage`] of a node. It measures only while it is asked.
 #[derive(Default)]
@@ -46,16 +37,7 @@ impl UsageMeter {
         if is_due && thread.as_ref().is_none_or(JoinHandle::is_finished) {
             let (backend, last) = (backend.clone(), self.last.clone());
             let measure = move || {
-                let info = backend.info_with_process();
-                let usage = Usage {
-                    keys: info.keys,
-                    memory_bytes: info.memory_bytes,
-                    memory_limit_bytes: info.memory_limit_bytes,
-                    disk_used_bytes: info.disk_used_bytes,
-                    disk_free_bytes: info.disk_free_bytes,
-                    disk_parts: info.disk_parts,
-                    log_held_by: info.log_held_by,
-                };
+                let usage = table::page(&backend.info_with_process(), Part::Usage);
                 *last.lock() = Some((Instant::now(), usage));
             };
             // If no thread can be started, the next report tries again.

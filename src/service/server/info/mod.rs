@@ -3,25 +3,22 @@
 //! in `absent_fields`.
 
 mod absent_fields;
+mod completion;
 pub(in crate::server) mod sentinel;
 
 use std::fmt::Display;
 
 use bytes::Bytes;
 
+pub(in crate::server) use self::completion::completed;
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
-use crate::config::Engine;
 use crate::keyspace::{ImportRecord, Meta, ReadError, View, mean_ttl_ms, script_count};
-use crate::node::check::CheckStatus;
 use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
 use crate::server::dumps::{Dumps, SaveStatus};
-use crate::server::replicas::{Lag, Phase, Report};
-use crate::status::NodeInfo;
-use crate::status::info_fields;
-use crate::status::{hello, modules};
+use crate::status::{ImportInfo, NodeInfo, hello, info_fields, modules};
 use crate::store::{Rows, StoreError};
 
 /// The data from which the INFO sections are built.
@@ -435,101 +432,14 @@ fn keyspace(facts: &Facts, add: Add) {
     }
 }
 
-/// Adds what `arakoon status --strict` needs beyond [`NodeInfo`]. An empty field is left out.
-fn redundancy(facts: &Facts, add: Add) {
-    let Facts { node, shared, .. } = facts;
-    let unreachable = node.peers.iter().filter(|peer| !peer.reachable).map(|peer| &*peer.name);
-    let own = node.members.iter().find(|member| member.name == node.name);
-    let setting = |key: &str| {
-        let value = shared.description.get().and_then(|it| it.cluster.get(key));
-        value.map_or("", |it| it.trim_matches('"')).to_owned()
-    };
-    let fields = [
-        ("unreachable_peers", Vec::from_iter(unreachable).join(",")),
-        ("backups_locked_out", shared.stats.locked_out.proven(shared.clock.now_us())),
-        ("backups_refused", shared.stats.locked_out.refused(shared.clock.now_us())),
-        ("backups_failing", shared.stats.failing_backups.describe(shared.clock.now_us())),
-        ("zone", own.and_then(|member| member.zone.clone()).unwrap_or_default()),
-        ("on_zone_loss", setting("on_zone_loss")),
-        ("expected_backups", setting("expected_backups")),
-    ];
-    fields.iter().filter(|(_, value)| !value.is_empty()).for_each(|(name, value)| add(name, value));
-}
-
-/// Describes the Redis replicas. Clients look for nodes in the section `replication`, so they are not there.
-fn redis_replicas(facts: &Facts, add: Add) {
-    let Report { stream, replicas, refuses, copies, continuations } =
-        facts.shared.replicas.report();
-    add("stream_replicas", &replicas.len());
-    add("stream_refused", &u8::from(refuses));
-    add("stream_copies", &copies);
-    add("stream_continuations", &continuations);
-    if let Some((id, offset, backlog_bytes)) = stream {
-        add("stream_id", &id);
-        add("stream_offset", &offset);
-        add("stream_backlog_bytes", &backlog_bytes);
-    }
-    for (number, lag) in replicas.iter().enumerate() {
-        let Lag { address, offset, bytes, index, .. } = lag;
-        let state = match lag.phase {
-            Phase::Copying => "copying",
-            Phase::Loading => "loading",
-            Phase::Online => "online",
-        };
-        let (ms, complete) = (lag.time.as_millis(), u8::from(lag.is_complete));
-        let value = format!(
-            "address={address},state={state},offset={offset},lag_bytes={bytes},lag_ms={ms},\
-             index={index},complete={complete}"
-        );
-        add(&format!("stream_replica{number}"), &value);
-    }
-}
-
 fn arakoon(facts: &Facts, add: Add) {
-    let log = facts.shared.unwritten_log();
-    let (log_lines_waiting, log_lines_dropped) = (log.waiting, log.dropped);
-    let tls = facts.shared.tls.info();
-    let unauthenticated = facts.shared.unauthenticated_ports();
-    let node = NodeInfo {
-        log_lines_waiting,
-        log_lines_dropped,
-        tls,
-        unauthenticated,
-        findings: facts.shared.stats.findings.anonymous(),
-        user_warnings: *facts.shared.user_warnings.lock(),
-        ..facts.node.clone()
-    };
-    for (name, value) in &info_fields::encode(&node) {
-        // The tools of earlier releases take a `backup_stalled` of -1 for 0, which hides a stalled backup.
-        let is_unknown = value == "-1" && info_fields::OPTIONAL_NUMBERS.contains(&name.as_str());
-        add(name, &if is_unknown && facts.presentation.is_tool { "" } else { value });
-    }
-    redundancy(facts, add);
-    redis_replicas(facts, add);
-    if let Some(description) = facts.shared.description.get().filter(|_| !node.is_witness) {
-        let named = description.node.get("engine").map(|it| it.trim_matches('"'));
-        add("engine", &named.unwrap_or(Engine::DEFAULT.name()));
-    }
-    if let Some((done, all)) = facts.shared.replay_at(node.applied_index) {
-        add("replay_left_entries", &(all - done));
-    }
-    if let Some(check) = facts.shared.snapshots.get().map(CheckStatus::of) {
-        add("check_part", &check.part.unwrap_or("none"));
-        add("check_bytes", &check.checked_bytes);
-        add("check_passes", &check.passes);
-        add(
-            "damage_found",
-            &check.findings().map(|(part, count)| format!("{part}={count}")).join(","),
-        );
-        add("repair_pending", &u8::from(check.is_repairing));
-    }
-    if let Some(failure) = facts.shared.dumps.get().and_then(Dumps::failure) {
-        add("dump_failure", &failure.replace(char::is_control, " "));
-    }
+    let mut node = completed(facts.node.clone(), facts.shared);
     if let Some(import) = facts.databases.and_then(|databases| databases.import.as_ref()) {
-        add("import_name", &shown(&import.name));
-        add("import_sources", &import.sources.len());
-        add("import_groups", &import.groups);
+        let (name, sources) = (shown(&import.name).to_string(), Some(import.sources.len() as u64));
+        node.import = ImportInfo { name, sources, groups: import.groups };
+    }
+    for (name, value) in &info_fields::encode(&node, facts.presentation.is_tool) {
+        add(name, value);
     }
 }
 

@@ -8,15 +8,16 @@ use super::NodeBackend;
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta};
+use crate::node::backup::BackupReport;
 use crate::node::timings::{PeerTimings, Timings};
 use crate::node::{self, Role, Status};
 use crate::paxos::{FollowerStatus, NodeId};
 use crate::server::discovery::sentinel_events::Event;
 use crate::status::disagreements::Disagreements;
-use crate::status::probes::Observation;
+use crate::status::probes::{self, Observation};
 use crate::status::trouble::{is_leaderless, trouble};
 use crate::status::{
-    FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
+    Backups, FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
 };
 
 impl NodeBackend {
@@ -57,10 +58,6 @@ impl NodeBackend {
         })
     }
 
-    pub(in crate::server) fn uptime_ms(&self) -> u64 {
-        self.started.elapsed().as_millis() as u64
-    }
-
     pub(in crate::server) fn disk_free_bytes(&self) -> Option<u64> {
         RealDisk.bytes_free(&self.directory).ok()
     }
@@ -89,31 +86,70 @@ impl NodeBackend {
         self.observer.lock().poll(&self.topology_status(Some(&status)), lost)
     }
 
-    /// Returns the whole status, except for the memory and CPU usage of the process.
-    pub(super) fn collect_status(&self) -> NodeInfo {
-        let now_us = self.handle.boot_us();
-        let status = self.handle.status();
-        let (store, counts) = (self.handle.store(), self.handle.counts());
-        let disk_parts = self.disk_parts();
+    /// Returns the part of the status for which the node waits for neither the store nor the disk.
+    pub(in crate::server) fn immediate_status(&self, observed: Option<&Observation>) -> NodeInfo {
+        let (now_us, counts) = (self.handle.boot_us(), self.handle.counts());
         let base = NodeInfo {
-            lease_ms: self.config.cluster.lease.as_millis() as u64,
+            not_ready: probes::readiness(observed).err().map(str::to_owned),
+            passes_as_master: probes::mastership(observed).is_ok(),
             master_lost_ms: self.last_master.lost_us(now_us) / 1000,
             started_ms: self.started_ms,
-            uptime_ms: self.uptime_ms(),
+            uptime_ms: self.started.elapsed().as_millis() as u64,
             clients_max: self.clients_max as u64,
+            write_stages_us: self.write_stages_us(),
+            disk_reserve_bytes: self.disk_reserve_bytes(),
+            directory: self.directory.display().to_string(),
+            events: counts.events(),
+            ..self.topology_status(observed.map(|it| &*it.status))
+        };
+        let Some(Observation { status, .. }) = observed else { return base };
+        let (role, state) = self.role_and_state(status);
+        NodeInfo {
+            role,
+            state: Some(state),
+            votes: role != NodeRole::Learner,
+            has_quorum: now_us < status.serving_until_us
+                && status.missing_voters.is_empty()
+                && !status.is_stalled(),
+            health: self.health(status),
+            backups: self.backups(),
+            ballot: status.ballot.to_string(),
+            lease_left_ms: status.lease_until_us.saturating_sub(now_us) / 1000,
+            handover: status.handover.name(),
+            lacks_nodes_for_writes: !status.missing_voters.is_empty(),
+            followers: status.followers.iter().map(|it| follower(status, it)).collect(),
+            config_differs: self.file_differs(status).unwrap_or(base.config_differs),
+            suspended_zones: status.suspended_zones.join(","),
+            versions: self.versions(status),
+            log_base_index: status.base.0,
+            last_index: status.last.0,
+            chosen_index: status.chosen.0,
+            lag_entries: status.lag_entries(),
+            log_rank: Some(status.rank),
+            queued_submissions: status.queued as u64,
+            expired_keys: counts.expired_keys(),
+            expired_fields: counts.expired_fields(),
+            evicted_keys: counts.evicted_keys(),
+            ..base
+        }
+    }
+
+    /// Returns the whole status, except for the memory and CPU usage of the process.
+    pub(super) fn collect_status(&self) -> NodeInfo {
+        let (observed, store) = (self.observe(), self.handle.store());
+        let immediate = self.immediate_status(observed.as_ref());
+        let disk_parts = self.disk_parts();
+        let base = NodeInfo {
             disk_used_bytes: disk_parts.iter().map(|(_, bytes)| bytes).sum(),
             disk_parts,
-            write_stages_us: self.write_stages_us(),
             disk_free_bytes: self.disk_free_bytes().unwrap_or(0),
             memory_limit_bytes: store.options().memory_bytes,
             cache_limit_bytes: store.options().cache_bytes,
             engine_cache_bytes: store.engine_cache_bytes(),
-            directory: self.directory.display().to_string(),
             memtables_bytes: store.unflushed().memory_bytes as u64,
-            events: counts.events(),
-            ..self.topology_status(status.as_deref())
+            ..immediate
         };
-        let Some(status) = status else { return base };
+        let Some(Observation { status, now_us, .. }) = observed else { return base };
         let meta = Meta::read(&store.read());
         let data = meta.as_ref().map(Meta::limits).unwrap_or_default();
         let now_ms = status.stamp_floor.stamp_ms(now_us);
@@ -122,45 +158,25 @@ impl NodeBackend {
         backlogs.extend(store.backlogs().map(|(name, count)| (name.to_owned(), count)));
         let keys = meta.map_or(0, |meta| meta.databases.iter().map(|database| database.keys).sum());
         let origin = ClusterOrigin::read(&store.read(), status.applied.0).unwrap_or_default();
-        let (role, state) = self.role_and_state(&status);
         let log_holder = self.log_holder(&status);
         let node = NodeInfo {
             origin,
-            role,
-            state: Some(state),
-            cluster_identity: status.cluster.map(|(identity, _)| identity.to_string()),
-            incarnation: status.incarnation.to_string(),
-            votes: role != NodeRole::Learner,
-            has_quorum: now_us < status.serving_until_us
-                && status.missing_voters.is_empty()
-                && !status.is_stalled(),
-            health: self.health(&status),
-            ballot: status.ballot.to_string(),
-            lease_left_ms: status.lease_until_us.saturating_sub(now_us) / 1000,
-            handover: status.handover.name(),
-            lacks_nodes_for_writes: !status.missing_voters.is_empty(),
-            followers: status.followers.iter().map(|it| follower(&status, it)).collect(),
-            config_differs: self.file_differs(&status).unwrap_or(base.config_differs),
-            suspended_zones: status.suspended_zones.join(","),
-            versions: self.versions(&status),
-            log_base_index: status.base.0,
             log_held_by: log_holder.map(|(holder, _)| holder.name(&status)).unwrap_or_default(),
             log_held_bytes: log_holder.map(|(_, bytes)| bytes),
-            last_index: status.last.0,
-            chosen_index: status.chosen.0,
-            applied_index: status.applied.0,
             flushed_index: store.flushed(),
-            log_rank: Some(status.rank),
-            queued_submissions: status.queued as u64,
             keys,
-            expired_keys: counts.expired_keys(),
-            expired_fields: counts.expired_fields(),
-            evicted_keys: counts.evicted_keys(),
             data,
             backlogs,
             ..base
         };
         self.with_snapshots(node, &status)
+    }
+
+    fn backups(&self) -> Backups {
+        let Some(source) = &self.services.backups else { return Backups::default() };
+        let BackupReport { saved_ms, is_damaged } = source.report();
+        let stalled = source.is_stalled(self.config.cluster.expected_backups);
+        Backups { stalled, saved_ms, is_damaged, ..Backups::default() }
     }
 
     /// Records which members the node's config file lists now.
@@ -177,15 +193,7 @@ impl NodeBackend {
 
     /// Implements [`crate::server::Backend::topology`].
     pub(super) fn collect_topology(&self) -> NodeInfo {
-        let status = self.handle.status();
-        let status = status.as_deref();
-        NodeInfo {
-            lease_ms: self.config.cluster.lease.as_millis() as u64,
-            cluster_identity: status.and_then(|it| it.cluster).map(|(it, _)| it.to_string()),
-            incarnation: status.map(|it| it.incarnation.to_string()).unwrap_or_default(),
-            applied_index: status.map_or(0, |it| it.applied.0),
-            ..self.topology_status(status)
-        }
+        self.topology_status(self.handle.status().as_deref())
     }
 
     /// Returns the part of the status that holds the nodes' addresses and identifies the master.
@@ -203,6 +211,10 @@ impl NodeBackend {
         let shown = || membership.other_ids().filter(is_shown);
         let peers = |status| shown().map(|it| self.peer(status, it)).collect();
         NodeInfo {
+            lease_ms: self.config.cluster.lease.as_millis() as u64,
+            cluster_identity: status.and_then(|it| it.cluster).map(|(it, _)| it.to_string()),
+            incarnation: status.map(|it| it.incarnation.to_string()).unwrap_or_default(),
+            applied_index: status.map_or(0, |it| it.applied.0),
             master_disconnected: other.is_some_and(|master| !self.is_connected(master)),
             master_address: status.and_then(|it| self.master(it)).and_then(address_of),
             last_master_address: self.last_master.get().and_then(address_of),
@@ -219,7 +231,7 @@ impl NodeBackend {
         status.master.filter(|_| !is_own || self.handle.boot_us() < status.serving_until_us)
     }
 
-    pub(in crate::server) fn role_and_state(&self, status: &Status) -> (NodeRole, NodeState) {
+    fn role_and_state(&self, status: &Status) -> (NodeRole, NodeState) {
         let (role, state) = match status.role {
             Role::Master => (NodeRole::Master, NodeState::Master),
             Role::Leader => (NodeRole::Replica, NodeState::Leader),
@@ -272,11 +284,8 @@ impl NodeBackend {
             cache_warning: self.handle.store().cache_shortage().map(|it| it.to_string()),
             engine_warning: self.handle.store().outgrown().map(|it| it.to_string()),
             job_warning: job_warning(status),
-            backup_stalled: self
-                .services
-                .backups
-                .as_ref()
-                .and_then(|it| it.is_stalled(self.config.cluster.expected_backups)),
+            is_disk_full: status.disk.is_short(),
+            divergences: status.divergences,
             disagreements: self.disagreements(status),
         }
     }
@@ -379,7 +388,7 @@ impl NodeBackend {
     }
 
     /// Returns [`NodeInfo::write_stages_us`], as of the last call of [`Timings::tick`].
-    pub(in crate::server) fn write_stages_us(&self) -> Vec<(String, u64)> {
+    fn write_stages_us(&self) -> Vec<(String, u64)> {
         let [queue, sync, rest @ ..] =
             self.timings().stages().map(|(name, it)| (name.to_owned(), it.recent()));
         let peers = self

@@ -24,8 +24,7 @@ use parking_lot::Mutex;
 
 use self::recorder::{Recorder, State};
 use self::sender::Sender;
-use self::stream::{BREAK_MAX, Replica, Stream};
-pub(super) use self::stream::{Lag, Phase};
+use self::stream::{BREAK_MAX, Phase, Replica, Stream};
 use super::clients::registry::Client;
 use super::exports::{self, Exports, Part, RunningExport};
 use super::parameters::{Parameters, REPLICA_DATABASES_SETTING, REPLICA_TARGET_SETTING};
@@ -33,6 +32,7 @@ use crate::export::{self, Control, ExportError, Options, Target};
 use crate::keyspace::Meta;
 use crate::node::Handle;
 use crate::node::snapshot::SnapshotDirectory;
+use crate::status::redis_replicas::ReplicaStream;
 use crate::store::Rows;
 
 /// How many replicas a node serves. Each has a thread, and up to 3 MiB of buffers.
@@ -77,18 +77,6 @@ impl Source {
              {REPLICA_DATABASES_SETTING}"
         ))
     }
-}
-
-/// The state of the replication, for INFO and the metrics.
-#[derive(Default)]
-pub(super) struct Report {
-    /// The stream's id, the offset behind its last write, and the size of its backlog.
-    pub stream: Option<(String, u64, u64)>,
-    pub replicas: Vec<Lag>,
-    /// Whether a replica has recently been refused, because its target cannot hold the data.
-    pub refuses: bool,
-    pub copies: u64,
-    pub continuations: u64,
 }
 
 /// The Redis replicas of a node.
@@ -246,12 +234,13 @@ impl Replicas {
         }
     }
 
-    pub fn report(&self) -> Report {
+    pub fn report(&self) -> ReplicaStream {
         let state = self.recorder.state.lock();
         let (stream, refusal) = (state.stream.as_ref(), state.refusal.as_ref());
-        let backlog_bytes = |it: &Stream| it.backlog.end() - it.backlog.start();
-        Report {
-            stream: stream.map(|it| (it.id.clone(), it.written_offset(), backlog_bytes(it))),
+        ReplicaStream {
+            id: stream.map(|it| it.id.clone()),
+            offset: stream.map_or(0, Stream::written_offset),
+            backlog_bytes: stream.map_or(0, |it| it.backlog.end() - it.backlog.start()),
             replicas: stream.map(Stream::lags).unwrap_or_default(),
             refuses: refusal
                 .is_some_and(|it| it.cause.is_some() && it.told_at.elapsed() < BREAK_MAX),

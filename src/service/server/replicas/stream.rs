@@ -14,6 +14,7 @@ use super::backlog::Backlog;
 use crate::export::Target;
 use crate::keyspace::replica::ReplicaCommands;
 use crate::server::clients::registry::Client;
+use crate::status::redis_replicas::RedisReplica;
 
 /// RedisShake acknowledges nothing while its offset is 0.
 const FIRST_OFFSET: u64 = 1;
@@ -70,20 +71,6 @@ impl Replica {
             connection.kill();
         }
     }
-}
-
-/// How far behind the stream a connected replica is.
-pub struct Lag {
-    pub address: SocketAddr,
-    pub phase: Phase,
-    pub offset: u64,
-    pub bytes: u64,
-    /// The age of the oldest write that it has not acknowledged.
-    pub time: Duration,
-    /// The log index up to which it has all writes, or 0.
-    pub index: u64,
-    /// Whether it has every write that this node has applied.
-    pub is_complete: bool,
 }
 
 /// A replica that has the stream up to `offset` has all writes up to the log index `index`.
@@ -236,7 +223,7 @@ impl Stream {
         self.written.offset
     }
 
-    pub fn lags(&self) -> Vec<Lag> {
+    pub fn lags(&self) -> Vec<RedisReplica> {
         let lag = |&Replica { address, phase, kept: offset, .. }: &Replica| {
             let bytes = self.written.offset.saturating_sub(offset);
             let reached = self.samples.partition_point(|(_, it)| it.offset <= offset);
@@ -249,7 +236,14 @@ impl Stream {
                 _ => (self.samples.get(reached).map_or(Duration::ZERO, |it| it.0.elapsed()), 0),
             };
             let is_complete = phase == Phase::Online && bytes == 0 && index == self.index;
-            Lag { address, phase, offset, bytes, time, index, is_complete }
+            let state = match phase {
+                Phase::Copying => "copying",
+                Phase::Loading => "loading",
+                Phase::Online => "online",
+            };
+            let (address, state) = (address.to_string(), state.to_owned());
+            let (lag_bytes, lag_ms) = (bytes, time.as_millis() as u64);
+            RedisReplica { address, state, offset, lag_bytes, lag_ms, index, is_complete }
         };
         self.replicas.iter().filter(|it| it.connection.is_some()).map(lag).collect()
     }

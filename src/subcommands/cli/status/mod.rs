@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 use clap::Args;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::cluster_args::ClusterArgs;
 use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks};
@@ -22,8 +22,7 @@ use crate::client::{ClientError, Report};
 use crate::node::clock::wall_ms;
 use crate::status::diagnosis::RESTARTING;
 use crate::status::disagreements::describe_claim;
-use crate::status::info_fields::OPTIONAL_NUMBERS;
-use crate::status::{MemberInfo, NodeInfo, NodeState};
+use crate::status::{MemberInfo, NodeInfo, NodeState, info_fields};
 use crate::terminal::print;
 use crate::terminal::table;
 
@@ -189,11 +188,11 @@ fn outage_risks(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
     risks::of_machines(cluster).into_iter().chain(expiry)
 }
 
-/// Returns the line that names the storage engines. Releases up to 0.8.0 do not report theirs.
+/// Returns the line that names the storage engines. A witness has none.
 fn engines(cluster: &ClusterStatus) -> String {
     let mut users: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for node in &cluster.nodes {
-        if let Some(engine) = node.report.as_ref().ok().and_then(|it| it.fields.get("engine")) {
+        if let Some(engine) = node.status().map(|it| &it.engine).filter(|it| !it.is_empty()) {
             users.entry(engine).or_default().push(&node.member.name);
         }
     }
@@ -207,8 +206,7 @@ fn copy_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
 }
 
 fn dump_warning(cluster: &ClusterStatus) -> Option<String> {
-    let mut reports = cluster.nodes.iter().filter_map(|node| node.report.as_ref().ok());
-    let failure = reports.find_map(|report| report.fields.get("dump_failure"))?;
+    let failure = cluster.nodes.iter().find_map(|node| node.status()?.dump_failure.as_ref())?;
     Some(format!("{failure}. Copies of that file lack new writes; remove the cause, and send SAVE"))
 }
 
@@ -218,7 +216,7 @@ fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
         Err(error @ ClientError::Refused(_)) => ("refused", error.to_string()),
         Err(error @ ClientError::Loading(_)) => ("loading", error.to_string()),
         Err(error) => ("unreachable", error.to_string()),
-        Ok(report) if let Some(left) = report.replay_left() => {
+        Ok(report) if let Some(left) = report.status.replay_left_entries => {
             let text =
                 format!("replaying its log, with {left} entries left; {}", note(&report.status));
             ("loading", cluster.objection(node).unwrap_or(text.trim_end_matches("; ").to_owned()))
@@ -263,7 +261,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
             Ok(report) => json!({
                 "name": name, "client": client, "reachable": true,
                 "lag": cluster.lag(&report.status), "stranger": cluster.objection(node),
-                "info": info_json(report),
+                "info": info_fields::to_json(&report.fields),
             }),
         }
     };
@@ -285,17 +283,6 @@ fn to_json(cluster: &ClusterStatus) -> Value {
         "warnings": warnings,
         "nodes": cluster.nodes.iter().map(node).collect::<Vec<_>>(),
     })
-}
-
-/// Returns a node's INFO fields without the list of members. Unsigned integers become JSON numbers.
-fn info_json(report: &Report) -> Map<String, Value> {
-    let value = |name: &str, text: &str| match text.parse::<u64>() {
-        Ok(number) => Value::from(number),
-        Err(_) if OPTIONAL_NUMBERS.contains(&name) => json!(""),
-        Err(_) => json!(text),
-    };
-    let fields = report.fields.iter().filter(|(name, _)| !name.starts_with("member"));
-    fields.map(|(name, text)| (name.clone(), value(name, text))).collect()
 }
 
 /// Returns what an operator should know about a node: its problems, or else the meaning of an

@@ -2,7 +2,7 @@
 
 use crate::status::NodeInfo;
 
-/// Returns the highest cluster version that a node reports. Releases before 0.2.0 report none.
+/// Returns the highest cluster version that a node reports.
 pub(super) fn cluster_version<'a>(nodes: impl Iterator<Item = &'a NodeInfo>) -> Option<u16> {
     nodes.filter_map(|node| node.versions.current).max()
 }
@@ -34,24 +34,17 @@ mod tests {
     use crate::client::Report;
 
     #[test]
-    fn releases_without_version_fields_are_distinguished() {
-        let [new, second, first, loading] = [
-            "cluster_version:0\ncluster_version_max:2\ncluster_upgrade:blocked\n",
-            "cluster_identity:\n",
-            "part:master\n",
+    fn a_node_that_has_not_reported_its_version_is_unknown() {
+        let [new, old, loading] = [
+            "cluster_version:9\ncluster_version_max:10\ncluster_upgrade:blocked\n",
+            "part:master\ncluster_version:9\ncluster_version_max:9\n",
             "loading:1\n",
         ]
         .map(|text| Report::parse(text).status);
-        let nodes = [
-            ("a", Some(&new)),
-            ("b", Some(&second)),
-            ("c", Some(&first)),
-            ("d", None),
-            ("e", Some(&loading)),
-        ];
-        let expected = "Cluster version 0; highest supported: a 2, b 1, c 0, d unknown, e unknown.\n\
+        let nodes = [("a", Some(&new)), ("b", Some(&old)), ("c", None), ("d", Some(&loading))];
+        let expected = "Cluster version 9; highest supported: a 10, b 9, c unknown, d unknown.\n\
                         Upgrade: blocked.\n";
         assert_eq!(describe(&nodes), expected);
-        assert_eq!(describe(&nodes[1..]), "");
+        assert_eq!(describe(&nodes[2..]), "");
     }
 }

@@ -177,10 +177,8 @@ impl ClusterStatus {
 
     /// Returns the name of the import that is open on the node that has applied the most.
     pub fn open_import(&self) -> Option<&str> {
-        let members = self.nodes.iter().filter(|node| self.objection(node).is_none());
-        let reports = members.filter_map(|node| node.report.as_ref().ok());
-        let newest = reports.max_by_key(|report| report.status.applied_index)?;
-        newest.fields.get("import_name").map(String::as_str)
+        let (_, newest) = self.reachable().max_by_key(|(_, status)| status.applied_index)?;
+        newest.import.sources.map(|_| newest.import.name.as_str())
     }
 
     /// Returns whether nodes have started, but none of them has a log entry yet.

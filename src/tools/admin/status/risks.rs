@@ -41,17 +41,11 @@ pub fn of_machines(status: &ClusterStatus) -> Vec<String> {
     }
 
     let zones: BTreeMap<&str, &str> = (status.nodes.iter())
-        .filter_map(|it| {
-            Some((&*it.member.name, it.report.as_ref().ok()?.fields.get("zone")?.as_str()))
-        })
+        .filter_map(|it| Some((&*it.member.name, &*it.status()?.zone)))
+        .filter(|(_, zone)| !zone.is_empty())
         .chain(voters.iter().filter_map(|it| Some((&*it.name, it.zone.as_deref()?))))
         .collect();
-    // Releases up to 0.7.0 report neither field. Their setting is unknown, so it is no reason for an alarm.
-    let reports_zone = |it: &QueriedNode| {
-        it.report.as_ref().is_ok_and(|it| !it.status.is_witness && it.fields.contains_key("zone"))
-    };
-    let continues = values(status, "on_zone_loss").contains("continue")
-        || !status.nodes.iter().any(reports_zone);
+    let continues = values(status, |it| &it.on_zone_loss).contains("continue");
     let mut causes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for lost in &working {
         let rest = || working.iter().filter(|it| machine(it) != machine(lost));
@@ -112,18 +106,13 @@ fn works(node: &QueriedNode, master: &NodeInfo) -> bool {
     status.is_master() || (follows && keeps_up && status.health.trouble.is_none())
 }
 
-/// Returns whether `node` reports that it is not connected to the member `name`. The versions cover a witness
-/// and the releases up to 0.7.0, but a connection in one direction satisfies them.
+/// Returns whether `node` reports that it is not connected to the member `name`. The versions cover a
+/// witness, but a connection in one direction satisfies them.
 fn lacks_link(node: &QueriedNode, name: &str) -> bool {
-    let Ok(report) = &node.report else { return false };
-    let unreachable = report.fields.get("unreachable_peers");
-    unreachable.is_some_and(|names| names.split(',').any(|it| it == name))
-        || report
-            .status
-            .versions
-            .members
-            .iter()
-            .any(|(it, version)| it == name && version.is_none())
+    node.status().is_some_and(|NodeInfo { unreachable_peers, versions, .. }| {
+        unreachable_peers.split(',').any(|it| it == name)
+            || versions.members.iter().any(|(it, version)| it == name && version.is_none())
+    })
 }
 
 /// Returns what identifies the machine of a member. Nodes on loopback stand for machines of their own.
@@ -133,20 +122,14 @@ fn machine(member: &MemberInfo) -> &str {
     if is_loopback { &member.name } else { host }
 }
 
-/// Returns the items that any node lists in this field of INFO.
-fn values<'a>(status: &'a ClusterStatus, field: &str) -> BTreeSet<&'a str> {
-    texts(status, field).flat_map(|list| list.split(',')).collect()
-}
-
-/// Returns this field of INFO from each node that has it.
-fn texts<'a>(status: &'a ClusterStatus, field: &str) -> impl Iterator<Item = &'a String> {
-    let members = status.nodes.iter().filter(|node| status.objection(node).is_none());
-    members.filter_map(move |node| node.report.as_ref().ok()?.fields.get(field))
+/// Returns the items that any node lists in this field, where commas separate them.
+fn values(status: &ClusterStatus, field: fn(&NodeInfo) -> &String) -> BTreeSet<&str> {
+    status.reachable().flat_map(|(_, node)| field(node).split_terminator(',')).collect()
 }
 
 /// Returns a sentence for the backups that have reported why they cannot save.
 fn failing_backups(status: &ClusterStatus) -> Option<String> {
-    let reports = texts(status, "backups_failing").flat_map(|list| list.split(" | "));
+    let reports = status.reachable().flat_map(|(_, node)| node.backups.failing.split(" | "));
     let causes: BTreeMap<&str, &str> = reports.filter_map(|it| it.split_once(": ")).collect();
     let describe = |(host, cause)| format!("the backup on {host} cannot save: {cause}");
     (!causes.is_empty()).then(|| Vec::from_iter(causes.into_iter().map(describe)).join("; "))
@@ -155,12 +138,12 @@ fn failing_backups(status: &ClusterStatus) -> Option<String> {
 /// Returns whether the backup that follows the cluster is stalled, if there is one. All nodes that know
 /// of it must agree, because the backup may be unable to reach one of them.
 pub fn is_backup_stalled(status: &ClusterStatus) -> Option<bool> {
-    status.reachable().filter_map(|(_, node)| node.health.backup_stalled).min()
+    status.reachable().filter_map(|(_, node)| node.backups.stalled).min()
 }
 
 /// Returns why a backup is not known to be current.
 pub fn of_backup(status: &ClusterStatus) -> Option<String> {
-    let is_expected = !values(status, "expected_backups").is_empty();
+    let is_expected = !values(status, |it| &it.backups.expected).is_empty();
     let problem = match is_backup_stalled(status) {
         Some(true) => Some("the backup saves nothing"),
         None if is_expected && status.master().is_some() => {
@@ -168,10 +151,10 @@ pub fn of_backup(status: &ClusterStatus) -> Option<String> {
         }
         _ => None,
     };
-    let mut hosts = values(status, "backups_locked_out");
+    let mut hosts = values(status, |it| &it.backups.locked_out);
     // Any client can have a report refused, so that may explain a problem, but never is one.
     if hosts.is_empty() && problem.is_some() {
-        hosts = values(status, "backups_refused");
+        hosts = values(status, |it| &it.backups.refused);
     }
     if hosts.is_empty() {
         let remedy = "check that each `arakoon backup --follow` runs, and read its output";
@@ -248,7 +231,6 @@ mod tests {
             ("a,zone=x b,zone=x c,zone=y", "of n3 would leave a zone without a voter"),
             ("a,zone:x b,zone:x c,zone:y", "of n3 would leave a zone without a voter"),
             ("a,zone=x,zone:x b,zone=y c,zone=z,role=witness", "n1 or n2 would leave a zone"),
-            ("a,zone=x b,zone=y c,zone=z,role=witness", ""),
         ] {
             let found = risks(members);
             assert!(

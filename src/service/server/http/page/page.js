@@ -4,7 +4,7 @@
 import { SPANS_MS, draw } from "./charts.js";
 
 /**
- * @typedef {object} Report A node's description of itself; see `NodeReport` in reports.rs.
+ * @typedef {object} Report A node's description of itself; see reports.rs and status/table.rs.
  * @property {string} state
  * @property {string | null} not_ready
  * @property {string[]} troubles
@@ -20,7 +20,7 @@ import { SPANS_MS, draw } from "./charts.js";
  * @property {boolean} is_backup_damaged
  * @property {[string, number][]} write_stages_us
  *
- * @typedef {object} Usage What a node holds and uses; see usage.rs.
+ * @typedef {object} Usage What a node holds and uses.
  * @property {number} keys
  * @property {number} memory_bytes
  * @property {number} memory_limit_bytes
