@@ -79,7 +79,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
             "net",
         ],
     ),
-    ("client", &["status", "export", "config", "net", "terminal"]),
+    ("client", &["status", "keyspace", "export", "config", "net", "terminal"]),
     ("import", &["client", "command", "keyspace", "store", "rdb", "json", "net", "terminal"]),
     (
         "backup",

@@ -102,6 +102,9 @@ fn prepare<'a>(bundle: &'a Bundle, options: &Options) -> anyhow::Result<Plan<'a>
     let survey =
         if bundle.updated_ms.is_some() { Members::survey_after_election } else { Members::survey };
     let found = members.as_ref().map_or(Found::Nothing, survey);
+    if let Found::Nodes(node) = &found {
+        crate::client::outdated::refuse([&**node])?;
+    }
     let examine = |name: &String| examine_data(bundle, name, &present, &files, &account, &found);
     let data = bundle.node.as_ref().map(examine).transpose()?;
     if !options.replaces {

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::status::ClusterStatus;
 use super::status::patience::PATIENCE;
-use crate::client::{Connector, Nodes};
+use crate::client::{Connector, Nodes, outdated};
 use crate::status::diagnosis::{self, Finding};
 use crate::status::top::{Consumer, Top};
 
@@ -57,6 +57,7 @@ impl Watcher {
         connector: &Connector,
         only: Option<&str>,
     ) -> anyhow::Result<Watcher> {
+        outdated::refuse(status.reachable().map(|(_, node)| node))?;
         let nodes = status.nodes.iter().filter(|node| {
             let is_witness =
                 node.member.is_witness() || node.status().is_some_and(|it| it.is_witness);
@@ -130,9 +131,6 @@ pub(super) fn node_at(connector: &Connector, address: &str) -> Nodes {
 /// Sends one command. An error reply becomes an error.
 pub(super) fn call(node: &mut Nodes, words: &[&str]) -> anyhow::Result<Reply> {
     match node.exchange(PATIENCE, |client| client.call(words))? {
-        Reply::Error(text) if text.starts_with("ERR unknown command") => {
-            bail!("its release has no {}; upgrade it", words[0])
-        }
         Reply::Error(text) => Err(node.explain(&text).into()),
         reply => Ok(reply),
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
 
-use super::{ClientError, ClientOptions, Connector, Report, ServerUrl};
+use super::{ClientError, ClientOptions, Connector, Report, ServerUrl, outdated};
 use crate::config::Config;
 use crate::status::NodeInfo;
 use crate::terminal::progress::print_line;
@@ -127,8 +127,14 @@ impl Cluster {
     }
 
     /// Returns the first node that answers within `timeout` and has data. Unless the command line
-    /// names the cluster, it says on stderr which one that is.
+    /// names the cluster, it says on stderr which one that is. It refuses an [`outdated`] cluster.
     pub fn contact(&self, timeout: Duration) -> anyhow::Result<Contact> {
+        let contact = self.contact_of_any_release(timeout)?;
+        outdated::refuse([&contact.status]).map(|()| contact)
+    }
+
+    /// Like [`Cluster::contact`], for a tool that only shows the status.
+    pub fn contact_of_any_release(&self, timeout: Duration) -> anyhow::Result<Contact> {
         let contact = self.first_contact(timeout)?;
         if !matches!(self.origin, Origin::Option(_)) {
             self.announce_contact(&contact);
@@ -148,7 +154,7 @@ impl Cluster {
              changed; if you mean it, pass --connect {address}"
         );
         self.announce_contact(&contact);
-        Ok(contact)
+        outdated::refuse([&contact.status]).map(|()| contact)
     }
 
     fn announce_contact(&self, Contact { address, status }: &Contact) {

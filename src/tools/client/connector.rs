@@ -90,7 +90,7 @@ impl Connector {
                     std::thread::sleep(GREETING_PAUSE)
                 }
                 Err(error) => return Err(error),
-                // A proxy and an older node do not know the greeting.
+                // A proxy does not know the greeting.
                 Ok(_) => break,
             }
         }

@@ -71,9 +71,6 @@ fn fetch(
 
 fn call(master: &mut Master, arguments: &[&str]) -> anyhow::Result<Reply> {
     match master.call(arguments)? {
-        Reply::Error(text) if text.starts_with("ERR unknown command") => {
-            bail!("the master's release cannot export; upgrade the nodes first")
-        }
         Reply::Error(text) => Err(master.explain(&text)),
         reply => Ok(reply),
     }

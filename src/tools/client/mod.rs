@@ -19,6 +19,7 @@ mod login;
 mod master;
 mod nodes;
 mod options;
+pub mod outdated;
 pub mod query;
 mod report;
 mod url;

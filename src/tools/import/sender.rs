@@ -208,9 +208,6 @@ pub(super) fn status(target: &mut Master) -> anyhow::Result<ImportRecord> {
 /// Like [`status`], but does not restart the time limit for an unavailable cluster.
 fn read_status(target: &mut Master) -> anyhow::Result<ImportRecord> {
     match target.repeat(&["AK.IMPORT", "STATUS"])? {
-        Reply::Error(text) if text.starts_with("ERR unknown command") => {
-            bail!("the cluster's release cannot import; upgrade its nodes first")
-        }
         Reply::Error(text) => Err(target.explain(&text)),
         reply => parse_status(&reply).context("the reply to AK.IMPORT STATUS is malformed"),
     }

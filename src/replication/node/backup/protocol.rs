@@ -167,28 +167,25 @@ impl SourceStatus {
             complete,
             master,
             Reply::Array(others),
-            rest @ ..,
+            Reply::Integer(1),
+            Reply::Array(refuted),
+            ..,
         ] = &fields[..]
         else {
             return None;
         };
-        // A replica of release 0.2.0 only guesses that time.
-        let is_proven = text(master).is_none() || rest.first().and_then(number) == Some(1);
         let snapshot = |reply: &Reply| match reply {
             Reply::Array(pair) => Some((Index(number(pair.first()?)?), text(pair.get(1)?)?)),
             _ => None,
         };
         Some(SourceStatus {
-            refuted: match rest.get(1) {
-                Some(Reply::Array(all)) => all.iter().map(snapshot).collect::<Option<_>>()?,
-                _ => Vec::new(),
-            },
+            refuted: refuted.iter().map(snapshot).collect::<Option<_>>()?,
             cluster_id: text(id)?,
             identity: text(identity),
             obstacle: text(obstacle),
             available: Index(number(available)?),
             chosen: Index(number(chosen)?),
-            complete_ms: if is_proven { number(complete)? } else { 0 },
+            complete_ms: number(complete)?,
             master: text(master),
             others: others.iter().map(text).collect::<Option<_>>()?,
         })
@@ -244,7 +241,7 @@ impl Offer {
         })
     }
 
-    /// Decodes the oldest of the further offers. Releases before 0.4.0 make none.
+    /// Decodes the oldest of the further offers, if there are any.
     pub fn decode_oldest(reply: &Reply) -> Option<Offer> {
         let Reply::Array(fields) = reply else { return None };
         let Reply::Array(older) = fields.get(5)? else { return None };

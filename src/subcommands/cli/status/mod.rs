@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use super::cluster_args::ClusterArgs;
 use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks};
 use crate::admin::top;
-use crate::client::{ClientError, Report};
+use crate::client::{ClientError, Report, outdated};
 use crate::node::clock::wall_ms;
 use crate::status::diagnosis::RESTARTING;
 use crate::status::disagreements::describe_claim;
@@ -174,13 +174,13 @@ fn summary(cluster: &ClusterStatus) -> String {
     text += &engines(cluster);
     text.extend(redis_replicas::describe(cluster));
     text.extend(outage_risks(cluster).map(|risk| format!("Risk: {risk}.\n")));
-    text.extend(copy_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
+    text.extend(risky_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
 }
 
 /// Returns what fails `--strict`, besides the findings.
 fn risks(cluster: &ClusterStatus) -> Vec<String> {
-    outage_risks(cluster).chain(copy_warnings(cluster)).collect()
+    outage_risks(cluster).chain(risky_warnings(cluster)).collect()
 }
 
 fn outage_risks(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
@@ -200,9 +200,11 @@ fn engines(cluster: &ClusterStatus) -> String {
     users.into_iter().map(line).collect()
 }
 
-fn copy_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
-    let of_replicas = redis_replicas::warnings(cluster);
-    dump_warning(cluster).into_iter().chain(risks::of_backup(cluster)).chain(of_replicas)
+/// Returns the warnings that fail `--strict`.
+fn risky_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
+    let outdated = outdated::describe(cluster.reachable().map(|(_, node)| node));
+    let warnings = [outdated, dump_warning(cluster), risks::of_backup(cluster)];
+    warnings.into_iter().flatten().chain(redis_replicas::warnings(cluster))
 }
 
 fn dump_warning(cluster: &ClusterStatus) -> Option<String> {
@@ -236,11 +238,7 @@ fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
             cluster.lag(status).map_or_else(unknown, |lag| lag.to_string()),
             if status.is_master() { format!("{}ms", status.lease_left_ms) } else { unknown() },
             status.keys.to_string(),
-            // Older releases do not report their memory.
-            match [status.memory_bytes, status.memory_limit_bytes] {
-                [_, 0] => unknown(),
-                both => both.map(bytes_text).join("/"),
-            },
+            [status.memory_bytes, status.memory_limit_bytes].map(bytes_text).join("/"),
             bytes_text(status.disk_used_bytes),
             bytes_text(status.disk_free_bytes),
         ]);
@@ -267,7 +265,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
     };
     let named = cluster.named();
     let mut warnings = [members::disagreements(&named), security::warnings(&named)].concat();
-    warnings.extend(copy_warnings(cluster));
+    warnings.extend(risky_warnings(cluster));
     json!({
         "master": cluster.master().map(|(member, _)| member.name.as_str()),
         "master_unknown": cluster.unknown_master(),
@@ -363,8 +361,8 @@ mod tests {
     fn the_table_shows_each_node_and_the_lag_behind_the_master() {
         let expected = "\
 NODE  CLIENT   ROLE         LAG  KEYS  MEMORY  DISK    FREE    NOTE
-n1    n1:4000  master       0    3     -       1.5MiB  2.0KiB
-n2    n2:4000  learner      7    0     -       0B      0B      catching up: fetching a snapshot, 40B of 2.0KiB
+n1    n1:4000  master       0    3     0B/0B   1.5MiB  2.0KiB
+n2    n2:4000  learner      7    0     0B/0B   0B      0B      catching up: fetching a snapshot, 40B of 2.0KiB
 n3    n3:4000  unreachable  -    -     -       -       -       Connection refused
 n4    n4:4000  loading      -    -     -       -       -       recovering its data from disk
 
@@ -373,7 +371,7 @@ Master n1 at n1:4000.
         assert_eq!(to_text(&cluster(1)), expected);
         let with_protocol = "\
 NODE  CLIENT   ROLE         BALLOT  LAST  CHOSEN  APPLIED  LAG  LEASE  KEYS  MEMORY  DISK    FREE    NOTE
-n1    n1:4000  master       2.n1    12    11      11       0    480ms  3     -       1.5MiB  2.0KiB
+n1    n1:4000  master       2.n1    12    11      11       0    480ms  3     0B/0B   1.5MiB  2.0KiB
 ";
         assert!(to_table(&cluster(1), &[]).starts_with(with_protocol));
     }
@@ -467,6 +465,16 @@ The cluster of n1 has 0 keys, and serves clients. To keep it:
             assert_eq!(text.contains("Risk: a certificate of n2 expires"), is_risk, "{text}");
             assert_eq!(risks(&status).len(), usize::from(is_risk));
         }
+    }
+
+    #[test]
+    fn an_outdated_node_is_shown_with_the_step() {
+        let mut status = cluster(1);
+        let old = "node:n2\npart:replica\nballot:2.n1\nkeys:77\ncluster_version_max:8\n";
+        status.nodes[1].report = Ok(Report::parse(old));
+        let text = to_text(&status);
+        assert!(text.contains(" 77 ") && text.contains("release of n2; upgrade"), "{text}");
+        assert_eq!(risks(&status).len(), 1);
     }
 
     #[test]

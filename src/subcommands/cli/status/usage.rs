@@ -4,7 +4,7 @@ use super::bytes_text;
 use crate::status::NodeInfo;
 use crate::status::diagnosis::duration_text;
 
-/// Describes the parts of a node's directory and its log. Older releases report neither.
+/// Describes the parts of a node's directory and its log. A node that is loading reports neither.
 pub fn disk(node: &NodeInfo) -> String {
     if node.disk_parts.is_empty() {
         return String::new();

@@ -41,12 +41,8 @@ impl SingleNode {
         cluster.connector.log_in(&mut client)?;
         let description: Description = match client.call(&["AK.MEMBER", "DESCRIBE"])? {
             Reply::Bulk(text) => serde_json::from_slice(&text)?,
-            Reply::Error(text) if !text.starts_with("ERR") => {
-                bail!(cluster.connector.explain(&text))
-            }
-            _ => {
-                bail!("{address} does not report its settings; restart it with this release first")
-            }
+            Reply::Error(text) => bail!(cluster.connector.explain(&text)),
+            _ => bail!("unexpected reply to AK.MEMBER DESCRIBE"),
         };
         ensure!(
             description.open_users.is_empty(),

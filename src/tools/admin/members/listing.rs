@@ -39,7 +39,7 @@ pub struct Listed {
     pub has_vote: Option<bool>,
     /// What is wrong with the member's addresses.
     pub problem: Option<String>,
-    /// A node knows only its own setup, and releases up to 0.2.0 do not report it.
+    /// A node knows only its own setup.
     pub setup: Setup,
 }
 

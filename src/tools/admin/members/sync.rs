@@ -7,7 +7,7 @@ use anyhow::{bail, ensure};
 
 use super::listing::{self, Listed};
 use super::{POLL_INTERVAL, change, remove};
-use crate::client::{ClientError, Cluster, Master, Report};
+use crate::client::{ClientError, Cluster, Master, Report, outdated};
 use crate::paxos::{Member, MemberRole};
 use crate::status::NodeInfo;
 use crate::terminal::print;
@@ -133,6 +133,7 @@ pub fn check_without_master(
             Err(error) => is_refused |= matches!(error, ClientError::Refused(_)),
         }
     }
+    outdated::refuse(&answers)?;
     ensure!(
         !is_refused || allows_outage,
         "nothing was changed, because a node refuses the login or TLS. Correct that, or skip the check \

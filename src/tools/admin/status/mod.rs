@@ -45,7 +45,7 @@ impl Cluster {
         let Some(config) = &self.config else {
             return Ok(ClusterStatus::of_contact(
                 connector,
-                patience::contact(self, Cluster::contact)?,
+                patience::contact(self, Cluster::contact_of_any_release)?,
             ));
         };
         self.announce();

@@ -56,7 +56,7 @@ pub fn advice(status: &ClusterStatus) -> Option<String> {
 /// Says when the data of a node was restored or recovered, if it was.
 pub(super) fn describe_origin(node: &NodeInfo) -> Option<String> {
     let Some(origin) = node.origin else {
-        // Earlier releases record no origin.
+        // A directory that an earlier release has restored records no origin.
         return is_waiting(node).then(|| "restored or recovered".to_owned());
     };
     let verb = match origin.kind {

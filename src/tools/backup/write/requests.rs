@@ -5,7 +5,7 @@ use std::time::Duration;
 use resp::Reply;
 
 use crate::backup::storage::{Medium, Storage};
-use crate::client::{Client, ClientError, Connector, Nodes};
+use crate::client::{Client, ClientError, Connector, Nodes, outdated};
 use crate::node::backup::{NO_SNAPSHOT, Request, SourceStatus};
 
 /// How long a node may take to report its status.
@@ -23,22 +23,23 @@ pub fn call(nodes: &mut Nodes, command: &[String]) -> Result<Reply, ClientError>
     let is_status = command == Request::Status.command();
     let timeout = if is_status { STATUS_TIMEOUT } else { DATA_TIMEOUT };
     match nodes.exchange(timeout, |client| client.call(command))? {
-        Reply::Error(text) if text.starts_with("ERR unknown command") => {
-            let advice =
-                "this server does not know AK.BACKUP; upgrade it, or connect to another node";
-            Err(ClientError::Refused(advice.to_owned()))
-        }
+        Reply::Error(text) if text.starts_with("ERR unknown command") => Err(unsupported()),
         Reply::Error(text) if text.starts_with("ERR rename-command") => {
             Err(ClientError::Refused(text.to_string()))
         }
         Reply::Error(text) if !text.starts_with(NO_SNAPSHOT) => Err(nodes.explain(&text)),
-        reply => {
-            if let Some(status) = SourceStatus::decode(&reply).filter(|_| is_status) {
-                nodes.learn(status.others, ADDRESSES_MAX);
-            }
+        reply @ Reply::Array(_) if is_status => {
+            nodes.learn(SourceStatus::decode(&reply).ok_or_else(unsupported)?.others, ADDRESSES_MAX);
             Ok(reply)
         }
+        reply => Ok(reply),
     }
+}
+
+/// A backup's user may lack the right to INFO, so only the protocol shows that a node is outdated.
+fn unsupported() -> ClientError {
+    let what = "this server is not Arakoon, or this program does not support its release";
+    ClientError::Refused(format!("{what}; {}", outdated::STEP))
 }
 
 /// Returns a number that tells this backup from the others of its cluster, also after a restart.
@@ -97,7 +98,6 @@ fn send_report(
     time_ms: u64,
     is_damaged: bool,
 ) -> Result<Reply, ClientError> {
-    // A release before 0.4.0 refuses this request, but it can still take the time.
     let state = if is_damaged { Request::Damaged(target) } else { Request::Intact(target) };
     client.call(&state.command())?;
     client.call(&Request::Saved(time_ms).command())

@@ -157,7 +157,6 @@ impl Watchdog {
         drop(state);
         let patience_ms = self.patience.as_millis().min(i64::MAX as u128) as u64;
         let command = Request::Following { id, patience_ms, saved_ms }.command();
-        // A release before 0.9.0 refuses the second request.
         requests::tell_all(connector, &addresses, &|client: &mut Client| {
             let reply = client.call(&command)?;
             let Some(cause) = &cause else { return Ok(reply) };

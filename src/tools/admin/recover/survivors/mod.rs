@@ -135,7 +135,7 @@ fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
             nothing("running, but has no data")
         }
         Some(_) => nothing("running, but has no data"),
-        None => Found::Unclear("is still loading, or runs an older release".to_owned()),
+        None => Found::Unclear("is still loading".to_owned()),
     };
     (found, report.cluster_identity.clone())
 }
