@@ -26,7 +26,7 @@ impl Secret {
             Err(format!("is longer than {PASSWORD_BYTES_MAX} bytes; set a shorter password"))
         } else if password.contains('\n') {
             Err("has more than one line; it must hold only the password".to_owned())
-        } else if text::Lookalike::first_invisible(password).is_some() {
+        } else if text::first_invisible(password).is_some() {
             Err("contains an invisible character or an unusual space; remove it".to_owned())
         } else {
             Ok(Secret(password.to_owned()))

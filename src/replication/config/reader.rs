@@ -16,7 +16,7 @@ use toml::de::{DeTable, DeValue};
 
 use self::tls::TlsTable;
 use super::addresses::{check_listening_address, check_name, is_unspecified, overlap};
-use super::text::{Lookalike, refuse_shell_expansion};
+use super::text::{first_invisible, refuse_shell_expansion};
 use super::variables::expand;
 use super::{Config, ConfigError, Engine, NODES_MAX, NodeConfig};
 use crate::paxos::MemberRole;
@@ -127,12 +127,17 @@ impl<'a> Reader<'a> {
             return self.file_error(format!("invalid TOML: {}", error.message()));
         };
         let line = self.text.lines().nth(self.line(&span) - 1);
-        let why = match line.and_then(Lookalike::causing_syntax_error) {
+        let without_comment = line.and_then(|line| line.split('#').next()).unwrap_or_default();
+        let why = match without_comment.chars().find(|it| !it.is_ascii()) {
             // The character may be a part of the password, so it is not shown.
-            Some(_) if line.is_some_and(|line| line.trim_start().starts_with("password")) => {
+            Some(_) if without_comment.contains("password") => {
                 "write the value between two straight quotes (\")".to_owned()
             }
-            Some(character) => character.to_string(),
+            Some(found) => format!(
+                "{}; if {found:?} (U+{:04X}) stands for a quote, a space or a sign, write that in ASCII",
+                error.message(),
+                u32::from(found)
+            ),
             None => error.message().to_owned(),
         };
         self.error(span, format!("invalid TOML: {why}"))
@@ -482,8 +487,11 @@ impl<'a> Reader<'a> {
     /// Returns the value if it is a string. A string with an invisible character is an error.
     fn string_value(&self, key: &str, value: &'a Spanned<DeValue<'a>>) -> Checked<Option<&'a str>> {
         let text = value.get_ref().as_str();
-        match text.and_then(Lookalike::first_invisible) {
-            Some(character) => Err(self.error(value.span(), format!("{key} contains {character}"))),
+        match text.and_then(first_invisible).map(u32::from) {
+            Some(code) => {
+                let what = format!("an invisible character or an unusual space (U+{code:04X})");
+                Err(self.error(value.span(), format!("{key} contains {what}; remove it")))
+            }
             None => Ok(text),
         }
     }

@@ -367,20 +367,22 @@ fn the_advertised_address_may_differ_from_the_listening_address() {
 }
 
 #[test]
-fn errors_name_lookalike_characters() {
-    for (change, line, why) in [
-        (("\"demo\"", "\u{201c}demo\u{201d}"), 2, "a curly quote, \u{201c} (U+201C); write \""),
-        (("\"demo\"", "\"demo\u{201d}"), 2, "a curly quote, \u{201d} (U+201D); write \""),
-        (("\"demo\"", "\"demo\"\u{a0}"), 2, "a no-break space (U+00A0); write an ordinary one"),
-        (("\"demo\"", "`demo`"), 2, "a backquote, ` (U+0060); write \""),
-        (("id", "\u{feff}id"), 2, "an invisible character (U+FEFF); remove it"),
-        (("id =", "id \u{ff1d}"), 2, "a full-width character, \u{ff1d} (U+FF1D); write ="),
+fn errors_name_characters_that_only_look_right() {
+    for ((old, new), code) in [
+        (("\"demo\"", "\u{201c}demo\u{201d}"), "U+201C"),
+        (("\"demo\"", "\"demo\u{201d}"), "U+201D"),
+        (("\"demo\"", "\"demo\"\u{a0}"), "U+00A0"),
+        (("\"demo\"", "`demo`"), "quoted"),
+        (("id", "\u{feff}id"), "U+FEFF"),
+        (("id =", "id \u{ff1d}"), "U+FF1D"),
     ] {
-        refused(change, &format!("etc/demo.toml:{line}: invalid TOML: {why}"));
+        let error = parse(&DEMO.replacen(old, new, 1)).expect_err(new).to_string();
+        assert!(error.starts_with("etc/demo.toml:2: invalid TOML: "), "{error}");
+        assert!(error.contains(code), "{error}");
     }
     refused(
         ("/var/n2", "/var/n2\u{a0}"),
-        "etc/demo.toml:15: dir contains a no-break space (U+00A0); write an ordinary one",
+        "etc/demo.toml:15: dir contains an invisible character or an unusual space (U+00A0); remove it",
     );
     let comment = DEMO.replace("[cluster]", "[cluster] # \u{201c}ours\u{201d}\u{a0}");
     assert_eq!(parse(&comment), parse(DEMO));

@@ -1,5 +1,5 @@
 //! Handles what editors and copy-paste do to a config file: text encodings, line endings and
-//! lookalike characters.
+//! invisible characters.
 
 use std::borrow::Cow;
 
@@ -44,75 +44,15 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, EncodingError
     }
 }
 
-/// A character that is invisible or easily mistaken for another one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Lookalike {
-    character: char,
-    what: &'static str,
-    /// The character that was probably intended, or `None` if this one is invisible.
-    intended: Option<char>,
-}
-
-impl Lookalike {
-    pub(super) fn of(character: char) -> Option<Lookalike> {
-        let (what, intended) = match character {
-            '\u{201c}'..='\u{201f}' | '«' | '»' | '″' => ("a curly quote", Some('"')),
-            '\u{2018}'..='\u{201b}' | '´' | '′' => ("a curly quote", Some('\'')),
-            '`' => ("a backquote", Some('"')),
-            '\u{a0}' | '\u{2007}' | '\u{202f}' => ("a no-break space", Some(' ')),
-            '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{3000}' => ("an unusual space", Some(' ')),
-            '\u{2010}'..='\u{2015}' | '\u{2212}' => ("a typographic dash", Some('-')),
-            '\u{ff01}'..='\u{ff5e}' => {
-                ("a full-width character", char::from_u32(u32::from(character) - 0xfee0))
-            }
-            '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' => {
-                ("an invisible character", None)
-            }
-            '\u{ad}' | '\u{feff}' | '\u{2028}' | '\u{2029}' => ("an invisible character", None),
-            '\t' | '\n' => return None,
-            _ if character.is_control() => ("a control character", None),
-            _ => return None,
-        };
-        Some(Lookalike { character, what, intended })
-    }
-
-    /// Returns the first character in `text` that is invisible or looks like an ordinary space.
-    pub(super) fn first_invisible(text: &str) -> Option<Lookalike> {
-        let is_invisible = |it: &Lookalike| matches!(it.intended, None | Some(' '));
-        text.chars().filter_map(Lookalike::of).find(is_invisible)
-    }
-
-    /// Returns the lookalike character, such as a curly quote, that probably made `line` invalid
-    /// TOML. Only characters outside quotes or inside an unterminated string are considered.
-    pub(super) fn causing_syntax_error(line: &str) -> Option<Lookalike> {
-        let mut quote = None;
-        let mut quoted = None;
-        for character in line.chars() {
-            let found = Lookalike::of(character);
-            match quote {
-                None if found.is_some() => return found,
-                None if character == '#' => return None,
-                None if matches!(character, '"' | '\'') => {
-                    (quote, quoted) = (Some(character), None)
-                }
-                Some(opened) if character == opened => quote = None,
-                _ => quoted = quoted.or(found),
-            }
-        }
-        quote.and(quoted)
-    }
-}
-
-impl std::fmt::Display for Lookalike {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Lookalike { character, what, intended } = self;
-        let code = u32::from(*character);
-        match intended {
-            None => write!(f, "{what} (U+{code:04X}); remove it"),
-            Some(' ') => write!(f, "{what} (U+{code:04X}); write an ordinary one"),
-            Some(intended) => write!(f, "{what}, {character} (U+{code:04X}); write {intended}"),
-        }
-    }
+/// Returns the first character in `text` that is invisible or looks like an ordinary space.
+pub(super) fn first_invisible(text: &str) -> Option<char> {
+    text.chars().find(|character| match character {
+        // The last one is white space that shows as a dash.
+        ' ' | '\t' | '\n' | '\u{1680}' => false,
+        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' => true,
+        '\u{2060}'..='\u{2069}' | '\u{feff}' => true,
+        _ => character.is_control() || character.is_whitespace(),
+    })
 }
 
 /// Refuses a path that starts with `~` or `$`. Only a shell expands these, so the directory would

@@ -102,6 +102,17 @@ pub fn printable(bytes: &[u8]) -> String {
     bytes.escape_ascii().to_string()
 }
 
+/// Formats a size as one word, such as `1.5MiB`.
+pub fn bytes_text(bytes: u64) -> String {
+    match (bytes.max(1).ilog2() / 10).min(4) {
+        0 => format!("{bytes}B"),
+        power => {
+            let unit = ["KiB", "MiB", "GiB", "TiB"][power as usize - 1];
+            format!("{:.1}{unit}", bytes as f64 / (1u64 << (10 * power)) as f64)
+        }
+    }
+}
+
 /// Formats a duration with two or three digits.
 pub fn duration_text(us: u64) -> String {
     match us {

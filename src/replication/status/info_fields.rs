@@ -47,7 +47,8 @@ pub fn encode(node: &NodeInfo, is_for_tool: bool) -> Vec<(String, String)> {
         (format!("follower_{name}"), value)
     });
     let replicas = node.stream.replicas.iter().enumerate().map(|(number, replica)| {
-        let RedisReplica { address, state, offset, lag_bytes, lag_ms, index, is_complete } = replica;
+        let RedisReplica { address, state, offset, lag_bytes, lag_ms, index, is_complete } =
+            replica;
         let value = format!(
             "address={address},state={state},offset={offset},lag_bytes={lag_bytes},lag_ms={lag_ms},\
              index={index},complete={}",

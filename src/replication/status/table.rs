@@ -5,8 +5,8 @@
 
 mod row;
 
-use self::row::{Row, computed, field};
 pub use self::row::{Metric, Part, metrics, page};
+use self::row::{Row, computed, field};
 use super::NodeInfo;
 
 /// The text of a number that is unknown. Monitoring tools would take an empty value for a text, and databases
@@ -235,7 +235,10 @@ fn member_counts(node: &NodeInfo) -> Vec<(String, u64)> {
 }
 
 fn follower_lags(NodeInfo { followers, chosen_index, .. }: &NodeInfo) -> Vec<(String, u64)> {
-    followers.iter().map(|it| (it.name.clone(), chosen_index.saturating_sub(it.matched_index))).collect()
+    followers
+        .iter()
+        .map(|it| (it.name.clone(), chosen_index.saturating_sub(it.matched_index)))
+        .collect()
 }
 
 /// Returns the backlogs that have this unit, by job.

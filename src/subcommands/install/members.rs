@@ -300,10 +300,11 @@ impl Goal {
 
 /// Describes the load of the node `subject`, if its `report` shows one.
 fn loading(subject: &str, report: &Result<Report, ClientError>) -> Option<Obstacle> {
-    let (stage, left, work) = match report.as_ref().ok().and_then(|it| it.status.replay_left_entries) {
-        Some(left) => ("replay", left, format!("has {left} log entries to replay")),
-        None => (LOAD, 0, "loads its data".into()),
-    };
+    let (stage, left, work) =
+        match report.as_ref().ok().and_then(|it| it.status.replay_left_entries) {
+            Some(left) => ("replay", left, format!("has {left} log entries to replay")),
+            None => (LOAD, 0, "loads its data".into()),
+        };
     query::is_loading(report).then(|| Obstacle { stage, left, cause: format!("{subject} {work}") })
 }
 

@@ -8,7 +8,8 @@ use crate::keyspace::V9;
 use crate::status::NodeInfo;
 
 /// What to do about such a node.
-pub const STEP: &str = "upgrade the cluster to 0.9.0 first, or use the `arakoon` of that node's release";
+pub const STEP: &str =
+    "upgrade the cluster to 0.9.0 first, or use the `arakoon` of that node's release";
 
 /// Returns the names of the node and of its connected peers that run a release before 0.9.0. A node that is
 /// still loading does not report its release.

@@ -61,7 +61,16 @@ pub(super) use {computed, field};
 
 impl Row {
     pub const fn new(get: fn(&NodeInfo) -> Box<dyn Figure>, set: fn(&mut NodeInfo, &str)) -> Row {
-        Row { get, set, info: None, empty: None, page: None, metric: None, label: None, divisor: 1.0 }
+        Row {
+            get,
+            set,
+            info: None,
+            empty: None,
+            page: None,
+            metric: None,
+            label: None,
+            divisor: 1.0,
+        }
     }
 
     /// Names the field in INFO and in `status --json`.

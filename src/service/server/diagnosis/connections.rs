@@ -4,13 +4,14 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::figures::{Figures, Fill, Heaviest, Second, mib};
+use super::figures::{Figures, Fill, Heaviest, Second};
 use crate::client_memory::Buffer;
 use crate::command::spec::Flag;
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
 use crate::server::clients::tally::{Event, Harm, Tally};
 use crate::server::statistics::experience::{Wait, Waited};
+use crate::status::diagnosis::bytes_text;
 
 /// Connections stand out if each takes this many times as much as any other. A pool also uses its
 /// connections unevenly, but without such a gap.
@@ -97,7 +98,11 @@ impl Connections {
                 sizes.max_by_key(|it| it.1 + it.2).map(|(client, input, output)| {
                     let (bytes, what) =
                         (input, "unfinished requests").max((output, "unread replies"));
-                    format!("{} (holds the most: {} of {what})", client.description(), mib(bytes))
+                    format!(
+                        "{} (holds the most: {} of {what})",
+                        client.description(),
+                        bytes_text(bytes)
+                    )
                 });
         }
     }

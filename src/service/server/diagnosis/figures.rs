@@ -219,7 +219,3 @@ impl Figures {
         (heavy.len() >= 2).then_some(bytes * 1000 / ms)
     }
 }
-
-pub fn mib(bytes: u64) -> String {
-    format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
-}

@@ -5,7 +5,6 @@ use std::collections::HashMap;
 use bytes::Bytes;
 
 use super::Cause;
-use super::figures::mib;
 use crate::keyspace::{Feed, ReadError, View};
 use crate::node::Role;
 use crate::server::Backend;
@@ -13,6 +12,7 @@ use crate::server::node_backend::NodeBackend;
 use crate::server::node_backend::space::LogHolder;
 use crate::server::statistics::costs::KeyName;
 use crate::server::statistics::findings::Found;
+use crate::status::diagnosis::bytes_text;
 use crate::store::Rows;
 
 pub const GROWING_FEED: Cause = Cause(
@@ -63,12 +63,12 @@ pub fn examine(backend: &NodeBackend, feeds: &mut Feeds, now_us: u64) -> Vec<Fou
     if let Some(Stream { feed, entries, bytes, .. }) = feeds.largest_growing(streams, now_us) {
         let evidence = format!(
             "A feed without MAXLEN has grown to {entries} entries and {}, and nothing trims it.",
-            mib(bytes)
+            bytes_text(bytes)
         );
         found.push((GROWING_FEED.on(node, evidence), Some(KeyName::new(feed.db, &feed.stream))));
     }
     if let Some((LogHolder::Replica(replica), bytes)) = backend.log_holder(&status) {
-        let (replica, size) = (status.membership.name(replica), mib(bytes));
+        let (replica, size) = (status.membership.name(replica), bytes_text(bytes));
         let evidence = format!(
             "It keeps {size} of log for {replica}, which is still catching up from an old snapshot."
         );

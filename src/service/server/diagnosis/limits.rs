@@ -2,12 +2,12 @@
 
 use super::Cause;
 use super::events::harmful_events;
-use super::figures::{Figures, Fill, mib};
+use super::figures::{Figures, Fill};
 use super::lost_keys::rapid_eviction;
 use super::symptoms::{LASTING_SECONDS, Waits};
 use crate::proxy::symptoms::Trouble;
 use crate::server::clients::registry::{EVICTED, REFUSED};
-use crate::status::diagnosis::{Finding, duration_text};
+use crate::status::diagnosis::{Finding, bytes_text, duration_text};
 
 pub const NEAR_LIMIT: Cause = Cause("near_limit", "");
 pub const LIMIT_REACHED: Cause = Cause("limit_reached", "");
@@ -32,7 +32,7 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
             found.push(Finding { client, ..kind.with_step(next_step).on(&figures.node, evidence) });
         }
     };
-    let of = |fill: &Fill| format!("{} of {}", mib(fill.used), mib(fill.max));
+    let of = |fill: &Fill| format!("{} of {}", bytes_text(fill.used), bytes_text(fill.max));
 
     // A script can return that code too.
     let is_full = has("OOM") && store.data.used >= store.data.max / 2;
@@ -49,7 +49,7 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
         );
     }
     if let Some(evicted) = rapid_eviction(figures) {
-        let (max, keys) = (mib(store.data.max), store.keys);
+        let (max, keys) = (bytes_text(store.data.max), store.keys);
         add(
             &Fill { used: 1, max: 1, holder: None },
             false,
@@ -99,7 +99,7 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
     }
     let (free, needed) = store.disk;
     if free < needed && has("MISCONF") {
-        let [free, needed] = [free, needed].map(mib);
+        let [free, needed] = [free, needed].map(bytes_text);
         let evidence = format!(
             "Its disk has {free} free, but writes need {needed} for `disk_reserve` and the next snapshot."
         );
@@ -108,7 +108,11 @@ pub fn examine(figures: &Figures, waits: &Waits) -> Vec<Finding> {
         found.push(LIMIT_REACHED.with_step(next_step).on(&figures.node, evidence));
     }
     if (needed..needed.saturating_add(needed / 2)).contains(&free) {
-        let evidence = format!("Its disk has {} free, and writes need {}.", mib(free), mib(needed));
+        let evidence = format!(
+            "Its disk has {} free, and writes need {}.",
+            bytes_text(free),
+            bytes_text(needed)
+        );
         let next_step = "Free or add disk space. `arakoon status --disk` shows where it goes.";
         found.push(NEAR_LIMIT.with_step(next_step).on(&figures.node, evidence));
     }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::Cause;
-use super::figures::{Figures, Heaviest, LOAD_US, mib};
+use super::figures::{Figures, Heaviest, LOAD_US};
 use super::symptoms::{DELAYED_RATE, Waits};
 use crate::command::table;
 use crate::server::statistics::costs::{Cost, Costs};
 use crate::server::statistics::findings::Found;
 use crate::server::statistics::long_calls::LongCall;
-use crate::status::diagnosis::{Finding, duration_text};
+use crate::status::diagnosis::{Finding, bytes_text, duration_text};
 
 pub const COSTLY_WRITE: Cause = Cause(
     "costly_write",
@@ -108,7 +108,8 @@ fn write_path(figures: &Figures, stalled_us: u64) -> Option<Found> {
         return None;
     }
     if let Some(rate) = figures.heavy_log() {
-        let resource = format!("The disks and links carry {} of writes a second.", mib(rate));
+        let resource =
+            format!("The disks and links carry {} of writes a second.", bytes_text(rate));
         // The client that sends the most may still account for little of the log.
         let sender = figures.by_input.as_ref().filter(|it| 4 * it.rate >= rate);
         return Some((heavy_traffic_finding(node, &resource, sender, "send"), None));
@@ -221,7 +222,7 @@ fn user_of_thread(figures: &Figures, is_apply: bool, percent: u64) -> Found {
     if let Some(it) = figures.by_output.as_ref().filter(is_fan_out) {
         let publisher = figures.by_input.as_ref().filter(|it| it.command.ends_with("publish"));
         let evidence =
-            format!("{resource} Subscribers receive {} of messages a second.", mib(it.rate));
+            format!("{resource} Subscribers receive {} of messages a second.", bytes_text(it.rate));
         let client = publisher.map(|it| it.client.clone());
         return (Finding { client, ..HEAVY_TRAFFIC.on(node, evidence) }, None);
     }
@@ -277,7 +278,8 @@ fn heavy_traffic_finding(
 ) -> Finding {
     // The rates miss connections that last less than a second, and those may be the heavy ones.
     let heaviest = heaviest.filter(|it| it.rate >= 512 << 10);
-    let user = heaviest.map_or("No client stands out.".to_owned(), |it| share(it, verb, mib));
+    let user =
+        heaviest.map_or("No client stands out.".to_owned(), |it| share(it, verb, bytes_text));
     let client = heaviest.map(|it| it.client.clone());
     Finding { client, ..HEAVY_TRAFFIC.on(node, format!("{resource} {user}")) }
 }
@@ -311,7 +313,7 @@ fn background_thread(figures: &Figures) -> Option<Finding> {
     figures.threads().find_map(|(name, used)| {
         let (_, job) = JOB_THREADS.iter().find(|it| name.starts_with(it.0))?;
         let evidence = if awaits_disk && used.written_bytes >= BYTES_RATE {
-            format!("{job} writes {} a second to the disk.", mib(used.written_bytes))
+            format!("{job} writes {} a second to the disk.", bytes_text(used.written_bytes))
         } else if !awaits_disk && awaits_processor && used.running_us >= 2 * JOB_US {
             format!("{job} takes {}% of a processor core.", used.running_us / 10_000)
         } else {

@@ -110,7 +110,8 @@ impl Reporter {
             durations.iter_mut().zip(histogram.coarse()).for_each(|(sum, count)| *sum += count);
         }
         let commands: u64 = counters.commands().iter().map(|(_, count)| count.calls).sum();
-        let backup_age_ms = (backups.saved_ms > 0).then(|| wall_ms().saturating_sub(backups.saved_ms));
+        let backup_age_ms =
+            (backups.saved_ms > 0).then(|| wall_ms().saturating_sub(backups.saved_ms));
         let further = [
             ("troubles", troubles.into_iter().flatten().chain(disagreements).collect()),
             ("page_url", json!(self.page_url)),
@@ -141,7 +142,8 @@ impl Reporter {
 
     /// Returns the recent reports of the connected peers.
     pub async fn peer_reports(&self, membership: &Membership) -> HashMap<NodeId, NodeReport> {
-        let nodes = Vec::from_iter(membership.other_ids().filter(|it| self.peers.is_connected(*it)));
+        let nodes =
+            Vec::from_iter(membership.other_ids().filter(|it| self.peers.is_connected(*it)));
         let asked_at = self.ask(&nodes);
         let mut reports = self.inbox.reports.subscribe();
         let all_have_replied = reports.wait_for(|reports| {

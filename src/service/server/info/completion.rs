@@ -10,7 +10,8 @@ pub(in crate::server) fn completed(node: NodeInfo, shared: &Shared) -> NodeInfo 
     let (log, stats, now_us) = (shared.unwritten_log(), &shared.stats, shared.clock.now_us());
     let description = shared.description.get();
     let unquoted = |value: Option<&String>| value.map(|it| it.trim_matches('"').to_owned());
-    let setting = |key| unquoted(description.and_then(|it| it.cluster.get(key))).unwrap_or_default();
+    let setting =
+        |key| unquoted(description.and_then(|it| it.cluster.get(key))).unwrap_or_default();
     let engine = description.filter(|_| !node.is_witness).map(|it| {
         unquoted(it.node.get("engine")).unwrap_or_else(|| Engine::DEFAULT.name().to_owned())
     });

@@ -17,7 +17,8 @@ use crate::status::disagreements::Disagreements;
 use crate::status::probes::{self, Observation};
 use crate::status::trouble::{is_leaderless, trouble};
 use crate::status::{
-    Backups, FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer, Versions,
+    Backups, FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer,
+    Versions,
 };
 
 impl NodeBackend {

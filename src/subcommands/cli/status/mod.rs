@@ -20,7 +20,7 @@ use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks};
 use crate::admin::top;
 use crate::client::{ClientError, Report, outdated};
 use crate::node::clock::wall_ms;
-use crate::status::diagnosis::RESTARTING;
+use crate::status::diagnosis::{RESTARTING, bytes_text};
 use crate::status::disagreements::describe_claim;
 use crate::status::{MemberInfo, NodeInfo, NodeState, info_fields};
 use crate::terminal::print;
@@ -315,17 +315,6 @@ fn note(status: &NodeInfo) -> String {
     }
 }
 
-pub(super) fn bytes_text(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
-    let mut value = bytes as f64;
-    let mut unit = 0;
-    while value >= 1024.0 && unit + 1 < UNITS.len() {
-        value /= 1024.0;
-        unit += 1;
-    }
-    if unit == 0 { format!("{bytes}B") } else { format!("{value:.1}{}", UNITS[unit]) }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -471,6 +460,7 @@ The cluster of n1 has 0 keys, and serves clients. To keep it:
     fn an_outdated_node_is_shown_with_the_step() {
         let mut status = cluster(1);
         let old = "node:n2\npart:replica\nballot:2.n1\nkeys:77\ncluster_version_max:8\n";
+        status.nodes[0].report = Ok(Report::parse("node:n1\npart:master\nquorum:1\n"));
         status.nodes[1].report = Ok(Report::parse(old));
         let text = to_text(&status);
         assert!(text.contains(" 77 ") && text.contains("release of n2; upgrade"), "{text}");

@@ -1,7 +1,7 @@
 //! The lines about the Redis servers that follow a node.
 
-use super::bytes_text;
 use crate::admin::status::ClusterStatus;
+use crate::status::diagnosis::bytes_text;
 
 /// Returns a line for each replica, with its lag.
 pub fn describe(cluster: &ClusterStatus) -> Vec<String> {
@@ -23,7 +23,8 @@ pub fn describe(cluster: &ClusterStatus) -> Vec<String> {
 
 /// Returns a sentence for each node that refuses its replicas.
 pub fn warnings(cluster: &ClusterStatus) -> Vec<String> {
-    let refusing = cluster.nodes.iter().filter(|it| it.status().is_some_and(|it| it.stream.refuses));
+    let refusing =
+        cluster.nodes.iter().filter(|it| it.status().is_some_and(|it| it.stream.refuses));
     let advice = "the logs of that node and of the replica name the key and the cause";
     refusing.map(|it| format!("{} refuses a Redis replica; {advice}", it.member.name)).collect()
 }

@@ -3,8 +3,7 @@
 use clap::ValueEnum;
 
 use crate::admin::top::{Overview, Row};
-use crate::cli::status::bytes_text;
-use crate::status::diagnosis::duration_text;
+use crate::status::diagnosis::{bytes_text, duration_text};
 
 /// The start of each list's heading. The name comes last, so that a narrow screen cuts only that.
 pub const COLUMNS: &str = "   TIME   CALLS/S   LONGEST   BYTES/S";

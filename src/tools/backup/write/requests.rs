@@ -29,7 +29,8 @@ pub fn call(nodes: &mut Nodes, command: &[String]) -> Result<Reply, ClientError>
         }
         Reply::Error(text) if !text.starts_with(NO_SNAPSHOT) => Err(nodes.explain(&text)),
         reply @ Reply::Array(_) if is_status => {
-            nodes.learn(SourceStatus::decode(&reply).ok_or_else(unsupported)?.others, ADDRESSES_MAX);
+            nodes
+                .learn(SourceStatus::decode(&reply).ok_or_else(unsupported)?.others, ADDRESSES_MAX);
             Ok(reply)
         }
         reply => Ok(reply),
