@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::bail;
 
-use crate::keyspace::V9;
+use crate::keyspace::SERVING_VERSION;
 use crate::status::NodeInfo;
 
 /// What to do about such a node.
@@ -17,7 +17,8 @@ fn names(node: &NodeInfo) -> impl Iterator<Item = &str> {
     let own = (&node.name, node.has_opened_log().then_some(node.versions.supported));
     let peers = node.versions.members.iter().filter(|(name, _)| *name != node.name);
     let all = [own].into_iter().chain(peers.map(|(name, supported)| (name, *supported)));
-    all.filter(|(_, supported)| supported.is_some_and(|it| it < V9)).map(|it| it.0.as_str())
+    all.filter(|(_, supported)| supported.is_some_and(|it| it < SERVING_VERSION))
+        .map(|it| it.0.as_str())
 }
 
 /// Returns the sentence about the outdated nodes that any of `nodes` knows, if there are any.

@@ -7,6 +7,7 @@ mod export;
 mod growing;
 mod import_file;
 mod open_clusters;
+mod outdated;
 mod owners;
 mod recover;
 mod redis_replicas;
