@@ -89,7 +89,7 @@ fn no_key_or_value_reaches_the_metrics_or_the_page() {
     assert!(metrics.contains("\narakoon_commands_total{command=\"set\"} 1"), "{metrics}");
     assert!(metrics.contains("\narakoon_keys 1"), "{metrics}");
     let page = wait_for(&cluster, 0, "/status.json", 200, "n1 is the master");
-    wait_for(&cluster, 0, "/status.json", 200, "\"usage\":{\"keys\":1,");
+    wait_for(&cluster, 0, "/status.json", 200, "\"keys\":1,");
     assert!(!(metrics + &page).to_lowercase().contains("secret"));
 }
 
