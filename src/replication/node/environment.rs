@@ -354,8 +354,7 @@ pub trait Environment {
     /// Returns whether another node's process seems to have ended, because its connections have closed
     /// and a new one was refused. This is only a hint: the node may still run.
     fn peer_has_ended(&self, node: NodeId) -> bool;
-    /// Returns what another node's config says, or `None` while it is not connected or if its release
-    /// does not tell.
+    /// Returns what another node's config says, or `None` while it is not connected.
     fn peer_profile(&self, node: NodeId) -> Option<Arc<Profile>>;
     /// Marks the transaction log so that releases which do not support `cluster_version` cannot
     /// read it.

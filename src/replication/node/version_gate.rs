@@ -90,7 +90,8 @@ impl VersionGate {
         self.settings.highest
     }
 
-    /// Returns the lowest cluster version at which this node serves.
+    /// Returns the lowest cluster version at which this node serves. It is below [`SERVING_VERSION`] only
+    /// where the simulator writes old data.
     pub fn lowest_served(&self) -> u16 {
         SERVING_VERSION.min(self.settings.highest)
     }

@@ -178,7 +178,7 @@ impl Peers {
         self.handshake_state.refusal(node)
     }
 
-    /// Returns the profile of this node, or of a connected peer whose release sends one.
+    /// Returns the profile of this node, or of a connected peer.
     pub fn profile(&self, node: NodeId) -> Option<Arc<Profile>> {
         match node == self.config.membership.own_id() {
             true => Some(self.config.profile.clone()),

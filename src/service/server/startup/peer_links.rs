@@ -12,7 +12,7 @@ use tokio::sync::{Notify, watch};
 use super::addresses;
 use crate::directory::ClusterIdentity;
 use crate::directory::cluster_identity::ClusterFile;
-use crate::keyspace::{CLUSTER_VERSION, Identity, V2};
+use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION};
 use crate::node::{Handle, Inbox, Input, PeerMessage, PeerOutbox, Role};
 use crate::paxos::{Incarnation, Membership, NodeSet};
 use crate::peers::{
@@ -129,7 +129,7 @@ impl PeerLinks {
         loop {
             let membership = members.borrow_and_update().clone();
             if let Some(list) = membership.list() {
-                self.peers.set_cluster(Identity(list.identity), V2);
+                self.peers.set_cluster(Identity(list.identity), SERVING_VERSION);
             }
             let connected = self.connect(&membership).await;
             self.peers.set_membership(&membership);
@@ -160,29 +160,22 @@ impl PeerLinks {
         }
     }
 
-    /// Lets the node exchange changed settings with those peers whose release does so too.
+    /// Lets the node exchange changed settings with its peers.
     pub(super) fn propagate_parameters(&self) {
         let peers = self.peers.clone();
         let (clock, handle) = (self.handle.clone(), self.handle.clone());
-        let has_key = |it: Arc<Profile>| it.settings.iter().any(|(key, _)| key == "settings");
         let broadcast = move |frame: Bytes| {
             let (Some(peers), Some(status)) = (peers.get(), handle.status()) else { return };
             for to in status.membership.other_ids() {
-                if peers.profile(to).is_some_and(has_key) {
-                    let _ = peers.send(to, crate::peers::Channel::Protocol, frame.clone());
-                }
+                let _ = peers.send(to, crate::peers::Channel::Protocol, frame.clone());
             }
         };
-        let (peers, handle) = (self.peers.clone(), self.handle.clone());
+        let handle = self.handle.clone();
         let is_majority = move |mut informed: NodeSet| {
-            let (Some(peers), Some(status)) = (peers.get(), handle.status()) else { return true };
+            let Some(status) = handle.status() else { return true };
             informed.insert(status.membership.own_id());
-            // An older release never acknowledges.
-            let is_older =
-                |id| peers.status(id).receiving && !peers.profile(id).is_some_and(has_key);
             let voters = || status.membership.iter().filter(|(_, it)| it.votes()).map(|(id, _)| id);
-            2 * voters().filter(|id| informed.contains(*id) || is_older(*id)).count()
-                > voters().count()
+            2 * voters().filter(|id| informed.contains(*id)).count() > voters().count()
         };
         self.shared.parameters.connect(move || clock.stamp_us(), broadcast, is_majority);
     }
