@@ -52,6 +52,8 @@ pub struct Recorder {
     /// The connection for snapshots. It is older than any password that a workload sets.
     control: Client,
     connections: HashMap<String, Connection>,
+    /// The clients that were left blocked. Only the state shows what they have got.
+    blocked: Vec<Client>,
     /// The replies so far, by the id of their request.
     replies: HashMap<u64, Vec<String>>,
     log: Log,
@@ -70,7 +72,10 @@ fn unwrapped(call: &[Bytes]) -> &[Bytes] {
 impl Recorder {
     pub fn start(name: String, program: &Path) -> Recorder {
         let dir = TempDir::new().expect("create a directory");
-        let cluster = Cluster::start_with_program(dir, 1, "lease = \"60s\"", program);
+        let mut cluster = Cluster::stopped_in(dir, 1, "lease = \"60s\"");
+        cluster.set_program(0, program);
+        cluster.start_all();
+        cluster.master();
         eventually("the cluster has its version", || {
             let field = "cluster_identity";
             cluster.report(0).filter(|it| !it.has(field) || !it.text(field).is_empty())
@@ -82,6 +87,7 @@ impl Recorder {
             control: cluster.connect(0).expect("connect"),
             cluster,
             connections: HashMap::new(),
+            blocked: Vec::new(),
             replies: HashMap::new(),
             log: Log { name, rows, first_index, entries, hashes, replies },
         };
@@ -146,6 +152,21 @@ impl Recorder {
             }
         }
         replies
+    }
+
+    /// Sends a call on a new connection, and waits until it is blocked or refused.
+    pub fn block(&mut self, call: &[Bytes]) {
+        let mut client = Client::connect(&self.address, WAIT_TIMEOUT).expect("connect");
+        let Reply::Integer(id) = client.call(&["client", "id"]).expect("a reply") else { return };
+        client.send(call).expect("send");
+        client.socket().set_nonblocking(true).expect("set the mode");
+        eventually("the client is blocked", || {
+            self.control.set_timeout(WAIT_TIMEOUT);
+            let listed = self.control.call(&["client", "list", "id", &id.to_string()]);
+            let is_blocked = test_support::text::of(&listed.expect("a reply")).contains("flags=b");
+            (is_blocked || client.socket().peek(&mut [0]).is_ok()).then_some(())
+        });
+        self.blocked.push(client);
     }
 
     /// Sends one call, whose arguments have no blanks.

@@ -28,6 +28,7 @@ fn send(recorder: &mut Recorder, lines: &str) {
             "_wait" => std::thread::sleep(Duration::from_millis(500)),
             "_proxy" if recorder.use_proxy() => {}
             "_proxy" => return,
+            _ if line.starts_with("_block ") => recorder.block(&words[1..]),
             _ if is_read && calls.len() == 1 => {
                 recorder.in_transactions(&calls);
                 recorder.in_scripts(&calls);

@@ -1,12 +1,13 @@
 //! The data directories and backups of every release open whole. They are in `tests/fixtures`.
 //!
-//! These tests need `tar` and no other program. They must also pass on a busy machine, so each runs a
-//! single node with a long lease, and repeats a command that the node refuses for the moment.
+//! These tests need `tar` and no other program. They must also pass on a busy machine, so most run a
+//! single node with a long lease, and all repeat a command that the node refuses for the moment.
 
 mod backups;
 mod common;
 mod directories;
 mod entries;
+mod killed;
 mod messages;
 mod raising;
 mod reopening;

@@ -108,8 +108,13 @@ fn the_backup_is_restored() {
 
 #[test]
 fn the_later_bundles_are_read() {
+    check_later_bundles("release-0.8.0-bundles");
+}
+
+/// Reads the bundles of a cluster in which n4 has replaced n2.
+pub fn check_later_bundles(fixture: &str) {
     let dir = TempDir::new().expect("create a directory");
-    extract("release-0.8.0-bundles", dir.path());
+    extract(fixture, dir.path());
     for (host, purpose) in
         [("127.0.0.6", "the node n4"), ("127.0.0.4", "a backup"), ("127.0.0.5", "a proxy")]
     {

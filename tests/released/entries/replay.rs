@@ -7,6 +7,7 @@ use arakoon_state::command::{ApplyError, Effects, Kind, Replies, find};
 use arakoon_state::planted::Tally;
 use arakoon_state::store::{RowsMut, Store, StoreLocation, StoreOptions};
 use bytes::Bytes;
+use resp::Reply;
 
 use super::recording::{self, Log, Request, summary};
 
@@ -116,6 +117,10 @@ impl Findings {
         {
             return 0;
         }
+        // A blocked client gets one reply, however many of its attempts have found nothing.
+        if left.is_empty() && reply == summary(&Reply::NullArray) && blocks(request) {
+            return 0;
+        }
         let words = request.calls.iter().flatten().take(150);
         let words: Vec<_> =
             words.map(|it| format!("{:.40}", it.escape_ascii().to_string())).collect();
@@ -130,6 +135,11 @@ fn may_be_wrapped(request: &Request) -> bool {
     let [call] = &request.calls[..] else { return false };
     request.is_transaction
         && find(&call[0]).is_some_and(|it| matches!(it.kind, Kind::Connection(_)))
+}
+
+fn blocks(request: &Request) -> bool {
+    let [call] = &request.calls[..] else { return false };
+    !request.is_transaction && find(&call[0]).is_some_and(|spec| spec.waits(call).is_some())
 }
 
 fn first_state(log: &Log) -> Store {
