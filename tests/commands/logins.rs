@@ -12,7 +12,6 @@ use arakoon_service::server::{ClientRefusal, ClientSubmission, Session, Shared, 
 use arakoon_state::command::acl::parse_file;
 use arakoon_state::command::batch;
 use arakoon_state::command::users::Seed;
-use arakoon_state::keyspace::{CLUSTER_VERSION, V1};
 use bytes::BytesMut;
 use resp::{ReplyDecoder, Request};
 use test_support::text;
@@ -96,22 +95,6 @@ impl Server {
 }
 
 #[test]
-fn a_blocked_client_keeps_its_user_when_the_users_are_seeded() {
-    let server = Server::new();
-    server.node.set_version(V1);
-    let [mut app, mut admin] = ["app", "admin"].map(|name| server.connect(Some(name)));
-    for seeds in [false, true] {
-        assert_eq!(server.send(&mut app, &["blpop app:list 0"]), [""; 0]);
-        if seeds {
-            server.node.set_version(CLUSTER_VERSION);
-            server.seed_users();
-        }
-        assert_eq!(server.send(&mut admin, &["rpush app:list x"]), [":1"]);
-        assert_eq!(server.send(&mut app, &[]), [r#"["app:list", "x"]"#]);
-    }
-}
-
-#[test]
 fn a_client_gets_the_element_that_it_popped_before_the_revocation() {
     let server = Server::seeded();
     let [mut app, mut admin] = ["app", "admin"].map(|name| server.connect(Some(name)));
@@ -130,11 +113,9 @@ fn a_message_that_was_sent_before_the_revocation_is_not_reported_as_denied() {
     let [mut app, mut admin] = ["app", "admin"].map(|name| server.connect(Some(name)));
     assert_eq!(server.send(&mut app, &["publish news 1", "publish news 2"]), [""; 0]);
     assert_eq!(server.send(&mut admin, &["acl setuser app resetchannels"]), ["+OK"]);
-    for number in 0..2 {
-        let acknowledged =
-            arakoon_replication::node::PeerMessage::Received { number, receivers: 1 };
-        server.shared.pubsub.handle_message(NodeId(1), acknowledged);
-    }
+    let acknowledged =
+        arakoon_replication::node::PeerMessage::ReceivedBatch { number: 0, receivers: vec![1, 1] };
+    server.shared.pubsub.handle_message(NodeId(1), acknowledged);
     let replies = [":1", ":1", "-NOPERM No permissions to access a channel"];
     assert_eq!(server.send(&mut app, &["publish news 3"]), replies);
 }
@@ -230,21 +211,14 @@ fn an_empty_node_serves_clients_while_its_master_reports_no_users() {
 }
 
 #[test]
-fn a_script_gains_no_rights_at_any_stage_of_the_upgrade() {
+fn a_script_gains_no_rights_before_or_after_the_users_are_seeded() {
     let server = Server::new();
-    server.node.set_version(V1);
     let [mut app, mut admin] = ["app", "admin"].map(|name| server.connect(Some(name)));
     let script = "eval redis.call('set','app:a',1)redis.call('set','secret',1) 0";
     let mut expect = |line: &str, expected: &str| {
         let reply = server.send(&mut app, &[line]).remove(0);
         assert!(reply.starts_with(expected), "{line}: {reply}");
     };
-    expect(script, "-TRYAGAIN");
-    expect("fcall f 0", "-TRYAGAIN");
-    expect("multi", "+OK");
-    expect("eval_ro return(redis.call('get','secret')) 0", "-TRYAGAIN");
-    expect("exec", "-EXECABORT");
-    server.node.set_version(CLUSTER_VERSION);
     expect(script, "-NOPERM");
     server.seed_users();
     expect(script, "-ERR ACL failure in script");

@@ -50,7 +50,6 @@ mod small_collections;
 mod streams;
 mod support;
 mod syntax;
-mod version_1;
 mod version_3;
 mod version_5;
 mod version_6;

@@ -411,27 +411,3 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     }
     runs
 }
-
-#[test]
-fn at_version_3_a_cut_connection_never_reports_a_script_that_lacked_answers_as_run() {
-    let node = OneNode::new(1_000_000);
-    node.set_version(3);
-    let script = || request("EVAL return({redis.call('incr','n'),#redis.call('info','cpu')}) 0");
-    for requests in [
-        vec![script()],
-        vec![with("AK.ONCE id", &script().arguments)],
-        vec![request("MULTI"), script(), request("EXEC")],
-    ] {
-        for cut_at in 1.. {
-            let mut fork = Fork::of(&node, &"0".into());
-            let (replies, was_cut) = fork.send_by_proxy(requests.clone(), cut_at);
-            let reply = text::of(replies.last().expect("a reply"));
-            let has_run = fork.send(vec![request("EXISTS n")]) == Some(vec![Reply::Integer(1)]);
-            let says_so = !reply.starts_with("-ERR nothing was changed");
-            assert_eq!(says_so, has_run, "cut at step {cut_at}: {reply}");
-            if !was_cut {
-                break;
-            }
-        }
-    }
-}

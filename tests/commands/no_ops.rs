@@ -1,6 +1,5 @@
 //! A write that changes nothing stays out of the log, and has the reply that the log would give it.
 
-use arakoon_state::keyspace::V4;
 use resp::Reply;
 
 use crate::support::client::{Client, is_error, request};
@@ -155,8 +154,6 @@ fn a_connection_logs_the_deletion_of_a_missing_key_again_only_once_that_has_exis
 
 #[test]
 fn a_deletion_that_the_log_may_lack_is_logged_again() {
-    let mut old = Client::at_version(V4);
-    assert_eq!(thrice(&mut old, "DEL no"), [true; 3], "there is no journal");
     for lines in ["MULTI;DEL no;AK.ASSERT no PRESENT;EXEC", "EXPIRE no 0", "PEXPIRE no -1"] {
         let mut client = client();
         assert_eq!(thrice(&mut client, lines), [true; 3], "{lines}");

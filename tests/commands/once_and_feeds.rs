@@ -1,12 +1,11 @@
 //! AK.ONCE, feeds and atomic scripts, where a golden script cannot show it: sizes, stored rows,
 //! replicas, exports and the cluster version.
 
-use arakoon_state::command::apply::ItemOutcome;
 use arakoon_state::command::{Replies, batch};
 use arakoon_state::export::{self, Control, Options};
 use arakoon_state::keyspace::{Meta, V1};
 use arakoon_state::store::Rows;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use resp::Reply;
 
 use crate::support::client::{Client, is_error, request};
@@ -168,22 +167,6 @@ fn an_export_names_what_redis_cannot_hold() {
     assert_eq!((summary.keys, summary.libraries, summary.dropped.len()), (1, 0, 2));
 }
 
-#[test]
-fn nothing_new_enters_the_log_of_an_older_cluster() {
-    let mut client = Client::new();
-    client.node.set_version(V1);
-    for (line, last) in [
-        ("ak.once id incr", "n"),
-        ("ak.feed create f prefix", "k"),
-        ("config set once-ttl-seconds", "5"),
-        ("script load", ATOMIC_SCRIPT),
-    ] {
-        assert!(is_error(&client.run_with(line, &[last]), "needs cluster version 2"), "{line}");
-    }
-    assert!(is_error(&client.run_with("eval", &[ATOMIC_SCRIPT, "0"]), "needs cluster version 2"));
-    assert_eq!(client.node.0.lock().submissions, 0);
-}
-
 /// An older master logs these calls without understanding them, and its nodes refuse them.
 #[test]
 fn an_older_cluster_applies_new_flags_and_commands_as_older_nodes_do() {
@@ -200,15 +183,7 @@ fn an_older_cluster_applies_new_flags_and_commands_as_older_nodes_do() {
         (&["eval", &nested("'config', 'set', 'once-ttl-seconds', 5"), "0"], "not allowed"),
     ] {
         let args: Vec<Bytes> = args.iter().map(|it| Bytes::from(it.to_string())).collect();
-        let mut items = BytesMut::new();
-        batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
-        batch::encode_command(&mut items, 0, &args);
-        let (entry, rows) = (batch::seal(1, 0, 1, &[items]), &mut client.node.0.lock().rows);
-        let effects = apply_entry(1, &entry, rows, Replies::Wanted).expect("a map cannot fail");
-        assert!(
-            is_error(&ItemOutcome::replies(&effects.outcomes)[0], error),
-            "{args:?}: {:?}",
-            ItemOutcome::replies(&effects.outcomes)
-        );
+        let reply = client.node.replay(&args);
+        assert!(is_error(&reply, error), "{args:?}: {reply:?}");
     }
 }

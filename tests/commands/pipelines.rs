@@ -8,7 +8,6 @@ use arakoon_replication::paxos::NodeId;
 use arakoon_service::server::{ClientRefusal, ClientSubmission, Session, Shared, Step};
 use arakoon_state::command::apply::{Ending, ItemOutcome, NotRun, Replies};
 use arakoon_state::command::batch;
-use arakoon_state::keyspace::{V1, V4};
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use proptest::collection::vec;
@@ -89,16 +88,6 @@ fn a_mixed_pipeline_is_one_submission() {
 fn reads_before_the_first_write_and_behind_the_last_are_not_logged() {
     let (submissions, _) = client().send(requests("GET a; INCR a; GET a; INCR a; GET a; GET a"));
     assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [3]);
-}
-
-#[test]
-fn a_request_waits_below_the_version_that_can_log_it() {
-    for (version, middle) in [(V1, "GET a"), (V4, "TIME"), (V4, "XREAD BLOCK 0 STREAMS s 0")] {
-        let mut client = Client::new();
-        client.node.set_version(version);
-        let (submissions, _) = client.send(requests(&format!("XADD s * f v; {middle}; INCR a")));
-        assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [1, 1], "{middle}");
-    }
 }
 
 #[test]

@@ -52,16 +52,6 @@ fn a_result_that_repeats_a_large_value_is_refused_and_rolls_back() {
     }
 }
 
-#[test]
-fn no_index_is_created_below_cluster_version_3() {
-    let mut client = Client::new();
-    client.node.set_version(2);
-    assert!(is_error(&client.run("FT.CREATE i SCHEMA w TEXT"), "version"));
-    client.node.set_version(3);
-    assert_eq!(client.run("FT._LIST"), Reply::Array(Vec::new()));
-    assert_eq!(client.run("FT.CREATE i SCHEMA w TEXT"), Reply::OK);
-}
-
 fn count(client: &mut Client, query: &str, parameter: &str) -> Reply {
     let options = ["LIMIT", "0", "0", "DIALECT", "2", "PARAMS", "2", "p", parameter];
     client.run_with("FT.SEARCH i", &[&[query][..], &options].concat())

@@ -153,8 +153,8 @@ fn below_version_4_only_reads_outside_of_the_log_know_the_new_commands() {
             );
         }
         for rule in ["+ft.hybrid", "-ft.cursor|read", "(+ft.cursor)"] {
-            let reply = client.run(&format!("ACL SETUSER app {rule}"));
-            assert_eq!(is_error(&reply, "needs cluster version 4"), is_old, "{rule}: {reply:?}");
+            let reply = client.node.replay(&request(&format!("ACL SETUSER app {rule}")).arguments);
+            assert_eq!(is_error(&reply, "Unknown command"), is_old, "{rule}: {reply:?}");
         }
     }
 }

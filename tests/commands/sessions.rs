@@ -9,7 +9,7 @@ use arakoon_replication::paxos::Index;
 use arakoon_service::server::{ClientSubmission, Session, Shared, Step, events};
 use arakoon_state::command::apply::ItemOutcome;
 use arakoon_state::command::batch;
-use arakoon_state::keyspace::{Changed, V1, V3};
+use arakoon_state::keyspace::{Changed, V1};
 use bytes::{Bytes, BytesMut};
 use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
@@ -103,9 +103,9 @@ fn a_deep_pipeline_becomes_submissions_of_bounded_size() {
 #[test]
 fn small_writes_with_large_results_do_not_share_an_entry() {
     let mut client = Client::new();
-    client.node.set_version(V3);
-    let setrange = |key| request(&format!("SETRANGE k{key} 16777000 x"));
-    let (submissions, _) = client.send((0..10).map(setrange).collect());
+    client.run("SETRANGE large 16777000 x");
+    let invert = |key| request(&format!("BITOP NOT k{key} large"));
+    let (submissions, _) = client.send((0..10).map(invert).collect());
     let counts: Vec<u32> = submissions.iter().map(|submission| submission.count).collect();
     assert_eq!(counts, [5, 5]);
 }

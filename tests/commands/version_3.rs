@@ -1,4 +1,4 @@
-//! What cluster version 3 changes in commands, and what a cluster at version 2 gets instead.
+//! What cluster version 3 changes in commands, and what an entry of version 2 gets instead.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use arakoon_state::keyspace::{V1, V2, V3};
 use arakoon_state::rdb;
 use arakoon_state::store::Rows;
 use bytes::{Bytes, BytesMut};
-use resp::{Reply, ReplyDecoder, Request};
+use resp::{ReplyDecoder, Request};
 use test_support::text;
 
 use crate::support::client::{Client, turn};
@@ -189,12 +189,11 @@ fn one_attempt_finds_the_questions_of_all_scripts_of_a_transaction() {
 }
 
 #[test]
-fn at_version_2_only_a_script_that_does_not_write_gets_answers() {
-    let mut nodes = Nodes::new(V2, "~* &* +@all");
-    nodes.expect(APP, "eval \"return redis.call('info', 'memory')\" 0", "\"# Memory");
-    nodes.expect(APP, "eval \"return redis.call('pubsub', 'numpat')\" 0", ":0");
-    nodes.expect(APP, &logged("'info', 'memory'"), "\"# Server");
-    nodes.expect(APP, &logged("'pubsub', 'numpat'"), "-ERR This Redis command is not allowed");
+fn at_version_2_a_logged_script_has_no_answers() {
+    let node = Client::at_version(V2).node;
+    let replay = |call| text::of(&node.replay(&words(&logged(call))));
+    assert!(replay("'info', 'memory'").starts_with("\"# Server"));
+    assert!(replay("'pubsub', 'numpat'").starts_with("-ERR This Redis command is not allowed"));
 }
 
 #[test]
@@ -249,32 +248,17 @@ fn at_version_2_logged_commands_do_not_know_documents() {
         let mut nodes = Nodes::without_users(version);
         let refused = if version == V1 { "-ERR Bad data format" } else { module };
         for (line, old, new) in [
-            ("json.set d $ 1".to_owned(), "-TRYAGAIN JSON.SET needs cluster version 3", "+OK"),
-            ("ft.create i schema f tag".to_owned(), "-TRYAGAIN FT.CREATE needs", "+OK"),
+            (logged("'json.set', 'd', '$', '1'"), unknown, "+OK"),
             (logged("'json.get', 'd'"), unknown, "\"1\""),
-            (logged("'json.set', 'd', '$', '2'"), unknown, "+OK"),
             (logged("'ft._list'"), unknown, "["),
             (asks.to_owned(), "-ERR Invalid command passed to redis.acl_check_cmd()", ":1"),
             (format!("restore r 0 \"{dump}\""), refused, "+OK"),
             (format!("{script} \"{dump}\""), refused, "+OK"),
-            ("module list".to_owned(), "[]", "[[\"name\", \"ReJSON\""),
-            ("command info json.set".to_owned(), "[null]", "[[\"json.set\""),
-            ("acl cat json".to_owned(), "-ERR Unknown category", "[\"json."),
         ] {
             nodes.expect(ADMIN, &line, if version == V3 { new } else { old });
         }
         nodes.assert_replica_is_equal();
     }
-}
-
-#[test]
-fn at_version_2_a_read_of_a_document_stays_out_of_the_log() {
-    let mut client = Client::new();
-    client.node.set_version(V2);
-    let requests = ["set a 1", "json.get d", "set b 1"].map(|it| Request { arguments: words(it) });
-    let (submissions, replies) = client.send(requests.into());
-    assert_eq!(replies, [Reply::OK, Reply::Null, Reply::OK]);
-    assert_eq!(submissions.iter().map(|it| it.count).collect::<Vec<_>>(), [1, 1]);
 }
 
 #[test]
@@ -298,10 +282,8 @@ fn rules_and_imports_that_name_the_new_commands_need_version_3() {
     };
     for version in [V2, V3] {
         let mut nodes = Nodes::new(version, "~* +@all");
-        let sent = if version == V3 { "+OK" } else { "-TRYAGAIN" };
         for rules in ["+@json", "-JSON.GET", "+ft.info|i", "(~a -@search)", "+@json reset"] {
             let line = format!("acl setuser u {rules}");
-            nodes.expect(ADMIN, &line, sent);
             let reply = apply(&mut nodes, &words(&line));
             assert_eq!(reply.ends_with("Unknown command or category name in ACL"), version == V2);
         }
@@ -313,8 +295,9 @@ fn rules_and_imports_that_name_the_new_commands_need_version_3() {
 
         let group = "ak.import apply 1 0 1 s id 0 0 0 4 json.set d $ 1";
         nodes.expect(ADMIN, "ak.import begin 1 x", "");
-        nodes.expect(ADMIN, group, sent);
-        if version == V2 {
+        if version == V3 {
+            nodes.expect(ADMIN, group, "+OK");
+        } else {
             assert!(apply(&mut nodes, &words(group)).ends_with("ERR unknown command"));
         }
     }

@@ -1,5 +1,4 @@
-//! The results that cluster version 5 corrects. An entry of version 4 keeps its result, because nodes of
-//! 0.4.0 apply it too.
+//! The results that cluster version 5 corrects. An entry of version 4 keeps its result when it is replayed.
 
 use arakoon_service::server::ClientRefusal;
 use arakoon_state::keyspace::{CLUSTER_VERSION, V4, V5};
@@ -36,30 +35,6 @@ fn scripts_in_the_log_get_the_results_of_their_version() {
         for (version, expected) in [(V4, old), (V5, new), (CLUSTER_VERSION, new)] {
             let reply = at_version(version).run_with("EVAL", &[&script[..], "0"]);
             assert_eq!(text::of(&reply), expected, "{expression} at version {version}");
-        }
-    }
-}
-
-#[test]
-fn new_commands_and_options_wait_for_the_upgrade() {
-    for line in [
-        "INCREX counter",
-        "BF.ADD filter item",
-        "BITOP DIFF out key:1 key:2",
-        "ZUNIONSTORE out 1 integers AGGREGATE COUNT",
-        "XADD stream IDMP producer id * field value",
-        "XREADGROUP GROUP group consumer CLAIM 0 STREAMS stream >",
-        "XNACK stream group FAIL IDS 1 1",
-        "XCFGSET stream IDMP-MAXSIZE 5",
-        "ACL SETUSER oncall +hotkeys|get",
-        "ACL SETUSER oncall +ak.top",
-    ] {
-        for version in [V4, V5, CLUSTER_VERSION] {
-            let mut client = at_version(version);
-            client.run("XGROUP CREATE stream group 0 MKSTREAM");
-            let (submissions, replies) = client.send(vec![request(line)]);
-            assert_eq!(is_error(&replies[0], ""), version == V4, "{line}: {replies:?}");
-            assert!(version != V4 || submissions.is_empty(), "{line} has entered the log");
         }
     }
 }
@@ -163,12 +138,6 @@ fn a_logged_command_with_a_new_option_changes_nothing_at_any_old_version() {
             assert_eq!(client.run("EXISTS out"), expected, "{line} at version {version}");
         }
     }
-}
-
-#[test]
-fn a_script_on_a_view_sees_the_version_that_it_would_see_in_the_log() {
-    let reply = at_version(V4).run_with("EVAL", &["return redis.REDIS_VERSION", "0"]);
-    assert_eq!(reply, Reply::bulk("7.2.6"));
 }
 
 #[test]

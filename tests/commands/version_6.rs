@@ -1,5 +1,4 @@
-//! The results that cluster version 6 corrects. An entry of version 5 keeps its result, because nodes of
-//! 0.5.0 apply it too.
+//! The results that cluster version 6 corrects. An entry of version 5 keeps its result when it is replayed.
 
 use arakoon_state::keyspace::{V5, V6};
 use arakoon_state::planted::{Bug, plant};
@@ -193,7 +192,6 @@ fn options_after_the_fields_fail_in_an_old_entry_as_in_the_old_release() {
         for version in 1..=V5 {
             let mut client = Client::at_version(version);
             client.run("HSET h f v");
-            assert!(client.send(vec![request(line)]).0.is_empty(), "{line} has entered the log");
             let script = ["redis.call('set', 'written', 1) return redis.pcall(unpack(ARGV))", "0"];
             let words: Vec<&str> = script.into_iter().chain(line.split(' ')).collect();
             let reply = client.run_with("EVAL", &words);

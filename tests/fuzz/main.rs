@@ -76,11 +76,9 @@ fn old_and_new_nodes_keep_the_same_state() {
 fn fuzz(inputs: Inputs, released: Option<&Path>) {
     let until = Instant::now() + Duration::from_secs(env_number("ARAKOON_SECONDS", 0) as u64);
     let mut outcomes = BTreeMap::<&str, (u64, u64)>::new();
-    let mut has_only_strings = false;
     for seed in env_number("ARAKOON_SEED", 1) as u64.. {
         let mut run = Run::start(seed, inputs, released);
-        has_only_strings |= run.has_only_strings;
-        if released.is_some() && !run.has_only_strings {
+        if released.is_some() {
             run.reach_write_limit();
         }
         (0..ROUNDS).for_each(|round| run.round(round));
@@ -102,8 +100,7 @@ fn fuzz(inputs: Inputs, released: Option<&Path>) {
     let refused: Vec<_> =
         outcomes.iter().filter(|(_, it)| it.1 == 0).map(|(name, _)| name).collect();
     println!("{succeeded} of {sent} plain commands succeeded; always refused: {refused:?}");
-    let share = if has_only_strings { 50 } else { 2 };
-    assert!(share * succeeded > sent, "most commands must get past the argument and type checks");
+    assert!(2 * succeeded > sent, "most commands must get past the argument and type checks");
 }
 
 struct Run {
@@ -111,8 +108,6 @@ struct Run {
     inputs: Inputs,
     rng: Rng,
     nodes: Nodes,
-    /// Whether the cluster has version 0, which refuses scripts and most commands.
-    has_only_strings: bool,
     /// What each connection has sent.
     records: Vec<Arc<Mutex<Record>>>,
 }
@@ -121,8 +116,7 @@ impl Run {
     fn start(seed: u64, inputs: Inputs, released: Option<&Path>) -> Run {
         let nodes = Nodes::start(released, seed);
         let records = (0..CONNECTIONS).map(|_| Arc::default()).collect();
-        let has_only_strings = released.is_some() && nodes.cluster_version() == 0;
-        Run { seed, inputs, rng: Rng::with_seed(seed), nodes, has_only_strings, records }
+        Run { seed, inputs, rng: Rng::with_seed(seed), nodes, records }
     }
 
     /// Removes elements whose size is exactly at the limit of a write in cluster version 1, or one
@@ -172,12 +166,10 @@ impl Run {
         }
         // The last round may have left the cluster out of memory, which would refuse the function.
         self.limit_memory("0");
-        if !self.has_only_strings {
-            self.nodes.command(&["config", "set", "script-max-instructions", INSTRUCTIONS[round]]);
-            self.nodes.command(&["script", "load", scripts::LOADED]);
-            let library = scripts::library(scripts::LOADED_FUNCTION);
-            self.nodes.command(&["function", "load", "replace", &library]);
-        }
+        self.nodes.command(&["config", "set", "script-max-instructions", INSTRUCTIONS[round]]);
+        self.nodes.command(&["script", "load", scripts::LOADED]);
+        let library = scripts::library(scripts::LOADED_FUNCTION);
+        self.nodes.command(&["function", "load", "replace", &library]);
         // Older releases have no feeds, and the stream would not fit into the limit on memory.
         if self.inputs == Inputs::Extreme && !self.evicts() {
             let (stream, prefix) = (checker::audit::AUDITED_FEEDS, calls::AUDITED_PREFIX);

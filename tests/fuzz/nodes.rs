@@ -47,13 +47,6 @@ impl Nodes {
         Nodes { cluster, memory_cap_mib: env_number("ARAKOON_MEMORY_MIB", 256), killed: None }
     }
 
-    /// Returns the highest cluster version that a node reports.
-    pub fn cluster_version(&self) -> u64 {
-        self.cluster.wait_until_healthy();
-        let of_node = |member_id| self.cluster.report(member_id)?.number("cluster_version");
-        (0..NODES).filter_map(of_node).max().unwrap_or(0)
-    }
-
     /// Kills a node, and stops watching it.
     pub fn kill_for_good(&mut self, member_id: usize) {
         self.cluster.kill(member_id);

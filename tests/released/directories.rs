@@ -10,12 +10,12 @@
 //!   documents, indexes and a memory limit.
 //! - `cluster-version-4-*` and later: see the module of each version.
 
-use arakoon_state::keyspace::CLUSTER_VERSION;
+use arakoon_state::keyspace::{CLUSTER_VERSION, SERVING_VERSION};
 use test_support::eventually;
 
 use crate::common::{ask, open, start, unpack_node};
 use crate::raising::{raise_and_convert, wait_for_version};
-use crate::reopening::snapshot_hash;
+use crate::reopening::{assert_reply, snapshot_hash};
 
 const VERSION_1: &str = "cluster-version-1-fjall";
 /// The index and the hash of the last snapshot in the fixture for cluster version 1, as the old
@@ -35,7 +35,7 @@ fn data_of_every_earlier_format_opens_without_loss() {
         // the first pass.
         for _ in 0..2 {
             let ask = |line: &str| ask(&cluster, line);
-            wait_for_version(&cluster, 1);
+            wait_for_version(&cluster, SERVING_VERSION);
             assert_eq!(ask("dbsize"), "903", "{fixture}");
             assert_eq!(ask("get key:0499"), "changed 499", "{fixture}");
             assert_eq!(ask("get key:0500"), "value 500", "{fixture}");
@@ -105,7 +105,7 @@ fn a_log_of_an_earlier_cluster_version_replays_to_the_same_state() {
 #[test]
 fn data_of_cluster_version_2_keeps_its_users_and_feeds_through_the_raise() {
     let mut cluster = open(VERSION_2, "sled");
-    wait_for_version(&cluster, 2);
+    wait_for_version(&cluster, SERVING_VERSION);
     for changes in 3..5 {
         let ask = |line: &str| ask(&cluster, line);
         assert_eq!(ask("dbsize"), "11");
@@ -124,7 +124,7 @@ fn data_of_cluster_version_2_keeps_its_users_and_feeds_through_the_raise() {
 fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_raise() {
     for (fixture, engine) in [(VERSION_3, "sled"), ("cluster-version-3-fjall", "fjall")] {
         let mut cluster = open(fixture, engine);
-        wait_for_version(&cluster, 3);
+        wait_for_version(&cluster, SERVING_VERSION);
         for _ in 0..2 {
             let ask = |line: &str| ask(&cluster, line);
             assert_eq!(ask("json.get doc:2 $.tags"), r#"[["red","large"]]"#);
@@ -148,22 +148,26 @@ fn data_of_cluster_version_3_keeps_its_documents_indexes_and_limit_through_the_r
 #[test]
 fn the_indexes_of_cluster_version_3_are_converted_and_keep_their_answers() {
     let cluster = open(VERSION_3, "sled");
-    wait_for_version(&cluster, 3);
     let ask = |line: &str| ask(&cluster, line);
-    let answers = || {
-        let queries = ["foxes|dog", "run*", "@tags:{red}", "@price:[0 20]", "\"quick fox\""];
-        queries.map(|query| ask(&format!("ft.search documents '{query}' nocontent withscores")))
-    };
-    // A converted index has a further row for each sortable value.
-    assert_eq!(ask("ft.create last prefix 1 user: schema name tag sortable"), "OK");
-    let before = answers();
-    assert!(
-        before.iter().zip(["3", "1", "2", "2", "1"]).all(|(it, total)| it.starts_with(total)),
-        "{before:?}"
-    );
-    eventually("the filling", || ask("ft.info last").contains("num_records\n2\n").then_some(()));
-    raise_and_convert(&cluster, || assert_eq!(answers(), before));
-    assert!(ask("ft.info last").contains("num_records\n4\n"));
+    raise_and_convert(&cluster, || {
+        // The release gave these replies.
+        for (query, reply) in [
+            (
+                "foxes|dog",
+                "3 doc:3 1.1727306286009775 doc:1 0.9066488893385708 doc:2 0.9066488893385708",
+            ),
+            ("run*", "1 doc:2 0.9066488893385708"),
+            ("@tags:{red}", "2 doc:1 1 doc:2 1"),
+            ("@price:[0 20]", "2 doc:1 1 doc:3 1"),
+            ("\"quick fox\"", "1 doc:1 1.8132977786771416"),
+        ] {
+            assert_reply(
+                &cluster,
+                &format!("ft.search documents '{query}' nocontent withscores"),
+                reply,
+            );
+        }
+    });
     assert_eq!(ask("json.del doc:1"), "1");
     assert_eq!(ask("ft.search documents fox nocontent"), "1\ndoc:2");
 }

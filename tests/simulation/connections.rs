@@ -329,10 +329,6 @@ impl Backend for Turn<'_> {
         self.node.raise_cluster_version(version)
     }
 
-    fn is_raising_to(&self, version: u16) -> bool {
-        self.node.is_raising_to(version)
-    }
-
     fn shut_down(&self) {
         self.node.shut_down();
     }

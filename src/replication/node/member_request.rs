@@ -20,8 +20,6 @@ pub struct MemberRequest {
 pub enum ChangeError {
     /// The change is impossible or unsafe, for the reason that this sentence gives.
     Invalid(String),
-    /// The change needs cluster version 2, which these members prevent, as in "n3 is not connected".
-    NeedsVersion(String),
     /// This node could not make the change, as it could not make a write.
     Refused(Refusal),
 }

@@ -13,7 +13,7 @@ use resp::Reply;
 
 use super::{Backend, ClientRefusal};
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User, parse_file};
-use crate::command::admission::{Admitted, NodePolicy, Resolved};
+use crate::command::admission::{Admitted, Resolved};
 use crate::command::connection::Connection;
 use crate::command::parse::{is, shown};
 use crate::command::spec::{Flag, Kind};
@@ -21,7 +21,6 @@ use crate::command::users::{
     Change, Seed, USERS_BYTES_MAX, UserTable, has_manager, load_form, load_form_for_certificates,
 };
 use crate::config::{AuthConfig, read_bounded};
-use crate::keyspace::V2;
 use crate::node::AppliedUsers;
 use crate::planted::{Bug, plants};
 use crate::store::{RealFile, SmallFile};
@@ -277,7 +276,6 @@ impl Users {
             let (seed, current) = (read_for_load(&self.config).map_err(failed)?, self.current());
             let default = seed.default_user().unwrap_or(current.table.default_user());
             let users = || seed.users().iter().chain([default]).map(|user| &**user);
-            // The other form needs cluster version 3, so it is used only where it makes a difference.
             let counts_on_certificates =
                 !has_manager(users(), false) && has_manager(users(), has_certificate_logins);
             Ok(match counts_on_certificates {
@@ -320,9 +318,9 @@ impl Users {
 }
 
 /// Returns the name to log with a command or transaction of `user`, for `batch::encode_user`. The
-/// log names no user for `default`, and none below cluster version 2.
-pub fn logged_name<'a>(user: &'a User, node: &dyn NodePolicy) -> Option<&'a Bytes> {
-    Some(user.name()).filter(|name| *name != DEFAULT_USER && node.has_cluster_version(V2))
+/// log names no user for `default`.
+pub fn logged_name(user: &User) -> Option<&Bytes> {
+    Some(user.name()).filter(|name| *name != DEFAULT_USER)
 }
 
 /// Reads the password and the users file that `config` names. No error shows a password.

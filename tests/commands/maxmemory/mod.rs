@@ -75,8 +75,6 @@ fn data_of_version_2_is_counted_while_it_changes() {
     client.run_with("ZADD z", &members);
     client.run_with("HSET a", &members);
     expect(client, "XADD x * f v; SELECT 3; RPUSH l a b; SELECT 0", "+OK");
-    expect(client, "CONFIG SET maxmemory 0 maxmemory-policy noeviction", "+OK");
-    expect(client, "CONFIG SET maxmemory 1gb", "-TRYAGAIN CONFIG|SET needs cluster version 3");
 
     client.node.set_version(V3);
     expect(client, "CONFIG SET maxmemory 1gb", "+OK");

@@ -23,7 +23,8 @@ use arakoon_state::keyspace::{
     Rules, ScriptLimits,
 };
 use arakoon_state::store::{Rows, StoreError};
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
+use resp::Reply;
 
 use super::map::{MapRows, WithColdKeys};
 
@@ -283,10 +284,23 @@ impl OneNode {
         node
     }
 
-    /// Sets the cluster version.
+    /// Sets the cluster version, by whose rules the node applies entries. No real node serves below
+    /// `SERVING_VERSION`, so a test there checks only what the replay of an entry does.
     pub fn set_version(&self, version: u16) {
         let (identity, members) = (Identity(0), Vec::new());
         ClusterRecord { version, identity, members }.write(&mut self.0.lock().rows);
+    }
+
+    /// Applies a command that no session has checked or given answers, and returns its reply.
+    pub fn replay(&self, args: &[Bytes]) -> Reply {
+        let mut items = BytesMut::new();
+        batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
+        batch::encode_command(&mut items, 0, args);
+        let (items, tracking_clients) = (items.freeze(), TrackingClients::default());
+        let submission =
+            ClientSubmission { has_scripts: false, items, count: 1, charge: 0, tracking_clients };
+        let outcomes = self.propose(submission).expect("the node takes writes").outcomes;
+        ItemOutcome::replies(&outcomes).remove(0)
     }
 
     /// Applies a log entry that only advances the replicated clock and expires keys, as the master

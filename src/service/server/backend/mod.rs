@@ -200,12 +200,6 @@ pub trait Backend: Send + Sync {
     /// yet.
     fn raise_cluster_version(&self, version: u16) -> Result<(), ClientRefusal>;
 
-    /// Returns whether this node is the master, and is about to raise the cluster version to at least
-    /// `version`.
-    fn is_raising_to(&self, _version: u16) -> bool {
-        false
-    }
-
     /// Starts a graceful shutdown of this node. A master transfers its leadership first.
     fn shut_down(&self);
 

@@ -429,11 +429,6 @@ impl Backend for NodeBackend {
         Ok(())
     }
 
-    fn is_raising_to(&self, version: u16) -> bool {
-        self.may_write().is_ok()
-            && self.handle.status().is_some_and(|status| status.versions.due >= Some(version))
-    }
-
     fn shut_down(&self) {
         self.shutdown.notify_one();
     }

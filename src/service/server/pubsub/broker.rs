@@ -8,7 +8,7 @@
 //! them to its own clients.
 //!
 //! A client's message on one of Sentinel's channels reaches nobody. Admission refuses it where it
-//! can, but an import, a script below cluster version 3 or an older master may still bring one.
+//! can, but an import or an old log entry may still bring one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,6 @@ use parking_lot::Mutex;
 
 use super::history::messages_in;
 use super::incoming::Incoming;
-use super::legacy;
 use super::links::Links;
 pub use super::links::SendFrame;
 use super::outgoing::{InFlight, Outgoing, Received};
@@ -27,12 +26,13 @@ use super::registrar::{BrokerTimes, Local, Registrar};
 use super::sequence::{NotResumed, Sequence};
 use super::subscriptions::Subscriptions;
 use crate::command::scopes;
+use crate::keyspace::ChannelMessage;
 use crate::keyspace::subscribers::{Group, Scope, Summary, Update};
-use crate::keyspace::{ChannelMessage, V5};
 use crate::node::{Handle, PeerMessage, Publication, Role, Status};
 use crate::paxos::{Ballot, NodeId};
 use crate::planted;
 use crate::proxy::resumption::Position;
+use crate::server::clients::mailbox::Kind;
 use crate::server::clients::registry::Client;
 use crate::server::clients::state::ClientState;
 
@@ -40,8 +40,8 @@ use crate::server::clients::state::ClientState;
 #[derive(Default)]
 pub struct Broker {
     sequence: Sequence,
-    pub(super) links: Links,
-    pub(super) outgoing: Mutex<Outgoing>,
+    links: Links,
+    outgoing: Mutex<Outgoing>,
     incoming: Mutex<Incoming>,
     has_scopes: AtomicBool,
     /// A copy of [`Registrar::knows_subscribers`], which saves PUBLISH the lock.
@@ -143,6 +143,29 @@ impl Broker {
         counts
     }
 
+    /// Returns all patterns and the channels that begin with `prefix`, with their subscribers on one node
+    /// each. Returns `None` if they are too many.
+    pub(in crate::server) fn subscriptions_for(
+        &self,
+        prefix: &Bytes,
+    ) -> Option<Vec<(Kind, Bytes, u64)>> {
+        const LISTED_MAX: usize = 2048;
+        const LISTED_BYTES_MAX: usize = 128 << 10;
+        let mut listed = Vec::new();
+        for kind in [Kind::Channel, Kind::Pattern, Kind::ShardChannel] {
+            let prefix = if kind == Kind::Pattern { &Bytes::new() } else { prefix };
+            let mut add = |name: &Bytes, count| {
+                let is_wanted = name.starts_with(prefix) && listed.len() <= LISTED_MAX;
+                listed.extend(is_wanted.then(|| (kind, name.clone(), count)));
+                is_wanted
+            };
+            self.subscriptions().visit_counts(kind, prefix, &mut add);
+            self.outgoing.lock().census.visit_counts(kind, prefix, &mut add);
+        }
+        let bytes: usize = listed.iter().map(|(_, name, _)| name.len()).sum();
+        (listed.len() <= LISTED_MAX && bytes <= LISTED_BYTES_MAX).then_some(listed)
+    }
+
     /// Returns whether this node is a new master to which uncounted subscribers may still return.
     pub(in crate::server) fn awaits_subscribers(&self) -> bool {
         !self.knows_subscribers.load(Ordering::Relaxed)
@@ -196,20 +219,17 @@ impl Broker {
     /// Does the periodic work for a node with this status. `now_us` is the time on the monotonic clock.
     pub fn tick(&self, status: &Status, now_us: u64) {
         let leads = matches!(status.role, Role::Master | Role::Leader);
-        let version = status.cluster.map_or(0, |(_, version)| version);
-        self.tick_as(version, status.master.filter(|_| !leads), now_us);
+        self.tick_as(status.master.filter(|_| !leads), now_us);
     }
 
     /// `master` is the other node that takes this one's reports.
-    fn tick_as(&self, version: u16, master: Option<NodeId>, now_us: u64) {
+    fn tick_as(&self, master: Option<NodeId>, now_us: u64) {
         let mut outgoing = self.outgoing.lock();
-        outgoing.version = outgoing.version.max(version);
         outgoing.census.tick(now_us);
         if master.is_some() {
             outgoing.uninterested.clear();
         }
         drop(outgoing);
-        let master = master.filter(|_| version >= V5);
         self.with_incoming(|incoming, local| incoming.tick(local, master, now_us));
     }
 
@@ -271,13 +291,12 @@ impl Broker {
         let sends = publication.is_proposer && messages_in(&publication.items).next().is_some();
         let mut outgoing = sends.then(|| self.outgoing.lock());
         let announcement = self.with_incoming(|incoming, local| {
-            let (ballot, version) = (incoming.ballot.take(), incoming.read_version(links));
+            let ballot = incoming.ballot.take();
             if let Some(outgoing) = &mut outgoing {
-                outgoing.version = outgoing.version.max(version);
                 let table = incoming.summary.as_ref();
                 outgoing.delivered =
                     outgoing.count_channels(self.subscriptions(), &publication.items, table);
-                match ballot.filter(|_| !legacy::sends_content(version, &publication.items)) {
+                match ballot {
                     Some(ballot) => outgoing.announce(links, ballot, index, false),
                     None => outgoing.send_to_interested(links, messages_in(&publication.items)),
                 }
@@ -332,7 +351,6 @@ impl Broker {
             PeerMessage::Scopes { reported, needed } => self.with_registrar(|registrar, local| {
                 registrar.receive_scopes(local, from, reported, &needed);
             }),
-            PeerMessage::LoggedRequest { index } => self.resend_logged(from, index),
             PeerMessage::WantsMessages { is_wanted, .. } => {
                 self.incoming.lock().registrar.note_alive(from, is_wanted);
                 self.outgoing.lock().receive(&self.links, from, message);

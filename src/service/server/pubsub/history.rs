@@ -107,18 +107,6 @@ pub fn messages_in(items: &[Published]) -> impl Iterator<Item = &ChannelMessage>
 }
 
 impl History {
-    /// Returns whether the items of an entry are small enough to stay while a few more such entries follow.
-    pub fn can_keep(items: &[Published]) -> bool {
-        record_bytes(items) <= BYTES_MAX / 4
-    }
-
-    /// Returns what the entry at `index` has published, if that is kept.
-    pub fn of_entry(&self, index: u64) -> Option<&[Published]> {
-        let records = &self.logged.records;
-        let found = records.binary_search_by_key(&index, |record| record.place.index).ok()?;
-        Some(&records[found].items)
-    }
-
     /// Adds the items at `place`, which must follow all earlier places. Returns their size.
     pub fn add(&mut self, place: Place, items: Vec<Published>) -> usize {
         let bytes =

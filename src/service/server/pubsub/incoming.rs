@@ -8,12 +8,10 @@ use super::census::Reporter;
 use super::forwarded::{Batch, Entry, Forwarded, Ready};
 use super::history::messages_in;
 use super::interest::Interest;
-use super::legacy;
-use super::links::Links;
 use super::registrar::{BrokerTimes, Local, Registrar};
 use super::subscriptions::Audience;
 use crate::keyspace::subscribers::Summary;
-use crate::keyspace::{ChannelMessage, ClusterRecord, Published, V6, V7};
+use crate::keyspace::{ChannelMessage, Published};
 use crate::node::{PeerMessage, Publication, ReadBarrier};
 use crate::paxos::{Ballot, NodeId};
 use crate::planted::{Bug, plants};
@@ -28,8 +26,7 @@ pub(super) struct Incoming {
     forwarded: Forwarded,
     /// An overdue index, and a barrier that was created after this node had applied it.
     barrier: Option<(u64, ReadBarrier)>,
-    /// The cluster version, up to 7, and the subscription table's summary after the last applied entry.
-    version: u16,
+    /// The subscription table's summary after the last applied entry.
     pub summary: Option<Summary>,
 }
 
@@ -55,21 +52,9 @@ impl Incoming {
         self.skip_to_store(local);
     }
 
-    /// Returns the store's cluster version. All nodes must agree on it for each entry, because it decides
-    /// the route of that entry's messages.
-    pub fn read_version(&mut self, links: &Links) -> u16 {
-        if self.version < V7 {
-            let stored = links.read(|table| ClusterRecord::read_version(table.0));
-            self.version = stored.unwrap_or(self.version);
-        }
-        self.version
-    }
-
     /// Returns the summary of the subscription table, if it has changed.
     fn read_summary(&mut self, local: Local) -> Option<Summary> {
-        if self.version < V6 {
-            return None;
-        }
+        local.links.node.get()?;
         let Some(summary) = local.links.read(|table| table.summary()) else {
             self.close_subscribers(local, "cannot read its store");
             return None;
@@ -89,7 +74,6 @@ impl Incoming {
     fn skip_to_store(&mut self, local: Local) {
         let Some(node) = local.links.node.get() else { return };
         self.forwarded.applied = node.store().read().applied();
-        self.read_version(local.links);
         if let Some(summary) = self.read_summary(local) {
             self.registrar.observe(local, summary);
         }
@@ -102,10 +86,8 @@ impl Incoming {
             self.close_subscribers(local, "has passed over some entries");
         }
         let (summary, items) = (self.read_summary(local), &publication.items);
-        let is_from_log =
-            messages_in(items).next().is_some() && !legacy::sends_content(self.version, items);
-        let has_other_effects =
-            summary.is_some() || self.version >= V7 && !is_from_log && !items.is_empty();
+        let is_from_log = messages_in(items).next().is_some();
+        let has_other_effects = summary.is_some() || !is_from_log && !items.is_empty();
         let mut expects_announcement = is_from_log || has_other_effects;
         if plants(Bug::SubscriberAheadOfMaster) {
             expects_announcement = is_from_log;
@@ -227,7 +209,6 @@ fn deliver_batch(local: Local, Batch { from, number, messages }: Batch) {
     let receivers: Vec<_> = messages.into_iter().map(post).collect();
     delivery.finish(Default::default());
     let Some(number) = number else { return };
-    // One message gets the form that all releases know.
     let acknowledgement = match receivers[..] {
         [receivers] => PeerMessage::Received { number, receivers },
         _ => PeerMessage::ReceivedBatch { number, receivers },

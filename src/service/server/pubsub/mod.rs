@@ -15,7 +15,6 @@ mod forwarded;
 mod history;
 mod incoming;
 mod interest;
-mod legacy;
 mod links;
 mod lookup;
 pub(super) mod outgoing;

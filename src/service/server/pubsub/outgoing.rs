@@ -26,7 +26,7 @@ use super::sequence::Sequence;
 use super::subscriptions::Subscriptions;
 use crate::command::scopes::of_channel;
 use crate::keyspace::subscribers::Summary;
-use crate::keyspace::{ChannelMessage, Published, V5, V6};
+use crate::keyspace::{ChannelMessage, Published};
 use crate::node::PeerMessage;
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::server::clients::registry::Client;
@@ -49,8 +49,6 @@ const MESSAGE_OVERHEAD_BYTES: usize = 8;
 pub(super) struct Outgoing {
     /// The other members, and the number of members with a vote.
     pub members: (Vec<NodeId>, usize),
-    /// A cluster version that has been reached. Batches of several messages need version 5.
-    pub version: u16,
     pub census: Census,
     /// The deliveries for each channel of this node's last entry with messages, unless the subscription table
     /// has counted them. The flag marks a shard channel.
@@ -94,11 +92,11 @@ fn size_bytes(message: &ChannelMessage) -> usize {
     MESSAGE_OVERHEAD_BYTES + message.channel.len() + message.payload.len()
 }
 
-pub(super) fn parts(message: &ChannelMessage) -> (bool, Bytes, Bytes) {
+fn parts(message: &ChannelMessage) -> (bool, Bytes, Bytes) {
     (message.sharded, message.channel.clone(), message.payload.clone())
 }
 
-/// Encodes a batch. One message has the form that all releases know.
+/// Encodes a batch. One message has a shorter form.
 fn encode(number: Option<u64>, batch: &[ChannelMessage]) -> Bytes {
     if let [message] = batch {
         let (sharded, channel, payload) = parts(message);
@@ -145,7 +143,7 @@ impl Outgoing {
         let mut bytes = 0;
         let fitting = messages.iter().take_while(|message| {
             bytes += size_bytes(message);
-            self.version >= V5 && bytes <= BATCH_BYTES_MAX
+            bytes <= BATCH_BYTES_MAX
         });
         &messages[..fitting.count().max(1)]
     }
@@ -191,9 +189,7 @@ impl Outgoing {
         for node in self.members.0.iter().filter(|it| to_all || !self.uninterested.contains(*it)) {
             links.send_frame(*node, frame.clone());
         }
-        // An older node would deliver the messages once for each announcement.
-        let announced = Announced { frame, next: self.next, known_to: Vec::new() };
-        self.announced = (self.version >= V6).then_some(announced);
+        self.announced = Some(Announced { frame, next: self.next, known_to: Vec::new() });
     }
 
     fn send_batch(&self, links: &Links, to: NodeId, frame: &Bytes) -> bool {

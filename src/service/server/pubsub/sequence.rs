@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::history::{History, messages_in};
+use super::history::History;
 use super::subscriptions::{Audience, Subscriptions};
 use crate::command::users::UserTable;
 use crate::keyspace::subscribers::{Name, literal_prefix};
@@ -111,11 +111,6 @@ impl Sequence {
         delivery.finish(Position { entry: index, ..Position::default() });
         self.position.lock().entry = index;
         self.record(recent, Place::of_entry(index), items);
-    }
-
-    /// Returns the messages of the entry at `index`, if this node has applied it and still has them.
-    pub(super) fn messages_of(&self, index: u64) -> Option<Vec<ChannelMessage>> {
-        Some(messages_in(self.recent.lock().history.of_entry(index)?).cloned().collect())
     }
 
     /// Delivers messages that this master has taken without the log. Returns the deliveries of each.

@@ -14,7 +14,7 @@ use crate::command::spec::{Behaviour, Group, Spec};
 use crate::command::users::{Caller, DeniedIn};
 use crate::config::Allowed;
 use crate::keyspace::subscribers::Scope;
-use crate::keyspace::{ChannelMessage, DATABASES_MIN, V3, V6, V7};
+use crate::keyspace::{ChannelMessage, DATABASES_MIN};
 use crate::node::ReplySlot;
 use crate::server::backend::refusal;
 use crate::server::clients::state::{ClientFlag, ClientState};
@@ -133,7 +133,7 @@ impl Context<'_> {
 
     /// Returns whether logged scripts get their counts of subscribers only from the subscription table.
     pub fn counts_by_table(&self) -> bool {
-        self.shared.pubsub.is_attached() && self.has_cluster_version(V6)
+        self.shared.pubsub.is_attached()
     }
 
     /// Makes a request wait until the subscription table counts `scopes`. The request passes if this
@@ -141,9 +141,7 @@ impl Context<'_> {
     pub fn await_counts(&self, scopes: &[Scope]) -> Result<(), Wait> {
         let may_open = || match self.check_writable() {
             Ok(()) => true,
-            Err(ClientRefusal::Moved { .. }) => {
-                self.may_read_on_replica() && self.has_cluster_version(V7)
-            }
+            Err(ClientRefusal::Moved { .. }) => self.may_read_on_replica(),
             Err(_) => false,
         };
         let waits = !scopes.is_empty()
@@ -296,14 +294,6 @@ impl NodePolicy for Context<'_> {
 
     fn has_cluster_version(&self, version: u16) -> bool {
         self.shared.cluster_version.is_at_least(version, self.backend)
-    }
-
-    fn version_for_writes(&self) -> u16 {
-        if self.client.is_proxied() { V3 } else { 0 }
-    }
-
-    fn is_upgrading_to(&self, version: u16) -> bool {
-        self.backend.is_raising_to(version)
     }
 }
 

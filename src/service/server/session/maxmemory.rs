@@ -3,12 +3,12 @@
 use bytes::Bytes;
 
 use super::context::Context;
+use crate::command::admission::Admitted;
 use crate::command::admission::out_of_memory::needs_memory;
-use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::connection::Connection;
 use crate::command::session::data_settings;
 use crate::command::spec::Kind;
-use crate::keyspace::{Rules, V3};
+use crate::keyspace::Rules;
 use crate::node::Eviction;
 
 /// Returns whether a command is refused with OOM before it runs or enters the log, which would
@@ -20,8 +20,8 @@ pub fn is_refused(cx: Context, eviction: &Eviction, call: Admitted) -> bool {
         && cx.check_master().is_ok()
 }
 
-/// Returns the write that replaces a CONFIG SET of the defaults. Below cluster version 3, and on a
-/// replica that has the defaults, the session replies itself.
+/// Returns the write that replaces a CONFIG SET of the defaults. On a replica that has the defaults,
+/// the session replies itself.
 pub fn logged_reset(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
     if !matches!(call.spec().kind, Kind::Connection(Connection::Config)) {
         return None;
@@ -29,5 +29,5 @@ pub fn logged_reset(cx: Context, call: Admitted) -> Option<Vec<Bytes>> {
     let logged = data_settings::logged_reset(call.args())?;
     let (node, settings) = (cx.backend.info(), cx.backend.settings());
     let changes = cx.shared.parameters.validate(&call.args()[2..], &node, settings, None).is_err();
-    (changes || cx.has_cluster_version(V3) && cx.backend.may_write().is_ok()).then_some(logged)
+    (changes || cx.backend.may_write().is_ok()).then_some(logged)
 }

@@ -6,29 +6,28 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::context::{Context, Wait};
-use super::data::legacy::PredictedCounts;
 use super::data::missed_deletions::MissedDeletions;
-use super::data::questions::{Asking, Inquiry, is_about_subscribers};
+use super::data::questions::{Asking, Inquiry};
 use super::data::write_streaks::WriteStreaks;
 use super::order::Arrivals;
 use super::parked::wait::{BatchedWaits, Copies};
 use super::rewind::{Checkpoint, Rewind};
 use super::round::CurrentRound;
 use super::transaction::layout::Layout;
-use crate::command::admission::{Admitted, NodePolicy};
+use crate::command::admission::Admitted;
 use crate::command::batch::{self, OnceMark, Watch};
 use crate::command::parse::{command_bytes, is};
 use crate::command::script_names::NamedScripts;
 use crate::command::scripting::questions::Question;
 use crate::command::size_estimate::ENTRY_ESTIMATE_MAX;
 use crate::command::spec::Behaviour;
+use crate::keyspace::Round;
 use crate::keyspace::subscribers::Scope;
-use crate::keyspace::{Round, V3};
 use crate::node::TrackingClients;
 use crate::server::parameters::NewSettings;
 use crate::server::scripts::questions::FunctionLoad;
 use crate::server::users::logged_name;
-use crate::server::{ClientRefusal, ClientSubmission, Shared};
+use crate::server::{ClientRefusal, ClientSubmission};
 
 /// A batch of writes is submitted to the log once it has this many bytes. Its last command may take
 /// it over the limit.
@@ -100,7 +99,6 @@ pub struct Pipeline {
     pub deletions: MissedDeletions,
     pub rewind: Rewind,
     pub round: CurrentRound,
-    pub counts: PredictedCounts,
     /// It is set if the batch has a WAIT or WAITAOF.
     pub waits: Option<Box<BatchedWaits>>,
     /// The inquiry of the batch's only item.
@@ -227,9 +225,6 @@ impl Pipeline {
         let script = if let Asking::Returnable(script) = asking { Some(script) } else { None };
         self.add_checkpoint(cx, script, seed, caching, may_write);
         batch::encode_tentative(&mut self.items);
-        if let Some(script) = script {
-            self.counts.supply(cx, script, &mut self.items);
-        }
     }
 
     /// Lets the log return the next command or transaction for answers, if `asking` says so.
@@ -244,25 +239,7 @@ impl Pipeline {
         if let Asking::Returnable(script) = asking {
             self.add_checkpoint(cx, Some(script), seed, caching, true);
             batch::encode_returnable(&mut self.items);
-            self.counts.supply(cx, script, &mut self.items);
         }
-    }
-
-    /// Records that the log has returned `script` because of these questions. It is alone in its next
-    /// submission, unless the prediction of counts lets it share one.
-    pub fn note_returned(&mut self, shared: &Shared, script: u64, asked: &[Question]) {
-        match self.counts.is_used() {
-            true if self.counts.learn(shared, script, asked) => self.rewind.rejoin(),
-            // Once the subscription table counts, the script no longer asks.
-            false if asked.iter().all(is_about_subscribers) => (),
-            _ => shared.scripts.questions.mark_asking(script, shared.clock.now_us()),
-        }
-    }
-
-    /// Records that all requests have their replies.
-    pub fn end(&mut self) {
-        self.rewind.end_pipeline();
-        self.counts = PredictedCounts::default();
     }
 
     fn add_checkpoint(
@@ -356,9 +333,7 @@ impl Pipeline {
         seed: Option<u64>,
         estimate: usize,
     ) {
-        if let Asking::Alone(script) = asking
-            && cx.has_cluster_version(V3)
-        {
+        if let Asking::Alone(script) = asking {
             self.inquiry = Some(Inquiry::begin(cx, script, &mut self.items));
         }
         batch::encode_level(&mut self.items, level);
@@ -368,7 +343,7 @@ impl Pipeline {
         }
         let user = cx.rights.user();
         let user = user.as_ref().expect("writes are admitted only after a login");
-        if let Some(name) = logged_name(user, &cx) {
+        if let Some(name) = logged_name(user) {
             batch::encode_user(&mut self.items, name);
         }
         self.count += 1;
@@ -435,7 +410,6 @@ impl Pipeline {
     pub fn complete(&mut self) -> (ClientSubmission, NamedScripts, Vec<Pending>) {
         let submission = self.in_flight.take().expect("a submission is completed exactly once");
         (self.inquiry, self.function_load, self.waits) = (None, None, None);
-        self.counts.end_submission();
         self.arrivals.end_batch();
         (submission, std::mem::take(&mut self.named), std::mem::take(&mut self.pending))
     }

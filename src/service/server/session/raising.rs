@@ -18,7 +18,6 @@ use crate::command::connection::Connection;
 use crate::command::outcome::validate;
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::spec::Kind;
-use crate::keyspace::{V1, V2};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::users::logged_name;
@@ -36,19 +35,15 @@ impl NodePolicy for Raised<'_> {
         self.0.allows_debug()
     }
 
-    fn version_for_writes(&self) -> u16 {
-        self.0.version_for_writes()
-    }
-
     fn has_cluster_version(&self, _version: u16) -> bool {
         true
     }
 }
 
 /// Returns whether a request to this node would raise the cluster to `version`, which would otherwise
-/// stay below it. The raise to version 1 needs no request.
+/// stay below it.
 pub fn is_up_to_request(cx: Context, version: u16) -> bool {
-    version > V1 && cx.backend.may_write().is_ok() && {
+    cx.backend.may_write().is_ok() && {
         let members = cx.backend.info().versions.members;
         !members.is_empty() && members.iter().all(|(_, highest)| *highest >= Some(version))
     }
@@ -59,15 +54,7 @@ pub fn is_up_to_request(cx: Context, version: u16) -> bool {
 #[inline]
 pub fn needed_by_exec(cx: Context, state: &SessionState, call: Admitted) -> Option<u16> {
     let version = state.queued_version;
-    // Below version 2, a transaction that only reads never enters the log.
-    let may_be_logged = |(_, call): (u8, Admitted)| {
-        let spec = call.spec();
-        version > V2 || spec.is_write() || spec.publishes()
-    };
-    let is_needed = version > 0
-        && is_exec(&call)
-        && state.transaction.calls(0).any(may_be_logged)
-        && !cx.has_cluster_version(version);
+    let is_needed = version > 0 && is_exec(&call) && !cx.has_cluster_version(version);
     is_needed.then_some(version)
 }
 
@@ -153,15 +140,12 @@ fn error_after_raise(
         batch::encode_command(&mut items, db, args);
     }
     cx.require_long_step()?;
-    // The users of the config are stored between the raise and the next write.
-    let mut seed = BytesMut::new();
-    batch::encode_seed_users(&mut seed, &cx.shared.users.seed().rows());
-    let entries = [seed, items].map(|it| batch::seal(cx.backend.stamp_ms(), cx.now_us(), 1, &[it]));
+    let entry = batch::seal(cx.backend.stamp_ms(), cx.now_us(), 1, &[items]);
     let (confirmed, mut effects) = (cx.confirm_read(u64::MAX)?, None);
     let viewed = long_read::run(cx, false, &mut |rows| {
         // A log entry cannot pause for memory, so the trial takes a whole quota first.
         if rows.pace().is_some_and(|pace| pace.may_hold(0)) {
-            effects = try_out(rows, &entries, version);
+            effects = try_out(rows, &entry, version);
         }
     });
     // The error is a read of the state, so it needs the read lease like any other.
@@ -175,7 +159,7 @@ fn error_after_raise(
 
 fn begin_item(cx: Context, items: &mut BytesMut, level: u8) {
     batch::encode_level(items, level);
-    if let Some(name) = cx.rights.user().as_deref().and_then(|it| logged_name(it, &Raised(cx))) {
+    if let Some(name) = cx.rights.user().as_deref().and_then(logged_name) {
         batch::encode_user(items, name);
     }
 }
@@ -187,17 +171,9 @@ fn may_try(cx: Context, call: Admitted) -> bool {
     !matches!(call.action(), Action::Connection(_)) && (is_unrestricted || !call.spec().runs_lua())
 }
 
-/// Applies entries at `version`, discards their changes, and returns the effects of the last. Returns
-/// `None` if one cannot be applied.
-fn try_out(rows: &dyn Rows, entries: &[Bytes], version: u16) -> Option<Effects> {
+/// Applies an entry at `version`, discards its changes, and returns its effects.
+fn try_out(rows: &dyn Rows, entry: &Bytes, version: u16) -> Option<Effects> {
     let mode = Mode { cluster_version: version, ..Mode::read(rows, Replies::Wanted).ok()? };
-    let (mut overlay, mut effects) = (Overlay::new(rows), None);
-    for (index, entry) in (rows.index().unwrap_or_default() + 1..).zip(entries) {
-        effects = Some(
-            contain(|| apply_batch(index, entry, &mut overlay, mode, Options::default()))
-                .ok()?
-                .ok()?,
-        );
-    }
-    effects
+    let (mut overlay, index) = (Overlay::new(rows), rows.index().unwrap_or_default() + 1);
+    contain(|| apply_batch(index, entry, &mut overlay, mode, Options::default())).ok()?.ok()
 }

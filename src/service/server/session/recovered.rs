@@ -45,7 +45,7 @@ impl Responder<'_> {
                 (Some(reply), None) => reply,
                 (Some(reply), Some(Some((layout, db)))) if layout.fits(&reply) => {
                     self.client.select(db);
-                    layout.applied_at(item.time_ms).finish(self.shared, self.client, reply)
+                    layout.finish(self.shared, self.client, reply)
                 }
                 // The transaction has not run.
                 (Some(reply @ (Reply::NullArray | Reply::Error(_))), _) => reply,

@@ -10,6 +10,7 @@ use super::attachment::Phase;
 use super::audit::Reporter;
 use super::commands::admin;
 use super::context::{Context, Handled, Reason, Response, Wait, log_failure, refusal_reply};
+use super::data::questions::is_about_subscribers;
 use super::large_reply;
 use super::parked::counted::{CountProgress, IncompleteReply};
 use super::pipeline::Pending;
@@ -383,8 +384,11 @@ impl Responder<'_> {
 
     /// Prepares to handle the request of a returned item again. `retry` is what the log has asked for.
     fn restore(&mut self, checkpoint: Checkpoint, retry: Option<Retry>) {
-        if let (Some(script), Some(Retry::WithAnswers(asked))) = (checkpoint.script, retry) {
-            self.state.pipeline.note_returned(self.shared, script, asked);
+        // The script is alone in its next submission, unless it will find its answers in the subscription table.
+        if let (Some(script), Some(Retry::WithAnswers(asked))) = (checkpoint.script, retry)
+            && !asked.iter().all(is_about_subscribers)
+        {
+            self.shared.scripts.questions.mark_asking(script, self.shared.clock.now_us());
         }
         self.state.reply_mode.repeat_request();
         self.state.tracking.repeat_request(checkpoint.caching);
@@ -413,7 +417,7 @@ impl Responder<'_> {
         interleaving: &[usize],
     ) {
         let (mut interleaving, mut delivered) = (interleaving.iter(), 0);
-        let (mut outcomes, time_ms) = (answers.outcomes.into_iter(), answers.time_ms);
+        let mut outcomes = answers.outcomes.into_iter();
         let is_in_round = self.state.pipeline.round.is_active();
         for next in pending.drain(..) {
             if let Some(&earlier) = interleaving.as_slice().first().filter(|it| **it > delivered) {
@@ -439,7 +443,7 @@ impl Responder<'_> {
                 );
             }
             let layout = match next {
-                Pending::Transaction(layout, _) => Some(layout.applied_at(time_ms)),
+                Pending::Transaction(layout, _) => Some(layout),
                 Pending::Command(_) => None,
                 Pending::Clock if plants(Bug::ReplyOfClockItemSent) => None,
                 Pending::Clock | Pending::Known(_) => continue,

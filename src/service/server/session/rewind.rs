@@ -98,11 +98,6 @@ impl Rewind {
         self.items_max = ITEMS_MAX;
     }
 
-    /// Lets the item that has just been returned join the next batch, because the cause is gone.
-    pub fn rejoin(&mut self) {
-        (self.is_at_returned_item, self.items_max) = (false, ITEMS_MAX);
-    }
-
     /// Returns how many of the queued requests have never been handled.
     pub fn count_new(&self, requests: &VecDeque<Request>) -> usize {
         requests.len().saturating_sub(self.repeated.len())

@@ -92,7 +92,7 @@ pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Reques
         state.reader.release_room(cx, responder.out.len());
     }
     if requests.is_empty() && state.pipeline.is_empty() {
-        state.pipeline.end();
+        state.pipeline.rewind.end_pipeline();
     }
     state.reader.end_turn(cx.shared.stats.counters());
     state.accounting.end_turn(cx);
@@ -354,6 +354,5 @@ fn has_slice_ended(cx: Context, state: &SessionState, began_us: u64, queued: usi
 
 fn submit(cx: Context, state: &mut SessionState) -> Step {
     let tracking_clients = state.tracking.submit(cx, &state.pipeline);
-    state.pipeline.arrivals.before_submission(cx);
     Step::Submit(state.pipeline.submit(tracking_clients))
 }

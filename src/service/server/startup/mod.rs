@@ -37,7 +37,6 @@ use self::supervision::Supervision;
 pub use self::temporary::TemporaryServer;
 use crate::config::{Config, Settings};
 use crate::directory::ServerOptions;
-use crate::keyspace::V5;
 use crate::net::tasks;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
@@ -338,8 +337,7 @@ fn start_services(
 
 /// Tells the master which keys the clients of this replica have read.
 fn report_key_use(node: &Handle, status: &Status, peers: &Arc<PeerOutbox>) {
-    if status.cluster.is_some_and(|(_, version)| version >= V5)
-        && let Some(master) = status.master.filter(|it| *it != status.membership.own_id())
+    if let Some(master) = status.master.filter(|it| *it != status.membership.own_id())
         && let Some(report) = take_use_report(node.counts().eviction(), master)
     {
         peers.send(master, &report);

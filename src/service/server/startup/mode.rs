@@ -20,7 +20,7 @@ use crate::command::batch;
 use crate::command::session::cluster_settings::DISABLED_COMMANDS;
 use crate::command::users::{UserTable, load_form};
 use crate::config::{ClientCertificates, TlsConfig};
-use crate::keyspace::{DATABASES_MIN, Meta, ScriptLimits, V2, V3, V5, V7};
+use crate::keyspace::{DATABASES_MIN, Meta, ScriptLimits};
 use crate::server::dumps::RedisFiles;
 use crate::server::node_backend::NodeBackend;
 use crate::server::parameters::directives::stored_form;
@@ -153,7 +153,7 @@ impl Log<'_> {
         {
             return Ok(());
         }
-        self.run(manager(&users)?, V2, &words(&format!("ACL SETUSER default {rules}"))).await
+        self.run(manager(&users)?, &words(&format!("ACL SETUSER default {rules}"))).await
     }
 
     async fn set_directives(&self, redis: &RedisMode) -> anyhow::Result<()> {
@@ -175,11 +175,10 @@ impl Log<'_> {
                  a user the rule +ak.backup in the config, and restart"
             );
         }
-        let (names, mut version) = (restrictions.disabled_in_scripts().join(" "), V3);
+        let names = restrictions.disabled_in_scripts().join(" ");
         self.shared.restrictions.get_or_init(|| restrictions);
         if self.read(|rows| Ok(ScriptLimits::read_with_disabled(rows)?.1)).await? != names {
             commands.push(stored_form(DISABLED_COMMANDS, &names).map_err(anyhow::Error::msg)?);
-            version = V7;
         }
         // The log checks rights, so the next start needs a user that may change users.
         let stays = !wanted.iter().any(|user| may_set_users(user));
@@ -190,7 +189,7 @@ impl Log<'_> {
         };
         let has_users = stored.iter().count() == wanted.len() && wanted.iter().all(is_stored);
         if has_users && (commands.is_empty() || stored.default_user().is_unrestricted()) {
-            return self.run_all(DEFAULT_USER, version, &commands).await;
+            return self.run_all(DEFAULT_USER, &commands).await;
         }
 
         // ACL LOAD demands an administrator with a password. No password has this hash.
@@ -202,9 +201,8 @@ impl Log<'_> {
             false => format!("ACL DELUSER {STARTUP_USER}"),
         }));
         let creation = words(&format!("ACL SETUSER {STARTUP_USER} reset +@all"));
-        self.run(manager(&stored)?, V2, &creation).await?;
-        // The users' rules may name commands of version 5.
-        self.run_all(STARTUP_USER.as_bytes(), version.max(V5), &commands).await
+        self.run(manager(&stored)?, &creation).await?;
+        self.run_all(STARTUP_USER.as_bytes(), &commands).await
     }
 
     /// Returns the restrictions of the directives. They hide no database that has keys.
@@ -226,23 +224,18 @@ impl Log<'_> {
         )
     }
 
-    async fn run_all(
-        &self,
-        user: &[u8],
-        version: u16,
-        commands: &[Vec<Bytes>],
-    ) -> anyhow::Result<()> {
+    async fn run_all(&self, user: &[u8], commands: &[Vec<Bytes>]) -> anyhow::Result<()> {
         for command in commands {
-            self.run(user, version, command).await?;
+            self.run(user, command).await?;
         }
         Ok(())
     }
 
-    /// Logs a command that needs the cluster version `version`, and waits until it is applied.
-    async fn run(&self, user: &[u8], version: u16, command: &[Bytes]) -> anyhow::Result<()> {
+    /// Logs a command, and waits until it is applied.
+    async fn run(&self, user: &[u8], command: &[Bytes]) -> anyhow::Result<()> {
         use ClientRefusal::{ClusterDown, Loading, TryAgain, Uncertain};
         let reply = loop {
-            match self.attempt(user, version, command).await {
+            match self.attempt(user, command).await {
                 Ok(reply) => break reply,
                 Err(ClusterDown(_) | Loading | TryAgain(_) | Uncertain) => {
                     sleep(POLL_INTERVAL).await
@@ -256,15 +249,7 @@ impl Log<'_> {
         }
     }
 
-    async fn attempt(
-        &self,
-        user: &[u8],
-        version: u16,
-        command: &[Bytes],
-    ) -> Result<Reply, ClientRefusal> {
-        if !self.shared.cluster_version.is_at_least(version, self.backend) {
-            return self.backend.raise_cluster_version(version).and(Err(ClientRefusal::Loading));
-        }
+    async fn attempt(&self, user: &[u8], command: &[Bytes]) -> Result<Reply, ClientRefusal> {
         let mut items = BytesMut::new();
         if user != DEFAULT_USER {
             batch::encode_user(&mut items, user);

@@ -4,11 +4,10 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{Reason, check_channel};
-use crate::command::acl::{DEFAULT_USER, User};
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
 use crate::command::spec::{Flag, Kind, Spec};
-use crate::keyspace::{V1, V2};
+use crate::keyspace::V1;
 
 /// The state of a connection that restricts its commands.
 #[derive(Clone, Copy, Debug, Default)]
@@ -31,16 +30,6 @@ pub trait NodePolicy {
     /// Returns whether the cluster version is at least `version`.
     fn has_cluster_version(&self, version: u16) -> bool;
 
-    /// Returns the cluster version that every write and message of this client needs.
-    fn version_for_writes(&self) -> u16 {
-        0
-    }
-
-    /// Returns whether the upgrade to `version` is under way.
-    fn is_upgrading_to(&self, _version: u16) -> bool {
-        false
-    }
-
     /// Returns whether the configuration has removed the command that a request names.
     fn is_disabled(&self, _name: &[u8]) -> bool {
         false
@@ -53,7 +42,6 @@ pub(super) fn check(
     args: &[Bytes],
     mode: ClientMode,
     node: &dyn NodePolicy,
-    user: Option<&User>,
 ) -> Result<(), (Reason, Reply)> {
     if mode.is_resp2_subscriber && !is_allowed_for_subscribers(spec) {
         let text = format!(
@@ -73,26 +61,9 @@ pub(super) fn check(
     }
     // The version check is last, because failing it triggers a cluster version upgrade. A command
     // that is refused for another reason must not cause one.
-    let mut needed = spec.min_version(args);
-    if spec.is_write() || spec.publishes() {
-        needed = needed.max(node.version_for_writes());
-    }
-    if affects_other_nodes && user.is_some_and(|user| must_be_logged(user, spec, node)) {
-        return require_version(spec, V2, node);
-    }
+    let needed = spec.min_version(args);
     let is_local = !affects_other_nodes && needed <= V1;
     if is_local { Ok(()) } else { require_version(spec, needed, node) }
-}
-
-/// Returns whether a call must wait for cluster version 2, from which on the log names users. Below
-/// it, the users of a config file are checked only by the session.
-fn must_be_logged(user: &User, spec: &Spec, node: &dyn NodePolicy) -> bool {
-    // A session cannot check what a logged script will call.
-    let needs_checks = spec.runs_lua() && !user.is_unrestricted();
-    // If the upgrade entered the log first, the call would be applied with the rights of `default`.
-    let races_upgrade =
-        || user.name() != DEFAULT_USER && !node.has_cluster_version(V2) && node.is_upgrading_to(V2);
-    needs_checks || races_upgrade()
 }
 
 pub(super) fn require_version(

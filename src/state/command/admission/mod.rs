@@ -95,7 +95,7 @@ pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Reje
             if let Some(user) = user.filter(is_checked) {
                 user.check(&call).map_err(|it| call.denied(it, Denial::reply))?;
             }
-            client::check(call.spec, args, mode, node, user).map_err(rejected)?;
+            client::check(call.spec, args, mode, node).map_err(rejected)?;
         }
         Origin::Script(mode) => {
             script::check(call.spec, args, mode).map_err(rejected)?;
@@ -133,11 +133,7 @@ pub fn admit_logged_form<'a>(
     node: &dyn NodePolicy,
 ) -> Result<Admitted<'a>, Rejection<'a>> {
     let call = admit(args, Origin::Log)?;
-    let checked = client::require_version(
-        call.spec,
-        call.spec.min_version(args).max(node.version_for_writes()),
-        node,
-    );
+    let checked = client::require_version(call.spec, call.spec.min_version(args), node);
     checked.map(|()| call).map_err(|(reason, reply)| call.rejected(reason, reply))
 }
 

@@ -118,8 +118,8 @@ impl Pair {
     }
 
     fn tick(&self, now_us: u64) {
-        self.master().tick_as(V5, None, now_us);
-        self.replica().tick_as(V5, Some(NodeId(0)), now_us);
+        self.master().tick_as(None, now_us);
+        self.replica().tick_as(Some(NodeId(0)), now_us);
         self.carry(1);
         self.carry(0);
     }
@@ -156,11 +156,9 @@ impl Pair {
 #[test]
 fn a_batch_takes_one_frame_each_way_and_counts_each_message() {
     let messages = [message(), ChannelMessage::new(false, b"other", b""), message()];
-    let first_batch = |broker: &Broker| broker.publish(&messages, None, 0).expect("it has space");
-    assert_eq!(first_batch(&broker(&[1]).0).count, 1, "older nodes know no batches");
     let pair = Pair::new();
     pair.subscribe(b"news");
-    let number = first_batch(pair.master()).number;
+    let number = pair.master().publish(&messages, None, 0).expect("it has space").number;
     assert_eq!([pair.carry(0), pair.carry(1)], [1, 1]);
     assert_eq!(pair.master().received(number, false), Received::By(vec![1, 0, 1]));
 }

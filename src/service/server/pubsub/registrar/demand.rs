@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 
 use super::{Local, Registrar};
 use crate::command::scopes::ScopeSet;
-use crate::keyspace::V7;
 use crate::keyspace::subscribers::{Group, Scope, ScopeState, Update};
 use crate::node::{PeerMessage, Refusal, Status};
 use crate::paxos::NodeId;
@@ -111,7 +110,6 @@ impl Registrar {
 
     /// Sends the master's next update of the scopes, or a replica's message about them.
     pub(super) fn advance_scopes(&mut self, local: Local, status: &Status, master: NodeId) {
-        let has_scopes = status.cluster.is_some_and(|(_, version)| version >= V7);
         if self.now_us < self.demand.send_at_us {
             return;
         }
@@ -122,7 +120,7 @@ impl Registrar {
             if self.demand.revised_us.len() > REVISIONS_MAX {
                 self.demand.revised_us.pop_first();
             }
-            if let Some(update) = self.next_update(status, has_scopes) {
+            if let Some(update) = self.next_update(status) {
                 self.demand.send_at_us = self.now_us + REPEAT_US;
                 local.links.propose(&update.encode());
             }
@@ -133,7 +131,7 @@ impl Registrar {
         if is_ready {
             self.demand.confirm_at_us = self.now_us + CONFIRM_EVERY_US;
         }
-        if has_scopes && (is_ready || !self.demand.needed.is_empty()) {
+        if is_ready || !self.demand.needed.is_empty() {
             self.demand.send_at_us = self.now_us + MESSAGE_GAP_US;
             let reported = if is_ready { self.revision() } else { 0 };
             let needed = self.demand.needed.take();
@@ -141,11 +139,8 @@ impl Registrar {
         }
     }
 
-    fn next_update(&mut self, status: &Status, has_scopes: bool) -> Option<Update> {
-        if !has_scopes && self.summary.is_none() {
-            return (!self.demand.needed.take().is_empty()).then_some(Update::Open);
-        }
-        if has_scopes && self.demand.proposed.is_none() {
+    fn next_update(&mut self, status: &Status) -> Option<Update> {
+        if self.demand.proposed.is_none() {
             self.demand.proposed = self.next_scopes(status);
         }
         if let Some(scopes) = self.demand.proposed.clone() {
@@ -154,8 +149,7 @@ impl Registrar {
         // A scope does not wait for the reports of later ones.
         let revisions = self.opening().map(|state| state.opened);
         let opened = revisions.filter(|opened| self.has_all_reports(status, *opened)).max()?;
-        let start = if has_scopes { Update::StartScopes(opened) } else { Update::StartCounting };
-        self.has_reported().then_some(start)
+        self.has_reported().then_some(Update::StartScopes(opened))
     }
 
     fn review_at_us(&self) -> u64 {

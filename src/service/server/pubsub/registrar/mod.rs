@@ -357,7 +357,7 @@ impl Registrar {
         let Some(status) = self.follow_master(local) else { return };
         let Some((master, _)) = self.master else { return };
         let (now_us, times) = (self.now_us, self.times);
-        // In cluster version 6, only a report tells the master that a group is complete.
+        // A table from cluster version 6 has no revision yet, so only a report shows that a group is complete.
         let is_awaited = self.opening().any(|state| state.opened == 0);
         for (group, roster) in &mut self.rosters {
             let sweeps = match (*group, &self.leadership) {

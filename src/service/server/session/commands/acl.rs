@@ -13,7 +13,6 @@ use crate::command::parse::{integer_argument, is, shown};
 use crate::command::spec::Category;
 use crate::server::Shared;
 use crate::server::session::context::Context;
-use crate::status::modules;
 
 /// The most bits that ACL GENPASS generates.
 const PASSWORD_BITS_MAX: i64 = 4096;
@@ -40,7 +39,7 @@ pub fn acl(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
             Some(user) => Ok(user.dry_run(&rest[1..])),
             None => Err(Reply::error(format!("ERR User '{}' not found", shown(&rest[0])))),
         },
-        "cat" => categories(cx, rest, &args[1]),
+        "cat" => categories(rest, &args[1]),
         "genpass" => password(rest, &args[1]),
         "log" => log(shared, rest, &args[1]),
         "save" if shared.dumps.get().is_some() => Ok(shared.users.save_file()),
@@ -70,15 +69,12 @@ fn log(shared: &Shared, rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Repl
     }
 }
 
-fn categories(cx: Context, rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
-    let version = modules::usable_version(&cx.backend.info());
-    let mut all = Category::ALL.iter().filter(|it| it.module_version() <= version);
+fn categories(rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
+    let mut all = Category::ALL.iter();
     match rest {
         [] => Ok(Reply::Array(all.map(|it| Reply::bulk(it.name())).collect())),
         [name] => match all.find(|it| is(name, it.name())) {
-            Some(category) => {
-                Ok(describe::list_category(category.name(), super::listed_commands(cx)))
-            }
+            Some(category) => Ok(describe::list_category(category.name(), |_| true)),
             None => Err(Reply::error(format!("ERR Unknown category '{}'", shown(name)))),
         },
         _ => Err(subcommand_syntax("ACL", subcommand)),

@@ -3,12 +3,10 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::admission::NodePolicy;
 use crate::command::outcome::help_reply;
 use crate::command::parse::{SYNTAX, is};
 use crate::command::users::needs_no_password;
 use crate::config::{NodeConfig, check_address, check_name};
-use crate::keyspace::V2;
 use crate::node::ChangeError;
 use crate::paxos::{Member, MemberChange, MemberRole};
 use crate::server::session::context::{Context, Wait};
@@ -74,9 +72,6 @@ fn propose(
     })?;
     Ok(outcome.map_err(|error| match error {
         ChangeError::Invalid(reason) => Reply::error(format!("ERR {reason}")),
-        ChangeError::NeedsVersion(obstacles) => Reply::error(format!(
-            "TRYAGAIN AK.MEMBER needs cluster version {V2}, but {obstacles}; nothing was done"
-        )),
         ChangeError::Refused(refusal) => cx.refuse(&refusal.into(), None),
     }))
 }
@@ -92,14 +87,7 @@ fn join(cx: Context, parking: &mut Parking, name: &str) -> Result<Reply, Wait> {
             return Ok(cx.refuse(&refusal, None));
         }
     } else if offer.is_none() {
-        // The log does not hold the members yet. A join must not raise the version: that needs all
-        // members to run, so the name would be in use.
-        if !cx.has_cluster_version(V2) {
-            return Ok(Reply::error(format!(
-                "ERR a node can join only from cluster version {V2} on; start it with the cluster's \
-                 config file and without --join"
-            )));
-        }
+        // The log does not hold the members yet.
         if let Err(error) = propose(cx, parking, MemberChange::Record)? {
             return Ok(error);
         }

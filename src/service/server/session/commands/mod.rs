@@ -27,9 +27,8 @@ use crate::command::admission::{Action, Admitted, unknown_command};
 use crate::command::connection::{Connection, Server};
 use crate::command::describe;
 use crate::command::parse::{DB_OUT_OF_RANGE, integer, is, parse_db, wrong_arity};
-use crate::command::spec::Spec;
 use crate::command::users::{Change, DeniedIn};
-use crate::keyspace::{self, CLUSTER_VERSION, DATABASES_MIN, V3, V5};
+use crate::keyspace::{self, CLUSTER_VERSION, DATABASES_MIN};
 use crate::server::ClientRefusal;
 use crate::server::clients::state::ClientFlag;
 use crate::server::discovery::replication;
@@ -105,7 +104,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::ScriptKill => Ok(cx.shared.scripts.running.kill(false)),
         Connection::FunctionKill => Ok(cx.shared.scripts.running.kill(true)),
         Connection::Client => client::run(cx, tracking, args),
-        Connection::Command => Ok(describe::command_among(args, listed_commands(cx))),
+        Connection::Command => Ok(describe::command_among(args, |_| true)),
         Connection::Config => admin::config(cx, args),
         Connection::Info => Ok(info(cx, &args[1..])),
         Connection::Server(command) => server_command(cx, command, args),
@@ -157,16 +156,6 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         | Connection::Reset => unreachable!("{command:?} is never queued, and has its own handler"),
     };
     result.unwrap_or_else(|error| error)
-}
-
-/// Returns the filter for the commands that COMMAND and ACL CAT show. Libraries take a listed command of
-/// a module as proof that they can use it.
-fn listed_commands(cx: Context) -> fn(&Spec) -> bool {
-    match modules::usable_version(&cx.backend.info()) {
-        V5.. => |_| true,
-        V3.. => |spec| spec.group.module_version() <= V3,
-        _ => |spec| spec.group.module().is_none(),
-    }
 }
 
 fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply, Reply> {

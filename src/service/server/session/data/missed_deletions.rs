@@ -10,7 +10,7 @@ use resp::Reply;
 
 use crate::command::apply::{Ending, ItemOutcome};
 use crate::command::scripting::state::ScriptState;
-use crate::keyspace::{ClusterRecord, Rules, created_since};
+use crate::keyspace::created_since;
 use crate::store::{Rows, StoreError};
 
 /// A connection forgets its keys once it has more.
@@ -51,8 +51,8 @@ impl MissedDeletions {
         first: &mut Option<Box<FirstDeletion>>,
     ) -> Result<bool, StoreError> {
         let keys = scripts.take_missed_deletions();
-        if keys.is_empty() || !Rules::of(ClusterRecord::read_version(rows)?).journals_creations {
-            return Ok(!keys.is_empty());
+        if keys.is_empty() {
+            return Ok(false);
         }
         let pages_max = if self.logged.is_empty() { 0 } else { JOURNAL_PAGES_MAX };
         let (length, created) = created_since(rows, self.journal_length, pages_max)?;

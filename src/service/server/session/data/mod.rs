@@ -6,7 +6,6 @@
 
 mod ahead;
 pub mod dry_run;
-pub mod legacy;
 pub mod long_read;
 pub mod missed_deletions;
 mod paging;

@@ -10,16 +10,17 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::reader::{NoResult, Observed, ReadAt};
-use super::{Reader, legacy, scripts};
-use crate::command::admission::{Admitted, NodePolicy};
+use super::{Reader, scripts};
+use crate::command::admission::Admitted;
 use crate::command::limits::limit_reply;
 use crate::command::parse::command_bytes;
 use crate::command::scripting::code_of;
-use crate::command::scripting::questions::{Answers, Question, Topic, appear_in, key_of};
+use crate::command::scripting::questions::{Answers, Question, Topic, appear_in, key_of, of_count};
 use crate::command::spec::{Behaviour, Spec};
 use crate::command::{batch, scopes};
 use crate::keyspace::subscribers::Scope;
-use crate::keyspace::{ChannelMessage, V5, V6, View};
+use crate::keyspace::{ChannelMessage, View};
+use crate::server::clients::mailbox::Kind;
 use crate::server::scripts::hash;
 use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Reason, Wait};
@@ -27,7 +28,7 @@ use crate::server::session::parked::wait;
 use crate::server::session::pipeline::Pipeline;
 
 /// How often answers are added for one request.
-pub(super) const ROUNDS_MAX: u32 = 16;
+const ROUNDS_MAX: u32 = 16;
 /// So many further attempts in the log, within this time, may lack only the use of keys. A script that
 /// takes its key from a queue needs one for each client that gets ahead of it.
 const KEY_ROUNDS_MAX: u32 = 1_000;
@@ -37,18 +38,18 @@ const NARROW_ROUNDS_MAX: u32 = 6;
 /// The most memory of the questions and answers of a request that runs on a view.
 const ON_VIEW_BYTES_MAX: usize = 64 << 20;
 /// The same for a request in the log, which has no room for much more than the largest command.
-pub(super) const IN_LOG_BYTES_MAX: usize = 1 << 20;
+const IN_LOG_BYTES_MAX: usize = 1 << 20;
 
 /// The answers that the scripts of one request have needed so far.
 #[derive(Default)]
-pub(super) struct Answered {
-    pub answers: Answers,
+struct Answered {
+    answers: Answers,
     bytes: usize,
-    pub rounds: u32,
+    rounds: u32,
 }
 
 impl Answered {
-    pub fn add(
+    fn add(
         &mut self,
         cx: Context,
         questions: Vec<Question>,
@@ -61,7 +62,7 @@ impl Answered {
                  INFO, PUBSUB, OBJECT or the count of PUBLISH (do not derive them from the time, or each from the previous reply)"
             )));
         }
-        for (question, answer) in questions.into_iter().flat_map(|it| legacy::answers_to(cx, it)) {
+        for (question, answer) in questions.into_iter().flat_map(|it| answers_to(cx, it)) {
             self.bytes += command_bytes(&question) + answer.memory_bytes();
             if self.bytes > bytes_max {
                 return Err(limit_reply(format!(
@@ -75,7 +76,29 @@ impl Answered {
     }
 }
 
-pub(super) fn answer(cx: Context, question: &Question) -> Reply {
+/// Returns the answer to a question, and those that it implies. A script on a view asks about a prefix if the
+/// subscription table cannot count its channels.
+fn answers_to(cx: Context, question: Question) -> Vec<(Question, Reply)> {
+    let Some(Topic::ReceiversByPrefix(prefix)) = Topic::of(&question) else {
+        return vec![(question.clone(), answer(cx, &question))];
+    };
+    let Some(subscribed) = cx.shared.pubsub.subscriptions_for(prefix) else {
+        return vec![(question, Reply::Null)];
+    };
+    let (mut answers, mut patterns) = (Vec::new(), Vec::new());
+    for (kind, name, count) in subscribed {
+        if kind == Kind::Pattern {
+            patterns.extend([Reply::Bulk(name), Reply::Integer(count as i64)]);
+        } else {
+            let asked = of_count(kind == Kind::ShardChannel, name);
+            answers.push((asked.clone(), answer(cx, &asked)));
+        }
+    }
+    answers.push((question, Reply::Array(patterns)));
+    answers
+}
+
+fn answer(cx: Context, question: &Question) -> Reply {
     let count = |count: u64| Reply::Integer(count as i64);
     let (eviction, now_ms) = (cx.shared.eviction.get(), cx.backend.stamp_ms());
     match Topic::of(question) {
@@ -95,7 +118,7 @@ pub(super) fn answer(cx: Context, question: &Question) -> Reply {
             // The index is read first, so that the time includes every write up to it.
             let index = count(eviction.map_or(0, |it| it.recorded_index()));
             let idle_s = count(eviction.map_or(0, |it| it.idle_ms(space, key, now_ms) / 1000));
-            if cx.has_cluster_version(V6) { Reply::Array(vec![idle_s, index]) } else { idle_s }
+            Reply::Array(vec![idle_s, index])
         }
         Some(Topic::ReceiversByPrefix(_)) | None => Reply::Null,
     }
@@ -159,14 +182,9 @@ pub fn view<T>(
     }
 }
 
-/// Returns whether a question is about the receivers of a message.
-pub(super) fn is_about_receivers(question: &Question) -> bool {
-    matches!(Topic::of(question), Some(Topic::Receivers(..) | Topic::ReceiversByPrefix(_)))
-}
-
 /// Returns whether the subscription table makes a question unnecessary.
 pub fn is_about_subscribers(question: &Question) -> bool {
-    is_about_receivers(question) || !scopes_for(std::slice::from_ref(question)).is_empty()
+    !scopes_for(std::slice::from_ref(question)).is_empty()
 }
 
 /// Returns the scopes of the subscription table that make some of `questions` unnecessary.
@@ -226,7 +244,6 @@ impl Asking {
         }
         match first {
             None => Ok(Asking::No),
-            Some(_) if !is_needed && !cx.has_cluster_version(V5) => Ok(Asking::No),
             Some(script) if !is_needed && pipeline.rewind.may_return() && can_rewind() => {
                 Ok(Asking::Returnable(script))
             }
@@ -283,11 +300,11 @@ impl Inquiry {
         questions: Vec<Question>,
         items: &[u8],
     ) -> Result<Bytes, Reply> {
-        let questions = self.answered.answers.widen(for_log(cx, questions));
+        let questions = for_log(cx, questions);
         if let Some(script) = self.script {
             let (known, now_us) = (&cx.shared.scripts.questions, cx.now_us());
             known.remember(script, now_us, &questions);
-            if !questions.iter().all(is_about_receivers) {
+            if !questions.is_empty() {
                 known.mark_asking(script, now_us);
             }
         }

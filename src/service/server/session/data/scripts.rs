@@ -11,7 +11,7 @@ use crate::command::parse::{check_command, command_bytes};
 use crate::command::scripting::state::ScriptState;
 use crate::command::scripting::{self, LuaCall};
 use crate::command::spec::{Behaviour, Spec};
-use crate::keyspace::{ClusterRecord, Quota, Rules, V4, View};
+use crate::keyspace::{ClusterRecord, Quota, Rules, View};
 use crate::lua::name_of;
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
@@ -24,8 +24,7 @@ pub const SHORT_TEXT_BYTES_MAX: usize = 16 << 10;
 
 /// Returns the state for the scripts of a request that runs on a view.
 pub fn state_on_view(cx: Context, rows: &dyn Rows) -> Result<ScriptState, StoreError> {
-    // The log must be able to continue the cursors that they return.
-    let rules = Rules::of(ClusterRecord::read_version(rows)?.max(V4));
+    let rules = Rules::of(ClusterRecord::read_version(rows)?);
     Ok(ScriptState::on_view(rules, cx.backend.stamp_us()))
 }
 

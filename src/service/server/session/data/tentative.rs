@@ -15,9 +15,8 @@ use crate::command::admission::{Admitted, NodePolicy};
 use crate::command::connection::Connection;
 use crate::command::parse::command_bytes;
 use crate::command::spec::{Behaviour, Group, Kind};
-use crate::keyspace::{V2, V5};
 use crate::server::blocking::scheduler::Earlier;
-use crate::server::session::context::{Context, Handled, Lookahead, Response};
+use crate::server::session::context::{Handled, Lookahead, Response};
 use crate::server::session::parked::wait::{BatchedWaits, Wanted};
 use crate::server::session::transaction::exec;
 
@@ -27,18 +26,18 @@ pub const ARGUMENT_BYTES_MAX: usize = 64 << 10;
 
 /// Returns whether a command of the connection needs only a place among the writes, and changes nothing
 /// in its session.
-pub fn needs_only_order(cx: Context, call: Admitted) -> bool {
+pub fn needs_only_order(call: Admitted) -> bool {
     let is_time = matches!(call.spec().kind, Kind::Connection(Connection::Time));
-    (is_time || call.spec().publishes() || Wanted::of(call).is_some()) && cx.has_cluster_version(V5)
+    is_time || call.spec().publishes() || Wanted::of(call).is_some()
 }
 
 /// Returns whether a command can be a tentative item or a part of one. Its reply must not depend on
 /// the session or the node. It must not scan keys, which would make the replicas sort their
 /// memtables. A transaction with AK.ONCE is not suitable, because its id must be looked up.
-pub fn is_suitable(data: &DataContext, call: Admitted) -> bool {
+pub fn is_suitable(call: Admitted) -> bool {
     let spec = call.spec();
     if matches!(spec.kind, Kind::Connection(_)) {
-        return needs_only_order(data.cx, call);
+        return needs_only_order(call);
     }
     !spec.does(Behaviour::Scans)
         && !spec.does(Behaviour::RunsOnce)
@@ -54,15 +53,12 @@ pub fn is_possible(data: &DataContext) -> bool {
         && !matches!(data.asking, Asking::Alone(_))
         && cx.client.min_index() == 0
         && data.pipeline.check_writable(cx).is_ok()
-        && cx.has_cluster_version(V2)
 }
 
 /// Returns whether a request that may only read should join the pipelined writes before it. A read behind
-/// the last write costs no further round if it waits, and then runs on this node only. But a script whose
-/// pipeline has lacked counts would need two rounds alone, if it writes and lacks one too.
-pub fn belongs_with_writes(data: &mut DataContext, has_script: bool, lookahead: Lookahead) -> bool {
-    data.pipeline.has_items()
-        && (is_before_write(data, lookahead) || has_script && data.pipeline.counts.has_failed())
+/// the last write costs no further round if it waits, and then runs on this node only.
+pub fn belongs_with_writes(data: &mut DataContext, lookahead: Lookahead) -> bool {
+    data.pipeline.has_items() && is_before_write(data, lookahead)
 }
 
 /// Returns whether a write is queued behind the current request.
@@ -76,7 +72,7 @@ fn saves_round(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> 
     let spec = call.spec();
     let pops = spec.is_write() && spec.more.waits.is_some();
     if data.pipeline.has_items() {
-        return pops || spec.publishes() || belongs_with_writes(data, spec.runs_lua(), lookahead);
+        return pops || spec.publishes() || is_before_write(data, lookahead);
     }
     // A command that was blocked on an earlier connection of its proxy keeps its place and its timeout.
     let round = &data.pipeline.round;
@@ -94,12 +90,10 @@ pub fn batch(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Op
 
 fn join(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Option<Handled> {
     let (cx, spec, args) = (data.cx, call.spec(), call.args());
-    let joins = is_suitable(data, call)
+    let joins = is_suitable(call)
         && command_bytes(args) <= ARGUMENT_BYTES_MAX
         && cx.has_cluster_version(spec.min_version(args))
-        && spec
-            .waits(args)
-            .is_none_or(|it| cx.has_cluster_version(V5) && (it.timeout_ms)(it.timeout).is_ok())
+        && spec.waits(args).is_none_or(|it| (it.timeout_ms)(it.timeout).is_ok())
         && is_possible(data)
         && Wanted::of(call)
             .is_none_or(|it| BatchedWaits::of(cx, &mut data.pipeline.waits).admit(&it));

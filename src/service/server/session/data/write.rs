@@ -4,7 +4,7 @@
 use super::reader::{BRIEF, PANICKED};
 use super::write_streaks::may_skip_log;
 use super::{DataContext, dry_run, scripts, sort_rows};
-use crate::command::admission::{Admitted, NodePolicy};
+use crate::command::admission::Admitted;
 use crate::command::arakoon::once;
 use crate::command::batch::OnceMark;
 use crate::command::delete_only::adds_nothing;
@@ -12,7 +12,7 @@ use crate::command::outcome::{Check, validate};
 use crate::command::parse::{check_command, command_bytes};
 use crate::command::size_estimate;
 use crate::command::spec::Behaviour;
-use crate::keyspace::{ReadError, V2, V4, View};
+use crate::keyspace::{ReadError, View};
 use crate::node::panics::contain;
 use crate::server::ClientRefusal;
 use crate::server::session::context::{Context, Handled, Reason, Response, Wait};
@@ -125,7 +125,7 @@ fn run_marked(
 /// yet may make the stored values larger than they are now, up to `largest` bytes.
 pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
     let (spec, args) = (call.spec(), call.args());
-    if spec.cost.is_small_with_pages && cx.has_cluster_version(V4) {
+    if spec.cost.is_small_with_pages {
         return 0;
     }
     if !size_estimate::depends_on_values(spec, args) {
@@ -144,7 +144,7 @@ pub fn estimate_result(cx: Context, call: Admitted, largest: usize) -> usize {
     });
     let estimate = match found {
         Some(Ok(bytes)) => bytes,
-        Some(Err(ReadError::Store(_))) if cx.has_cluster_version(V2) => {
+        Some(Err(ReadError::Store(_))) => {
             size_estimate::of_arguments(spec, args).max(UNREAD_VALUE_BYTES)
         }
         _ => size_estimate::worst(spec, args),

@@ -20,12 +20,11 @@ use super::attachment::Phase;
 use super::commands::subscribe::{changed_by, queued_change};
 use super::context::{Context, Reason, Wait};
 use super::state::SessionState;
-use crate::command::admission::{Admitted, NodePolicy};
+use crate::command::admission::Admitted;
 use crate::command::connection::Connection;
 use crate::command::script_names::NamedScripts;
 use crate::command::spec::{Kind, Spec};
 use crate::command::table;
-use crate::keyspace::V8;
 use crate::keyspace::subscribers::Name;
 use crate::planted::{Bug, clear_if_planted, plants};
 use crate::server::blocking::names::{
@@ -70,8 +69,6 @@ pub struct Arrivals {
     no_op_keys: usize,
     /// The names and the place of the items that the log has returned.
     returned: Arc<Mutex<Returned>>,
-    /// Whether the cluster version had guards at the last submission.
-    has_guards: bool,
     /// The changes of subscriptions that have arrived and are not in effect, oldest first.
     subscriptions: Vec<(BTreeSet<Name>, OrderTicket)>,
     /// The changes that the client's proxy must send again.
@@ -198,11 +195,6 @@ impl Arrivals {
         }
     }
 
-    /// Notes what the next submission needs to know of the cluster.
-    pub fn before_submission(&mut self, cx: Context) {
-        self.has_guards = self.has_guards || cx.has_cluster_version(V8);
-    }
-
     /// Gives the batch that has just been submitted its position in the order.
     pub fn queue(
         &mut self,
@@ -223,7 +215,6 @@ impl Arrivals {
             turn: Turn::new((names, no_op_keys), may_return, place, deadline_us),
             order: shared.order.clone(),
             blocked: shared.blocked.clone(),
-            has_guards: self.has_guards,
             tracked: tracked_client.map(|client| (Arc::downgrade(shared), client)),
             returned: self.returned.clone(),
         }

@@ -51,8 +51,6 @@ pub struct QueuedSubmission {
     pub(super) turn: Turn,
     pub(super) order: Arc<Order>,
     pub(super) blocked: Arc<Blocked>,
-    /// Whether the cluster version has guards.
-    pub(super) has_guards: bool,
     pub(super) returned: Arc<Mutex<Returned>>,
     /// The id of the client, if it has CLIENT TRACKING on.
     pub(super) tracked: Option<(Weak<Shared>, u64)>,
@@ -114,7 +112,7 @@ impl Write for Sent {
     fn propose(self: Box<Self>, proposal: Proposal) {
         let (queued, log) = (&self.queued, self.log.clone());
         let (mut submission, named) = (queued.submission.clone(), queued.named.clone());
-        if let Some((slots, since)) = proposal.guard.filter(|_| queued.has_guards) {
+        if let Some((slots, since)) = proposal.guard {
             submission.items =
                 Guard::new(submission.count, since, &slots).before(&submission.items);
         }

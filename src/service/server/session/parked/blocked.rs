@@ -15,14 +15,14 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{Parked, Parking, UNBLOCKED};
-use crate::command::admission::{Action, Admitted, NodePolicy};
+use crate::command::admission::{Action, Admitted};
 use crate::command::context::ReadContext;
 use crate::command::delete_only::adds_nothing;
 use crate::command::outcome::{Failure, Read, settle, validate};
 use crate::command::scripting::state::ScriptState;
 use crate::command::spec::Group;
 use crate::command::stream::reading::{GroupRead, foresee, has_claim, with_last_ids};
-use crate::keyspace::{V9, View};
+use crate::keyspace::View;
 use crate::planted::{Bug, clear_if_planted, plants};
 use crate::server::ClientRefusal;
 use crate::server::blocking::queues::{Found, WaiterId};
@@ -102,7 +102,7 @@ fn try_on_view(
     registration: &mut Option<Vec<Bytes>>,
 ) -> Result<Option<Reply>, NoResult> {
     let cx = data.cx;
-    if call.spec().group != Group::Stream || !cx.has_cluster_version(V9) {
+    if call.spec().group != Group::Stream {
         return dry_run::reply(data, call);
     }
     let foreseen = data.reader.view(cx, &mut |rows, now_ms, budget| {

@@ -4,8 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::{Next, control, resumption};
-use crate::command::admission::NodePolicy;
-use crate::keyspace::{Round, V3, Version};
+use crate::keyspace::{Round, Version};
 use crate::proxy::control::Control;
 use crate::proxy::protocol::{Message, Note, ROUND_REQUESTS_MAX};
 use crate::server::clients::Attached;
@@ -72,10 +71,6 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
             Some(Message::Restored { is_aborted, close, position, in_doubt, .. }),
             Phase::Restoring,
         ) => {
-            // Below version 3, no log entry confirms that the round is closed.
-            if close.is_some() && !cx.has_cluster_version(V3) {
-                cx.await_read_lease()?;
-            }
             if in_doubt.awaits_count {
                 cx.await_subscribers()?;
             }
@@ -128,7 +123,6 @@ fn close_round(cx: Context, responder: &mut Responder, close: Option<(Round, u32
         None => Note::Ready,
         Some((None, _)) => Note::Unknown,
         Some((Some(round), answered)) => {
-            // The lease comes first. Only then does the version prove that no round was logged.
             if let Err(refusal) = cx.check_master() {
                 return responder
                     .state
@@ -136,10 +130,7 @@ fn close_round(cx: Context, responder: &mut Responder, close: Option<(Round, u32
                     .iter_mut()
                     .for_each(|it| it.refuse(refusal.clone()));
             }
-            if cx.has_cluster_version(V3) {
-                return responder.state.pipeline.push_close_round(&round, answered);
-            }
-            Note::Ready
+            return responder.state.pipeline.push_close_round(&round, answered);
         }
     };
     responder.end_restoration(outcome);

@@ -106,8 +106,8 @@ fn push_whole(
 }
 
 /// Returns whether no command reads data, or must run in the session.
-fn is_like_write(cx: Context, transaction: &Transaction) -> bool {
-    transaction.calls().all(|call| call.spec().is_write() || tentative::needs_only_order(cx, call))
+fn is_like_write(transaction: &Transaction) -> bool {
+    transaction.calls().all(|call| call.spec().is_write() || tentative::needs_only_order(call))
 }
 
 /// Returns whether a transaction can run on a view, because no command is expected to write.
@@ -152,16 +152,16 @@ fn is_tentative(data: &mut DataContext, transaction: &Transaction, lookahead: Lo
         return false;
     }
     let saves_round = match may_only_read(data.cx, transaction) {
-        true => tentative::belongs_with_writes(data, transaction.any(Spec::runs_lua), lookahead),
+        true => tentative::belongs_with_writes(data, lookahead),
         false => {
-            !is_like_write(data.cx, transaction)
+            !is_like_write(transaction)
                 && (data.pipeline.has_items() || tentative::is_before_write(data, lookahead))
         }
     };
     saves_round
         && transaction.failed.is_empty()
         && transaction.bytes <= tentative::ARGUMENT_BYTES_MAX
-        && transaction.calls().all(|call| tentative::is_suitable(data, call))
+        && transaction.calls().all(tentative::is_suitable)
         && !transaction.changes_users()
         && tentative::is_possible(data)
 }
@@ -182,7 +182,7 @@ fn run_queued(
     sampler: Option<&mut Sampler>,
 ) -> Handled {
     let cx = data.cx;
-    let only_writes = is_like_write(cx, transaction) && transaction.failed.is_empty();
+    let only_writes = is_like_write(transaction) && transaction.failed.is_empty();
     let is_alone = data.pipeline.is_empty() && !data.reader.is_followed();
     let is_optional =
         |call: Admitted| is_alone && may_skip_log(call) && cx.check_writable().is_ok();

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use resp::{Protocol, Reply};
 
 use super::{Transaction, changes_users};
-use crate::command::admission::{Admitted, NodePolicy, OwnedCall};
+use crate::command::admission::{Admitted, OwnedCall};
 use crate::command::connection::Connection;
 use crate::command::limits::{Rollback, rolled_back};
 use crate::command::parse::is;
@@ -19,7 +19,7 @@ use crate::command::scopes::of_channel;
 use crate::command::spec::{Behaviour, Kind};
 use crate::command::subscribers::{is_query, scopes_of};
 use crate::command::users::Change;
-use crate::keyspace::{ChannelMessage, Meter, Quota, V5};
+use crate::keyspace::{ChannelMessage, Meter, Quota};
 use crate::planted::{Bug, plants};
 use crate::server::Shared;
 use crate::server::clients::state::ClientState;
@@ -55,9 +55,6 @@ pub struct Layout {
     /// For each command that is written to the log, in order, its index in the table of command
     /// statistics.
     logged: Vec<usize>,
-    /// The timestamp of the transaction's log entry, in milliseconds since the epoch; 0 until it is
-    /// applied.
-    time_ms: u64,
     /// Whether the client has sent one command and no transaction, so that the reply is no array.
     is_single: bool,
 }
@@ -82,10 +79,6 @@ enum Source {
     Change(OwnedCall),
     /// The reply to such a change.
     Changed(Reply),
-    /// A TIME command below cluster version 5, where the log cannot hold it. It replies with the
-    /// timestamp of the transaction's log entry, so that it agrees with the stream ids and scripts in
-    /// the same transaction.
-    Time,
     Known(Reply),
 }
 
@@ -166,7 +159,6 @@ impl Layout {
             Some(match source {
                 Source::Log => Reply::Null,
                 Source::LogScan => Reply::Boolean(true),
-                Source::Time => Reply::Boolean(false),
                 Source::Publish(message, _) => Reply::Array(vec![
                     Reply::Boolean(message.sharded),
                     Reply::Bulk(message.channel.clone()),
@@ -196,7 +188,7 @@ impl Layout {
         };
         let recover = |source: &Reply| match source {
             Reply::Null => Some(Source::Log),
-            Reply::Boolean(is_scan) => Some(if *is_scan { Source::LogScan } else { Source::Time }),
+            Reply::Boolean(true) => Some(Source::LogScan),
             Reply::Array(message)
                 if let [Reply::Boolean(sharded), Reply::Bulk(channel)] = &message[..] =>
             {
@@ -231,7 +223,7 @@ impl Layout {
             earlier.changes_users |= changes_users(call);
             let (spec, mut args) = (call.spec(), Cow::Borrowed(call.args()));
             let source = match spec.kind {
-                Kind::Connection(Connection::Time) if cx.has_cluster_version(V5) => Source::Log,
+                Kind::Connection(Connection::Time) => Source::Log,
                 _ if is_query(call) && cx.shared.pubsub.counts(&scopes_of(call)) => Source::Log,
                 _ if let Some(form) =
                     subscribe::logged_form(&cx.shared.pubsub, cx.client, call) =>
@@ -246,14 +238,7 @@ impl Layout {
                         earlier.is_deferred = true;
                         Source::Deferred(OwnedCall::new(call))
                     }
-                    None => {
-                        let reply = run_in_session(cx, tracking, call, &meter);
-                        if command == Connection::Time {
-                            Source::Time
-                        } else {
-                            Source::Known(reply)
-                        }
-                    }
+                    None => Source::Known(run_in_session(cx, tracking, call, &meter)),
                 },
                 Kind::Read(_) if spec.does(Behaviour::HasCursor) => {
                     match scan::resolve_cursor(cx, call.args()) {
@@ -279,11 +264,6 @@ impl Layout {
         }
         layout.sources = transaction.with_failed(layout.sources, Source::Known);
         Ok((layout, calls))
-    }
-
-    /// Sets the timestamp of the log entry in which the transaction was applied.
-    pub fn applied_at(self, time_ms: u64) -> Layout {
-        Layout { time_ms, ..self }
     }
 
     pub fn changes_subscriptions(&self) -> bool {
@@ -371,7 +351,6 @@ impl Layout {
         let mut next = || applied.next().expect("the log returns one reply for each command");
         let mut replies = self.sources.into_iter().map(|source| match source {
             Source::Known(reply) => reply,
-            Source::Time => commands::time(self.time_ms.saturating_mul(1000)),
             Source::Wait { with_local, copies, .. } => wait::reply(with_local, copies),
             Source::Log => next(),
             Source::LogScan => scan::assign_cursor(shared, next()),

@@ -21,7 +21,7 @@ use crate::command::scripting::trace;
 use crate::command::spec::{Behaviour, Flag, Spec};
 use crate::command::subscribers;
 use crate::command::users::{Caller, DeniedIn};
-use crate::keyspace::{ChannelMessage, ClusterRecord, Limit, Meter, Quota, ReadError, V2, View};
+use crate::keyspace::{ChannelMessage, Limit, Meter, Quota, ReadError, View};
 use crate::server::session::commands::{self, subscribe};
 use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::data::questions::Asker;
@@ -348,7 +348,7 @@ impl<'a> Job<'a> {
             return Ok(Viewed::Writes(script));
         }
         let is_read_again = budget == BRIEF && views.observed.exceeded.is_some();
-        if !is_read_again && let Some(stopped) = self.stop_at_limit(&parts, views)? {
+        if !is_read_again && let Some(stopped) = self.stop_at_limit(&parts) {
             return Ok(stopped);
         }
         Ok(Viewed::Parts(parts))
@@ -356,14 +356,10 @@ impl<'a> Job<'a> {
 
     /// Checks whether a command of the transaction has hit a resource limit. Returns the resulting
     /// outcome of the whole transaction, or `None` if no limit was hit.
-    fn stop_at_limit(
-        &self,
-        parts: &[Part],
-        views: &Views,
-    ) -> Result<Option<Viewed<'a>>, StoreError> {
+    fn stop_at_limit(&self, parts: &[Part]) -> Option<Viewed<'a>> {
         // A script that may write gets the limits of the log, which decide the outcome.
         if let Some(script) = self.transaction.calls().find(|call| call.spec().is_write()) {
-            return Ok(parts.iter().any(|it| it.has_hit_limit).then_some(Viewed::Writes(script)));
+            return parts.iter().any(|it| it.has_hit_limit).then_some(Viewed::Writes(script));
         }
         // A failed assertion ends the transaction before any later command can hit a limit.
         let ends = |call: &Admitted, part: &Part| {
@@ -374,10 +370,9 @@ impl<'a> Job<'a> {
         let Some((position, (call, Part { reply: Some(error), has_hit_limit: true, .. }))) =
             all.find(|(_, (call, part))| ends(call, part))
         else {
-            return Ok(None);
+            return None;
         };
-        let rolls_back = ClusterRecord::read_version(views.rows)? >= V2;
-        Ok(rolls_back.then(|| Viewed::Aborted(rolled_back(position, call.spec().name, error))))
+        Some(Viewed::Aborted(rolled_back(position, call.spec().name, error)))
     }
 }
 
