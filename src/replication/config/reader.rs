@@ -540,7 +540,7 @@ impl<'a> Reader<'a> {
         }
         let nearest = known
             .iter()
-            .map(|candidate| (edit_distance(&key.to_lowercase(), candidate), *candidate))
+            .map(|candidate| (strsim::levenshtein(&key.to_lowercase(), candidate), *candidate))
             .min()
             .filter(|(distance, _)| *distance <= 2);
         let hint = match nearest {
@@ -598,20 +598,4 @@ fn format_bytes(bytes: u64) -> String {
         }
     }
     format!("{bytes}B")
-}
-
-/// Returns the Levenshtein distance: the fewest characters to insert, delete or replace.
-fn edit_distance(left: &str, right: &str) -> usize {
-    let right: Vec<char> = right.chars().collect();
-    let mut row: Vec<usize> = (0..=right.len()).collect();
-    for (i, a) in left.chars().enumerate() {
-        let mut diagonal = row[0];
-        row[0] = i + 1;
-        for (j, b) in right.iter().enumerate() {
-            let changed = diagonal + usize::from(a != *b);
-            diagonal = row[j + 1];
-            row[j + 1] = changed.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[right.len()]
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::bail;
+use data_encoding::HEXLOWER;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
@@ -34,9 +35,8 @@ impl FileContents {
         let Some(text) = self.member_list else {
             return Some(ClusterIdentity::new(identity, self.members));
         };
-        let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-        let bytes: Option<Vec<u8>> = (0..text.len()).step_by(2).map(byte).collect();
-        let (list, id) = (MemberList::decode(&bytes?)?, NodeId(self.member_id?));
+        let bytes = HEXLOWER.decode(text.as_bytes()).ok()?;
+        let (list, id) = (MemberList::decode(&bytes)?, NodeId(self.member_id?));
         list.get(id).is_some().then(|| ClusterIdentity::of_list(list, id))
     }
 }
@@ -139,8 +139,7 @@ impl ClusterIdentity {
 
     /// Encodes this identity as the contents of the data directory's `cluster` file.
     pub fn encode(&self) -> Vec<u8> {
-        let hexadecimal =
-            |list: &MemberList| list.encode().iter().map(|byte| format!("{byte:02x}")).collect();
+        let hexadecimal = |list: &MemberList| HEXLOWER.encode(&list.encode());
         let contents = FileContents {
             identity: self.identity.to_string(),
             members: self.members.clone(),

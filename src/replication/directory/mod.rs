@@ -8,6 +8,7 @@ pub mod memory_plan;
 pub mod open;
 mod options;
 pub mod prefilled;
+pub mod replacement;
 pub mod users_marker;
 
 pub use cluster_identity::ClusterIdentity;

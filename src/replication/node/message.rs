@@ -227,7 +227,7 @@ pub struct SnapshotId {
 impl SnapshotId {
     /// Returns the first eight bytes of the hash in hexadecimal, as `status` prints them.
     pub fn short_hash(&self) -> String {
-        self.hash[..8].iter().map(|byte| format!("{byte:02x}")).collect()
+        data_encoding::HEXLOWER.encode(&self.hash[..8])
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{Checked, Reader, Table, edit_distance};
+use super::{Checked, Reader, Table};
 use crate::config::auth::{AuthConfig, PasswordSource, Secret};
 use crate::config::text::refuse_shell_expansion;
 
@@ -43,7 +43,7 @@ impl<'a> Reader<'a> {
     /// Names an unknown key only if it resembles a known one, because a pasted password that
     /// contains `=` is read as a key.
     fn refuse_unknown_in_auth(&self, table: &Table<'a>) -> Checked<()> {
-        let resembles = |name: &str| KEYS.iter().any(|key| edit_distance(name, key) <= 2);
+        let resembles = |name: &str| KEYS.iter().any(|key| strsim::levenshtein(name, key) <= 2);
         let mut names = table.entries.iter().map(|(name, _)| name);
         match names.find(|name| !resembles(name.get_ref())) {
             Some(name) => Err(self.error(

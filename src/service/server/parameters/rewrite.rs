@@ -4,10 +4,8 @@
 //! to the end of the file, where they override those of included files.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::Write;
-use std::os::unix::fs::{MetadataExt, fchown};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::path::PathBuf;
 
 use anyhow::{bail, ensure};
 use bytes::Bytes;
@@ -18,6 +16,7 @@ use super::directives::Class;
 use super::{Parameters, SETTINGS, Sources};
 use crate::command::acl::{DEFAULT_USER, PasswordHash};
 use crate::command::parse::shown;
+use crate::directory::replacement::{self, Owner};
 use crate::server::Backend;
 use crate::server::registry::ClientRegistry;
 use crate::server::users::{STARTUP_USER, Users};
@@ -156,21 +155,8 @@ impl Rewriter {
         out.extend(
             changed.iter().filter_map(|subject| new.get(subject)).flat_map(|line| line.bytes()),
         );
-        replace(&self.file.path, &out)?;
+        replacement::write(&self.file.path, &out, 0o600, Owner::IfAllowed)?;
         *saved = Lines(new);
         Ok(())
     }
-}
-
-/// Replaces a file atomically, and keeps its permissions.
-fn replace(path: &Path, content: &[u8]) -> std::io::Result<()> {
-    let (old, dir) = (path.metadata()?, path.parent().unwrap_or(Path::new("/")));
-    let mut new = tempfile::NamedTempFile::new_in(dir)?;
-    new.write_all(content)?;
-    // Only root may give a file away.
-    let _ = fchown(new.as_file(), Some(old.uid()), Some(old.gid()));
-    new.as_file().set_permissions(old.permissions())?;
-    new.as_file().sync_all()?;
-    new.persist(path)?;
-    File::open(dir)?.sync_all()
 }

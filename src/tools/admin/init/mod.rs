@@ -173,7 +173,7 @@ fn as_seen_from(config: &Path, path: &Path) -> io::Result<PathBuf> {
 fn random_password() -> anyhow::Result<String> {
     let mut bytes = [0; PASSWORD_BYTES];
     getrandom::fill(&mut bytes).map_err(|error| anyhow!("cannot create a password: {error}"))?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>() + "\n")
+    Ok(data_encoding::HEXLOWER.encode(&bytes) + "\n")
 }
 
 fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {

@@ -176,7 +176,7 @@ impl<'a> Roster<'a> {
         let is_configured = text.node(&member.name).is_some();
         let model = self
             .model(member.replaces.as_ref().filter(|_| !is_configured).unwrap_or(&member.name))?;
-        let mut table = text.node(&model.name).cloned().unwrap_or_default();
+        let mut table = text.node(&model.name).cloned().context("the config lacks a table")?;
         let quoted = |value: &str| toml::Value::from(value).to_string();
         if is_configured
             && (model.advertised(), &model.peer, &model.zone)
@@ -191,14 +191,14 @@ impl<'a> Roster<'a> {
         setup.client_listen.take_if(|it| *it == member.client);
         setup.peer_listen.take_if(|it| *it == member.peer);
         for (key, value) in setup.keys(member).into_iter().filter(|(key, _)| *key != "engine") {
-            table = with_key(&table, key, value.map(quoted));
+            table = with_key(&table, key, value.map(quoted))?;
         }
         if !is_configured {
-            table = with_key(&table, "tls_name", None);
+            table = with_key(&table, "tls_name", None)?;
         }
         if let Some(tuning) = self.tuning.get(&member.name) {
             for key in ["engine", "memory", "cache", "io_threads"] {
-                table = with_key(&table, key, tuning.get(key).cloned());
+                table = with_key(&table, key, tuning.get(key).cloned())?;
             }
         }
         Ok(table)

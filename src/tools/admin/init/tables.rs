@@ -3,6 +3,7 @@
 use std::fmt;
 
 use anyhow::ensure;
+use toml_edit::{Document, DocumentMut, Item, Table, Value};
 
 use crate::config::Config;
 
@@ -19,8 +20,9 @@ impl ConfigText {
     /// Cuts `text`, from which `config` was parsed.
     pub fn new(text: &str, config: &Config) -> anyhow::Result<ConfigText> {
         let (mut before, mut tables, mut after) = (String::new(), Vec::new(), String::new());
-        for section in sections(text) {
-            match section.lines().any(is_node_header) {
+        for section in sections(text)? {
+            let nodes = section.parse::<DocumentMut>()?.remove("node");
+            match nodes.is_some_and(|it| it.is_array_of_tables()) {
                 true => tables.push(section),
                 false if tables.is_empty() => before += &section,
                 false => after += &section,
@@ -39,13 +41,17 @@ impl ConfigText {
         self.nodes.iter().find(|(it, _)| it == name).map(|(_, table)| table)
     }
 
-    /// Replaces the value of `key` in the tables of no node, if they have that key.
-    pub(super) fn replace(&mut self, key: &str, value: &str) {
+    /// Replaces the value of `key` in `[auth]`, if that has the key.
+    pub(super) fn replace_in_auth(&mut self, key: &str, value: &str) -> anyhow::Result<()> {
         for text in [&mut self.before, &mut self.after] {
-            if text.lines().any(|line| assigns(line, key)) {
-                *text = with_key(text, key, Some(toml::Value::from(value).to_string()));
+            let mut document: DocumentMut = text.parse()?;
+            let auth = document.get_mut("auth").and_then(Item::as_table_like_mut);
+            if let Some(old) = auth.and_then(|it| it.get_mut(key)) {
+                *old = toml_edit::value(value);
+                *text = document.to_string();
             }
         }
+        Ok(())
     }
 }
 
@@ -58,34 +64,43 @@ impl fmt::Display for ConfigText {
 }
 
 /// Cuts `text` before each header. The blank line above a header, and the comments between both, go with it.
-fn sections(text: &str) -> Vec<String> {
+fn sections(text: &str) -> anyhow::Result<Vec<String>> {
+    let mut headers = Vec::new();
+    add_headers(Document::parse(text)?.as_table(), &mut headers);
+    headers.sort_unstable();
     let lines: Vec<&str> = text.lines().collect();
-    let start = |header: usize| {
+    let start = |offset: usize| {
+        let header = text[..offset].matches('\n').count();
         let above = lines[..header].iter().rposition(|line| !line.trim_start().starts_with('#'));
         above.filter(|at| lines[*at].trim().is_empty()).unwrap_or(header)
     };
-    let headers = (0..lines.len()).filter(|at| lines[*at].trim_start().starts_with('['));
-    let cuts: Vec<usize> = [0].into_iter().chain(headers.map(start)).chain([lines.len()]).collect();
+    let starts = headers.into_iter().map(start);
+    let cuts: Vec<usize> = [0].into_iter().chain(starts).chain([lines.len()]).collect();
     let join =
         |cut: &[usize]| lines[cut[0]..cut[1]].iter().flat_map(|line| [*line, "\n"]).collect();
-    cuts.windows(2).map(join).collect()
+    Ok(cuts.windows(2).map(join).collect())
 }
 
-fn is_node_header(line: &str) -> bool {
-    line.replace([' ', '\t'], "").starts_with("[[node]]")
+/// Adds the offset of the header of each table below `parent`.
+fn add_headers(parent: &Table, headers: &mut Vec<usize>) {
+    for (_, item) in parent {
+        for table in item.as_array_of_tables().into_iter().flatten().chain(item.as_table()) {
+            let has_header = !table.is_implicit() && !table.is_dotted();
+            headers.extend(table.span().filter(|_| has_header).map(|it| it.start));
+            add_headers(table, headers);
+        }
+    }
 }
 
-fn assigns(line: &str, key: &str) -> bool {
-    line.split_once('=').is_some_and(|(left, _)| left.trim().trim_matches(['"', '\'']) == key)
-}
-
-/// Returns `table` with `value`, which is TOML, for `key`. `None` removes the key.
-pub(super) fn with_key(table: &str, key: &str, value: Option<String>) -> String {
-    let mut lines: Vec<String> = table.lines().map(str::to_owned).collect();
-    let at = lines.iter().position(|line| assigns(line, key));
-    let (start, end) = at.map_or((lines.len(), lines.len()), |at| (at, at + 1));
-    lines.splice(start..end, value.map(|value| format!("{key} = {value}")));
-    lines.join("\n") + "\n"
+/// Returns a node's `table` with `value`, which is TOML, for `key`. `None` removes the key.
+pub(super) fn with_key(table: &str, key: &str, value: Option<String>) -> anyhow::Result<String> {
+    let mut document: DocumentMut = table.parse()?;
+    let node = document["node"][0].as_table_mut().expect("the text is a table [[node]]");
+    match value {
+        Some(value) => node[key] = Item::Value(value.parse::<Value>()?),
+        None => drop(node.remove(key)),
+    }
+    Ok(document.to_string())
 }
 
 #[test]
@@ -98,8 +113,23 @@ fn a_table_is_edited_or_dropped_with_its_own_comments_only() {
     let mut cut = ConfigText::new(&text, &config).expect("two tables");
     assert_eq!((cut.to_string(), cut.node("a").map(String::as_str)), (text, Some(first)));
     cut.nodes.remove(0);
-    cut.nodes[0].1 = with_key(&with_key(second, "client", None), "zone", Some("'z'".into()));
-    cut.replace("password_file", "y");
+    let without_client = with_key(second, "client", None).expect("a table");
+    cut.nodes[0].1 = with_key(&without_client, "zone", Some("'z'".into())).expect("a table");
+    cut.replace_in_auth("password_file", "y").expect("tables");
     let edited = "[[ node ]] # new\nname = 'b'\npeer = 'b:2'\ndir = 'b'\nzone = 'z'\n";
     assert_eq!(cut.to_string(), format!("{head}{edited}{}", tail.replace("'/x'", "\"y\"")));
+}
+
+#[test]
+fn every_form_of_toml_is_edited() {
+    let node = "[[node]]\nname = 'a'\nclient = 'a:1'\npeer = 'a:2'\n# Mine.\ndir = '''\n[a]'''\n";
+    for auth in ["auth.password_file = '/x'", "auth = { password_file = '/x' }"] {
+        let text = format!("{auth}\n[cluster]\nid = 'c'\n{node}");
+        let config = Config::parse("c.toml".as_ref(), &text).expect("a config");
+        let mut cut = ConfigText::new(&text, &config).expect("one table");
+        cut.replace_in_auth("password_file", "y").expect("tables");
+        cut.nodes[0].1 = with_key(&cut.nodes[0].1, "dir", Some("'b'".into())).expect("a table");
+        let edited = text.replace("'/x'", "\"y\"").replace("'''\n[a]'''", "'b'");
+        assert_eq!(cut.to_string(), edited);
+    }
 }

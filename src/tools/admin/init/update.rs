@@ -78,8 +78,8 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
     let secrets = secrets(request, &old)?;
     let earlier = bundle::read_all(file);
     let mut shipped = tables.clone();
-    shipped.replace("password_file", bundle::PASSWORD);
-    shipped.replace("users_file", bundle::USERS);
+    shipped.replace_in_auth("password_file", bundle::PASSWORD)?;
+    shipped.replace_in_auth("users_file", bundle::USERS)?;
     if awaits_growth(request, &old, &shipped.to_string(), &earlier)? {
         return rewrite_for_growth(file, &old, &shipped.to_string(), secrets, earlier);
     }
@@ -127,8 +127,8 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
                 }
             }
         }
-        own.replace("password_file", bundle::PASSWORD);
-        own.replace("users_file", bundle::USERS);
+        own.replace_in_auth("password_file", bundle::PASSWORD)?;
+        own.replace_in_auth("users_file", bundle::USERS)?;
         bundle.fill(&config, &own.to_string(), &secrets)?;
         updated.bundles.push(bundle);
     }
@@ -137,7 +137,7 @@ pub fn run(request: &Request) -> anyhow::Result<Updated> {
     }
 
     if text != old_text {
-        write(file, &text, 0o644)?;
+        output::replace(file, &text, 0o644)?;
         let names = Vec::from_iter(config.nodes.iter().map(|it| it.name.as_str())).join(", ");
         updated.add_row(file, "updated", &format!("the config of {names}"));
     }
@@ -171,7 +171,7 @@ impl Updated {
     fn write_bundles(&mut self, config: &Path, updated_ms: Option<u64>) -> anyhow::Result<()> {
         for mut bundle in std::mem::take(&mut self.bundles) {
             bundle.updated_ms = updated_ms;
-            write(&bundle.path(config), &serde_json::to_string_pretty(&bundle)?, 0o600)?;
+            output::replace(&bundle.path(config), &serde_json::to_string_pretty(&bundle)?, 0o600)?;
             self.add_row(
                 &bundle.path(config),
                 "written",
@@ -265,10 +265,6 @@ fn reports_only(cluster: &Cluster, config: &Config, is_early: fn(&NodeInfo) -> b
             Err(error) => matches!(error, ClientError::Unreachable(_)),
         }
     })
-}
-
-fn write(path: &Path, text: &str, mode: u32) -> anyhow::Result<()> {
-    output::replace(path, text, mode).with_context(|| format!("cannot write {}", path.display()))
 }
 
 fn parse(file: &Path, text: &str) -> anyhow::Result<Config> {

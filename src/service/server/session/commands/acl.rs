@@ -99,7 +99,7 @@ fn password(rest: &[Bytes], subcommand: &[u8]) -> Result<Reply, Reply> {
     getrandom::fill(&mut random).map_err(|error| {
         Reply::error(format!("ERR the operating system gives no random bytes: {error}"))
     })?;
-    let mut text: String = random.iter().map(|byte| format!("{byte:02x}")).collect();
+    let mut text = data_encoding::HEXLOWER.encode(&random);
     text.truncate(digits);
     Ok(Reply::bulk(text))
 }
