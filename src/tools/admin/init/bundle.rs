@@ -52,13 +52,11 @@ pub struct Bundle {
     pub user: Option<String>,
     /// The node that the cluster grows from. Only the bundle of a node names it.
     pub single: Option<SingleNode>,
-    /// When the bundle was written for a cluster that already existed, in ms since the epoch. A first bundle
-    /// lacks the field, so that 0.7.0 reads it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// When the bundle was written for a cluster that already existed, in ms since the epoch.
     pub updated_ms: Option<u64>,
     /// Whether a later bundle is for a cluster that may never have started. Like a first bundle, it then needs no
-    /// master. Other bundles lack the field, so that 0.8.0 reads them.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// master.
+    #[serde(default)]
     pub may_bootstrap: bool,
     /// The text of each file, by its path below the config's directory.
     pub files: BTreeMap<String, String>,
