@@ -59,8 +59,6 @@ fn every_kind_of_message_keeps_its_frame() {
         (SendsMessages { number }, vec![25, 5]),
         (KeysUsed { number, keys: vec![((6, 7), 8)] }, vec![26, 5, 1, 6, 7, 8]),
         (PublishLogged { ballot, index }, vec![27, 1, 2, 3, 4]),
-        (LoggedRequest { index }, vec![28, 4]),
-        (LoggedReply { index, messages: messages() }, vec![29, 4, 1, 0, 1, 6, 1, 7]),
     ] {
         check(message, &frame);
     }

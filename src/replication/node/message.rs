@@ -186,19 +186,8 @@ pub enum PeerMessage {
         /// The index of the entry.
         index: paxos::Index,
     },
-    /// Asks for the messages of a [`PeerMessage::PublishLogged`], because the sender lags.
-    LoggedRequest {
-        /// The index of the entry.
-        index: paxos::Index,
-    },
-    /// The reply to [`PeerMessage::LoggedRequest`], if its receiver still has the messages.
-    LoggedReply {
-        /// The index of the entry.
-        index: paxos::Index,
-        /// The messages, as in [`PeerMessage::PublishBatch`].
-        messages: Vec<(bool, Bytes, Bytes)>,
-    },
-    // A new variant belongs here. Those below have fixed first bytes, and must stay last.
+    // A new variant belongs here. Release 0.9.0 gives the next two numbers another meaning.
+    // Those below have fixed first bytes, and must stay last.
     /// An encoded report for the subscription table, which the master logs.
     #[serde(skip)]
     Subscriptions(Bytes),
@@ -273,8 +262,6 @@ impl PeerMessage {
                 | PeerMessage::WantsMessages { .. }
                 | PeerMessage::SendsMessages { .. }
                 | PeerMessage::PublishLogged { .. }
-                | PeerMessage::LoggedRequest { .. }
-                | PeerMessage::LoggedReply { .. }
                 | PeerMessage::Subscriptions(_)
                 | PeerMessage::Scopes { .. }
         )

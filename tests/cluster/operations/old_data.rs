@@ -1,12 +1,71 @@
-//! The raise of old data, which must pass whatever else is wrong with a node.
+//! Old data is not served before its raise, which must pass whatever else is wrong with a node.
 
 use arakoon_state::keyspace::SERVING_VERSION;
 use tempfile::TempDir;
-use test_support::Cluster;
+use test_support::{Cluster, program, text};
 
-use super::upgrade::wait_for_version;
+use super::upgrade::{released, wait_for_status, wait_for_version};
+use crate::http::wait_for;
 use crate::released::{ask, extract, start, unpack_node};
 use crate::storage::full_disk::SmallDisk;
+
+/// Returns the three stopped nodes of a cluster of version 8, with HTTP ports.
+fn killed_cluster() -> Cluster {
+    let dir = TempDir::new().expect("create a directory");
+    extract("killed-0.8.0", dir.path());
+    let settings = "redis_cluster = false\nupgrade_after = \"never\"";
+    let mut cluster = Cluster::stopped_in(dir, 3, settings);
+    let lines = [0, 1, 2].map(|node| format!("http = \"{}\"", cluster.http_address(node)));
+    cluster.set_each_node_settings(&lines.each_ref().map(String::as_str));
+    cluster
+}
+
+/// Checks that a node is not ready, and shows no data.
+fn assert_unserved(cluster: &Cluster, node: usize, advice: &str) {
+    wait_for(cluster, node, "/readyz", 503, "must be raised");
+    wait_for_status(cluster, "OLD DATA");
+    wait_for_status(cluster, advice);
+    let mut client = cluster.connect(node).expect("connect");
+    let mut ask = |command: &[&str]| text::of(&client.call(command).expect("a reply"));
+    assert_eq!(ask(&["READONLY"]), "+OK");
+    for command in [&["GET", "count:1"][..], &["SUBSCRIBE", "news"], &["PUBLISH", "news", "a"]] {
+        let reply = ask(command);
+        assert!(reply.starts_with("-LOADING"), "{command:?}: {reply}");
+    }
+}
+
+#[test]
+fn old_data_is_not_served_until_a_quorum_has_raised_it() {
+    let mut cluster = killed_cluster();
+    cluster.start_node(0);
+    assert_unserved(&cluster, 0, "the raise needs a master");
+    assert!(cluster.redis_cli(0, &["SET", "a", "1"]).contains("LOADING"));
+    cluster.start_node(1);
+    for node in 0..2 {
+        wait_for(&cluster, node, "/readyz", 200, "");
+        wait_for_version(&cluster, node, SERVING_VERSION);
+    }
+}
+
+#[test]
+fn a_master_of_the_last_release_must_be_asked_to_raise_old_data() {
+    let Some(released) = released(true) else { return };
+    let mut cluster = killed_cluster();
+    for node in 0..2 {
+        cluster.set_program(node, &released);
+        cluster.start_node(node);
+    }
+    let master = cluster.master();
+    cluster.set_program(2, &program());
+    cluster.start_node(2);
+    assert_unserved(&cluster, 2, "send AK.UPGRADE to the master");
+    // The upgraded node votes.
+    cluster.stop(1 - master);
+    assert_eq!(ask(&cluster, "SET a 1"), "OK");
+    cluster.start_node(1 - master);
+    assert_eq!(ask(&cluster, "AK.UPGRADE"), SERVING_VERSION.to_string());
+    wait_for(&cluster, 2, "/readyz", 200, "");
+}
 
 #[test]
 fn the_users_of_the_config_are_stored_before_the_first_script() {
@@ -49,6 +108,7 @@ fn a_panic_in_the_replay_delays_the_raise_until_the_operator_accepts_the_skip() 
     wait_for_version(&cluster, 0, 1);
     cluster.stop(0);
     cluster.start_node_with_flag(0, "--skip-failed-commands");
-    assert_eq!(ask(&cluster, "EXISTS weighted inter"), "1");
+    assert_eq!(ask(&cluster, "KEYS weighte?"), "");
+    assert_eq!(ask(&cluster, "KEYS inte?"), "inter");
     wait_for_version(&cluster, 0, SERVING_VERSION);
 }

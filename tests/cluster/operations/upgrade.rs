@@ -22,7 +22,7 @@ pub fn wait_for_version(cluster: &Cluster, member_id: usize, version: u16) {
 }
 
 /// Waits until the output of `arakoon status` contains `text`.
-fn wait_for_status(cluster: &Cluster, text: &str) {
+pub fn wait_for_status(cluster: &Cluster, text: &str) {
     eventually(text, || {
         let output = run(Command::new(program()).args(["status", "--config"]).arg(cluster.file()));
         String::from_utf8_lossy(&output.stdout).contains(text).then_some(())
@@ -30,7 +30,7 @@ fn wait_for_status(cluster: &Cluster, text: &str) {
 }
 
 /// Returns the released program if it is the last release, or else if it is an older one, as `is_last` asks.
-fn released(is_last: bool) -> Option<PathBuf> {
+pub fn released(is_last: bool) -> Option<PathBuf> {
     let last = format!("arakoon 0.{SERVING_VERSION}.");
     let fits = |program: &PathBuf| {
         run(Command::new(program).arg("--version")).stdout.starts_with(last.as_bytes()) == is_last
