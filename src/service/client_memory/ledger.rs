@@ -8,11 +8,12 @@ use std::time::{Duration, Instant};
 
 use super::{BUFFERS, Buffer, Holder, INPUT_COPIES, Limit, PIECE_BYTES, Signal, Urgency};
 
-/// How long a client may stall while others wait for memory.
+/// How long a client may stall while the requests or messages of others wait for memory.
 pub const STALL_MAX: Duration = Duration::from_secs(10);
 /// How long a client may stall while the limit is exceeded.
 pub const STALL_OVER_LIMIT_MAX: Duration = Duration::from_secs(3);
-/// How long an idle or stalled client may hold up others.
+/// How long an idle or stalled client may hold up others. It is closed if replies have waited so long for the
+/// memory of its own unread ones.
 pub const HOLD_UP_MAX: Duration = Duration::from_millis(500);
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
@@ -45,10 +46,22 @@ struct Waiter {
     urgency: Urgency,
 }
 
-/// Returns a reservation's key in the queue. Only the frames of a proxy wait as [`Buffer::Output`], and they
-/// form a line of their own behind the others.
-fn key(place: u64, buffer: Buffer) -> (bool, u64, usize) {
-    (buffer == Buffer::Output, place, buffer as usize)
+/// Returns a reservation's key in the queue. Only the frames of a proxy wait as [`Buffer::Output`]. They form a
+/// second line behind the others, and so do the replies of clients that have stalled before.
+fn key(holder: &Holder, place: u64, buffer: Buffer) -> QueueKey {
+    let has_stalled = buffer == Buffer::NextOutput && holder.has_stalled.load(Relaxed);
+    (buffer == Buffer::Output || has_stalled, place, buffer as usize)
+}
+
+type QueueKey = (bool, u64, usize);
+
+const FIRST_LINE: QueueKey = (false, 0, 0);
+const SECOND_LINE: QueueKey = (true, 0, 0);
+
+impl Waiter {
+    fn is_reply(&self) -> bool {
+        self.buffer != Buffer::Input && self.urgency == Urgency::Ordinary
+    }
 }
 
 struct Overdraft {
@@ -66,12 +79,16 @@ pub struct Ledger {
     stalled: Stalled,
     entries: HashMap<u64, Entry>,
     /// The waiting reservations, by their [`key`].
-    queue: BTreeMap<(bool, u64, usize), Waiter>,
+    queue: BTreeMap<QueueKey, Waiter>,
     next_place: u64,
     overdraft: Option<Overdraft>,
     searched_at: Option<Instant>,
     /// Whether the queue has advanced since the last search.
     has_advanced: bool,
+    /// Since when every search has found a reply in the queue.
+    replies_wait_since: Option<Instant>,
+    /// Whether the memory of the last evicted client went to the latest replies.
+    prefers_latest: bool,
 }
 
 impl Ledger {
@@ -89,6 +106,8 @@ impl Ledger {
             overdraft,
             searched_at,
             has_advanced,
+            replies_wait_since: None,
+            prefers_latest: false,
         }
     }
 
@@ -169,7 +188,7 @@ impl Ledger {
         let (place, stalled) = (entry.place, std::mem::take(&mut entry.stalled));
         self.stalled.input_bytes -= stalled.input_bytes;
         self.stalled.output_bytes -= stalled.output_bytes;
-        self.queue.remove(&key(place, buffer));
+        self.queue.remove(&key(holder, place, buffer));
         let had_bytes = holder.bytes[buffer as usize].swap(bytes, Relaxed);
         holder.is_waiting[buffer as usize].store(false, Release);
         self.bytes = self.bytes - had_bytes + bytes;
@@ -183,7 +202,16 @@ impl Ledger {
 
     pub fn set(&mut self, holder: &Arc<Holder>, buffer: Buffer, bytes: usize) {
         let base_bytes = holder.bytes();
+        let is_evicted = self.entries.get(&holder.id).is_some_and(|it| it.is_evicted);
         self.record(holder, buffer, bytes);
+        if is_evicted && buffer == Buffer::Output && holder.bytes() < base_bytes {
+            // Every other time, the memory goes to the front of the queue, so that no reply waits for ever.
+            self.prefers_latest = !self.prefers_latest;
+            if self.prefers_latest {
+                self.grant_latest_replies();
+            }
+            return;
+        }
         // One huge buffer that could not wait must not make all other clients wait.
         let is_huge = holder.bytes() > base_bytes.max(self.eighths(2));
         if is_huge && self.overdraft.is_none() && !holder.is_exempt.load(Relaxed) {
@@ -209,7 +237,7 @@ impl Ledger {
         }
         if urgency != Urgency::Optional {
             let place = self.entry(holder).place;
-            self.queue.insert(key(place, buffer), waiter);
+            self.queue.insert(key(holder, place, buffer), waiter);
             holder.is_waiting[buffer as usize].store(true, Relaxed);
         }
         false
@@ -263,6 +291,16 @@ impl Ledger {
         is_granted
     }
 
+    /// Gives the memory of an evicted client to the latest replies. Clients tend to stall together, so those are
+    /// the most likely to be read.
+    fn grant_latest_replies(&mut self) {
+        let latest = |ledger: &Ledger| {
+            let first_line = ledger.queue.range(..SECOND_LINE).map(|(_, waiter)| waiter).rev();
+            first_line.chain(ledger.queue.values().rev()).find(|it| it.is_reply()).cloned()
+        };
+        while latest(self).is_some_and(|waiter| self.wake_if_granted(&waiter)) {}
+    }
+
     /// Takes back the overdraft if it is no longer needed, and serves the front of the queue.
     pub fn grant_in_order(&mut self) {
         if let Some(Overdraft { holder, base_bytes }) = &self.overdraft
@@ -271,7 +309,7 @@ impl Ledger {
         {
             self.end_overdraft();
         }
-        for front in [Buffer::Input, Buffer::Output].map(|it| key(0, it)) {
+        for front in [FIRST_LINE, SECOND_LINE] {
             while let Some(first) = self.queue.range(front..).next().map(|(_, it)| it.clone())
                 && self.wake_if_granted(&first)
             {
@@ -287,8 +325,8 @@ impl Ledger {
         self.next_place += 1;
         let old_place = std::mem::replace(&mut entry.place, self.next_place);
         for buffer in BUFFERS {
-            if let Some(waiter) = self.queue.remove(&key(old_place, buffer)) {
-                self.queue.insert(key(entry.place, buffer), waiter);
+            if let Some(waiter) = self.queue.remove(&key(&holder, old_place, buffer)) {
+                self.queue.insert(key(&holder, entry.place, buffer), waiter);
             }
         }
     }
@@ -311,7 +349,9 @@ impl Ledger {
         // Small reservations pass a large one that is stuck at the front. Clients tend to stall together, so
         // the latest ones are the most likely to be healthy.
         if !std::mem::take(&mut self.has_advanced) || self.stalled.output_bytes > stalled_bytes {
-            for waiter in self.queue.values().rev().cloned().collect::<Vec<_>>() {
+            let mut waiters = Vec::from_iter(self.queue.values().rev().cloned());
+            waiters.sort_by_key(|it| it.holder.has_stalled.load(Relaxed));
+            for waiter in waiters {
                 self.wake_if_granted(&waiter);
             }
         }
@@ -330,6 +370,7 @@ impl Ledger {
         let request_bytes = |it: &Holder| it.bytes_of(Buffer::Input) / INPUT_COPIES;
         self.evict_over_limit(now, false, Holder::bytes);
         let requests_fit = self.evict_over_limit(now, true, request_bytes);
+        self.evict_for_replies(now);
         if self.queue.is_empty() {
             return;
         }
@@ -340,7 +381,7 @@ impl Ledger {
             self.end_overdraft();
         } else if requests_fit && stalls_overdraft {
             self.end_overdraft();
-            let latest = self.queue.range(..key(0, Buffer::Output)).next_back();
+            let latest = self.queue.range(..SECOND_LINE).next_back();
             if let Some(waiter) = latest.map(|(_, waiter)| waiter.clone()) {
                 self.wake_if_granted(&waiter);
             }
@@ -384,6 +425,38 @@ impl Ledger {
             }
         }
         bytes <= self.limit.bytes
+    }
+
+    /// Closes the clients whose unread replies have stalled longest, until the waiting replies fit.
+    fn evict_for_replies(&mut self, now: Instant) {
+        let replies = || self.queue.values().filter(|it| it.is_reply());
+        let since = replies().next().map(|_| self.replies_wait_since.unwrap_or(now));
+        // A larger reply needs the overdraft, however little the others hold.
+        let sizes = replies().map(|it| it.bytes).filter(|bytes| *bytes <= self.eighths(3));
+        let (sum, largest) = sizes.fold((0, 0), |(sum, most), it| (sum + it, it.max(most)));
+        self.replies_wait_since = since;
+        if since.is_none_or(|since| now < since + HOLD_UP_MAX) {
+            return;
+        }
+        let output_bytes = |it: &Holder| it.bytes() - it.bytes_of(Buffer::Input);
+        let held =
+            self.entries.values().filter(|it| !it.is_evicted && !self.has_overdraft(&it.holder));
+        let held_bytes: usize = held.map(|it| output_bytes(&it.holder)).sum();
+        let mut excess_bytes = match sum {
+            0 => 0,
+            _ => (held_bytes + sum + largest.min(self.eighths(1))).saturating_sub(self.eighths(4)),
+        };
+        let mut stalled = self.motionless(now, HOLD_UP_MAX, false);
+        stalled.retain(|it| it.bytes_of(Buffer::Output) > 0);
+        stalled.sort_by_key(|it| self.entries[&it.id].progress.map(|(at, _)| at));
+        for holder in stalled {
+            if self.has_overdraft(&holder) {
+                self.evict(&holder);
+            } else if excess_bytes > 0 {
+                excess_bytes = excess_bytes.saturating_sub(output_bytes(&holder));
+                self.evict(&holder);
+            }
+        }
     }
 
     /// Stalled clients may keep an eighth of the budget, but not the overdraft.

@@ -12,8 +12,9 @@
 //!   in order. So a request that exceeds the whole budget works, and waiting clients cannot deadlock.
 //! - A request is charged as it arrives. Only one that had to wait reserves its announced size, so
 //!   that requests finish instead of sharing the memory. It loses the unused part if it stalls.
-//! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends. Long
-//!   before that, its memory stops counting against the other clients, within bounds.
+//! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends. Its memory first
+//!   stops counting against the other clients, within bounds. If replies must still wait, it is closed within
+//!   a second.
 //! - An *idle* client is blocked or between the commands of a transaction, which may last for any time. It
 //!   gives up the overdraft instead, and is closed only if the requests themselves exceed the budget.
 
@@ -26,7 +27,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -35,6 +36,8 @@ pub use self::stream_budget::{Advance, Reservation, StreamBudget};
 
 /// While memory is short, a connection reads and encodes about this much at a time.
 pub const PIECE_BYTES: usize = 16 << 10;
+/// While memory is short, a connection looks so often whether its client reads, or it would count as stalled.
+pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// A buffer of up to this size is not counted.
 pub const UNCOUNTED_BYTES: usize = INPUT_COPIES * PIECE_BYTES;
 /// Input counts twice, because it is copied into a log entry or into the output for a node.
@@ -130,6 +133,7 @@ impl Budget {
             received_bytes: AtomicUsize::new(0),
             moved_bytes: AtomicUsize::new(0),
             is_exempt: AtomicBool::new(false),
+            has_stalled: AtomicBool::new(false),
             signal: Box::new(signal),
         };
         Account { budget: self.clone(), holder: Arc::new(holder) }
@@ -192,6 +196,8 @@ struct Holder {
     /// How much the client has read and sent in all. It wraps around.
     moved_bytes: AtomicUsize,
     is_exempt: AtomicBool,
+    /// See [`Account::note_earlier_stall`].
+    has_stalled: AtomicBool,
     signal: Box<dyn Fn(Signal) + Send + Sync>,
 }
 
@@ -304,6 +310,12 @@ impl Account {
     /// An exempt client is counted, but neither waits nor is closed.
     pub fn set_exempt(&self, is_exempt: bool) {
         self.holder.is_exempt.store(is_exempt, Relaxed);
+    }
+
+    /// Records that the client's last connection was closed for its unread replies. Its replies then wait behind
+    /// those of others. Call it while none of them waits.
+    pub fn note_earlier_stall(&self) {
+        self.holder.has_stalled.store(true, Relaxed);
     }
 
     pub fn is_exempt(&self) -> bool {

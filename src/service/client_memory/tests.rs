@@ -45,6 +45,8 @@ fn only_stalled_clients_are_closed_and_only_if_others_wait() {
     assert!(!waiting.reserve(NextOutput, 20 * MIB, Urgency::Ordinary));
     reading.record_progress(PIECE_BYTES);
     stalled.record_progress(1);
+    budget.evict_stalled(start + STALL_MAX + HOLD_UP_MAX / 2);
+    reading.record_progress(PIECE_BYTES);
     budget.evict_stalled(start + 2 * STALL_MAX);
     stalled.close();
     let expected = [(3, Signal::Evicted), (4, Signal::Granted)];
@@ -172,7 +174,7 @@ fn stalled_uploads_of_any_size_hold_up_another_only_briefly() {
 
 #[test]
 fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
-    let (budget, [readers @ .., healthy], signals) = open::<31>();
+    let (budget, [readers @ .., healthy], _signals) = open::<31>();
     for reader in
         readers.iter().filter(|reader| reader.reserve(NextOutput, 4 * MIB, Urgency::Ordinary))
     {
@@ -182,7 +184,55 @@ fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
     let start = Instant::now();
     (0..3).for_each(|round| budget.evict_stalled(start + round * HOLD_UP_MAX));
     assert!(healthy.reserve(NextOutput, 4 * MIB, Urgency::Ordinary));
-    assert!(signals.try_iter().all(|(_, signal)| signal == Signal::Granted));
+}
+
+#[test]
+fn no_reader_waits_for_a_second_beside_any_number_of_stalled_ones() {
+    const BYTES: usize = 50_000;
+    let (budget, accounts, signals) = open::<8_000>();
+    let stall = |account: &Account| {
+        account.finish_output(BYTES);
+        account.set_awaits_client(true);
+    };
+    let ask = |account: &Account| account.reserve(NextOutput, BYTES, Urgency::Ordinary);
+    let [healthy, readers @ ..] = &accounts;
+    readers.iter().filter(|it| ask(it)).for_each(stall);
+    let (start, mut waited, mut evicted) = (Instant::now(), Duration::ZERO, Vec::new());
+    for round in 0..100 {
+        let has_memory = ask(healthy);
+        waited = if has_memory { Duration::ZERO } else { waited + PROGRESS_INTERVAL };
+        assert!(waited < Duration::from_secs(1) && budget.bytes() <= LIMIT.bytes, "round {round}");
+        if has_memory {
+            healthy.close();
+        }
+        budget.evict_stalled(start + round * PROGRESS_INTERVAL);
+        while let Ok((client, signal)) = signals.try_recv() {
+            match signal {
+                Signal::Evicted => {
+                    accounts[client].close();
+                    evicted.push(client);
+                }
+                Signal::Granted if client > 0 => stall(&accounts[client]),
+                Signal::Granted => (),
+            }
+        }
+    }
+    assert!(budget.waiting() == 0 && budget.bytes() > 0, "only as many as needed are closed");
+    assert!(evicted[0] == 1 && !evicted.contains(&0), "the longest stall goes first");
+}
+
+#[test]
+fn a_client_that_has_stalled_before_waits_behind_the_others() {
+    let (_, [holders @ .., returned, other], signals) = open::<6>();
+    assert!(holders.iter().all(|it| it.reserve(NextOutput, 8 * MIB, Urgency::Ordinary)));
+    returned.note_earlier_stall();
+    assert!(![&returned, &other].iter().any(|it| it.reserve(
+        NextOutput,
+        8 * MIB,
+        Urgency::Ordinary
+    )));
+    holders[0].close();
+    assert_eq!(signals.try_iter().collect::<Vec<_>>(), [(5, Signal::Granted)]);
 }
 
 #[test]

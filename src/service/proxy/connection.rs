@@ -22,7 +22,7 @@ use super::relay::{self, Action, Login, Relay};
 use super::symptoms::Trouble;
 use super::transport::Transport;
 use super::{closer, closing};
-use crate::client_memory::{Buffer, UNCOUNTED_BYTES};
+use crate::client_memory::{Buffer, PROGRESS_INTERVAL, UNCOUNTED_BYTES};
 use crate::net::{AnyStream, tasks};
 
 /// How long a client with unsent replies may neither read nor send, as on a node.
@@ -214,7 +214,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         self.registration.set_awaits_reply(self.relay.awaits_reply());
         self.relay.record_wait(&self.registration.memory, self.awaits_memory);
         if self.awaits_memory || !self.relay.to_client().is_empty() {
-            let poll_us = self.services.now_us() + RETRY_US;
+            let is_watched =
+                self.registration.memory.is_short() && !self.relay.to_client().is_empty();
+            let pause_us = if is_watched { PROGRESS_INTERVAL.as_micros() as u64 } else { RETRY_US };
+            let poll_us = self.services.now_us() + pause_us;
             wake_us = Some(wake_us.map_or(poll_us, |us| us.min(poll_us)));
         }
         let Some(wake_us) = wake_us else { return Poll::Pending };

@@ -112,14 +112,22 @@ fn large_writes_of_many_clients_wait_instead_of_failing() {
 
 /// The unread replies exceed the budget above which large reads wait.
 #[test]
-fn only_large_replies_wait_for_clients_that_do_not_read_and_only_on_the_master() {
+fn only_large_replies_wait_for_slow_readers_and_only_on_the_master() {
     run_alone();
     let cluster = Cluster::start_with("lease = \"2s\"");
     let (master, mut client) = (cluster.master(), connect(&cluster));
     call(&mut client, "SETRANGE large 15000000 x");
     assert_eq!(call(&mut client, "CONFIG SET maxmemory-clients 128mb"), Reply::OK);
-    let mut stalled: Vec<Client> = (0..80).map(|_| connect(&cluster)).collect();
-    stalled.iter_mut().for_each(|it| it.send(&["GET", "large"]).expect("send the request"));
+    // Clients that do not read at all would be closed.
+    for mut slow in (0..80).map(|_| connect(&cluster)) {
+        slow.send(&["GET", "large"]).expect("send the request");
+        slow.set_timeout(WAIT_TIMEOUT);
+        std::thread::spawn(move || {
+            while std::io::Read::read_exact(&mut slow.socket(), &mut [0; 64 << 10]).is_ok() {
+                std::thread::sleep(std::time::Duration::from_millis(50));
+            }
+        });
+    }
     let mut waiting = eventually("a large read waits", || {
         let mut reader = connect(&cluster);
         reader.set_timeout(std::time::Duration::from_secs(2));

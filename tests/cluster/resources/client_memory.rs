@@ -134,6 +134,25 @@ fn slow_readers_wait_and_hold_up_no_smaller_request() {
 }
 
 #[test]
+fn stalled_readers_are_closed_instead_of_holding_up_another() {
+    let (setup, value) = (Setup::start(), "x".repeat(MIB));
+    let mut reader = setup.connect(0);
+    assert_eq!(call(&mut reader, &["SET", "k", &value]), Reply::OK);
+    let mut stalled: Vec<Client> = (0..60).map(|it| setup.connect(it)).collect();
+    for client in &mut stalled {
+        client.send_bytes("GET k\r\n".repeat(20).as_bytes()).expect("send the requests");
+    }
+    // The first clients were closed after 10 s when only a long stall counted.
+    let began = std::time::Instant::now();
+    eventually("a stalled client is closed", || {
+        assert!(call(&mut reader, &["GET", "k"]) == Reply::bulk(value.clone()));
+        (info(&setup.cluster, "evicted_clients") > 0).then_some(())
+    });
+    assert!(began.elapsed() < Duration::from_secs(8), "{:?}", began.elapsed());
+    setup.await_info("client_memory_waits", |waits| waits == 0);
+}
+
+#[test]
 fn dumps_of_a_filter_that_is_larger_than_memory_stay_within_it() {
     let setup = Setup::start();
     let reserve = ["BF.RESERVE", "k", "0.001", "150000000"];

@@ -514,6 +514,8 @@ impl Relay {
                     return Action::Connect;
                 }
             }
+            // The node may just have closed this client's connection for its unread replies.
+            (_, Some(_)) if self.sent == 0 && self.is_output_full() => (),
             (_, Some(_)) if self.yields_to_subscriptions(now_us) => {
                 retry_at_us = Some(now_us + PRECEDENCE_POLL_US);
             }

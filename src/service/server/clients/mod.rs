@@ -34,7 +34,7 @@ use self::registry::ClientRegistry;
 use self::state::{ClientFlag, ClientState};
 use crate::command::spec::Flag;
 
-/// The most clients of proxies whose dismissal is remembered until they connect again.
+/// The most clients of proxies whose dismissal or stall is remembered until they connect again.
 const DISMISSED_MAX: usize = 65_536;
 /// From this `timeout` on, the connections that it closes count as abandoned, and not as lost.
 const ABANDONED_AFTER: Duration = Duration::from_secs(60);
@@ -60,6 +60,8 @@ pub struct Clients {
     mastership: Mutex<Mastership>,
     /// The ids of the dismissed clients of proxies. It is locked after `by_id`.
     dismissed: Mutex<BTreeSet<u64>>,
+    /// Likewise, those whose connections were closed for their unread replies.
+    stalled: Mutex<BTreeSet<u64>>,
 }
 
 impl Clients {
@@ -81,12 +83,19 @@ impl Clients {
     pub(super) fn remove(&self, id: u64) {
         let mut by_id = self.by_id.lock();
         let Some(client) = by_id.remove(&id) else { return };
-        if client.is_dismissed() {
-            let mut dismissed = self.dismissed.lock();
-            if dismissed.len() >= DISMISSED_MAX {
-                dismissed.clear();
+        let remember = |ids: &Mutex<BTreeSet<u64>>| {
+            let mut ids = ids.lock();
+            if ids.len() >= DISMISSED_MAX {
+                ids.clear();
             }
-            dismissed.insert(id);
+            ids.insert(id);
+        };
+        if client.is_dismissed() {
+            remember(&self.dismissed);
+        } else if client.is_proxied()
+            && client.connection().is_some_and(|it| it.has_stalled_on_output())
+        {
+            remember(&self.stalled);
         }
         drop(by_id);
         if let Some(registry) = self.registry()
@@ -113,6 +122,9 @@ impl Clients {
             None => {
                 let listed = by_id.remove(&client.id()).expect("a client with a session is listed");
                 listed.set_proxied(id);
+                if self.stalled.lock().remove(&id) {
+                    listed.connection().inspect(|it| it.memory().note_earlier_stall());
+                }
                 by_id.insert(id, listed);
                 Attached::Yes
             }
