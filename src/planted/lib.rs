@@ -131,6 +131,12 @@ pub enum Bug {
     NewConsumerOvertaken,
     /// A push passes an earlier pop that the log has returned, before the client of that pop is blocked.
     ReturnedPopOvertaken,
+    /// The node closes a blocked client although an entry in flight pops for it.
+    KilledWaiterLosesElement,
+    /// CLIENT UNBLOCK replies 1 without waiting for the pop in flight.
+    UnblockIgnoresPop,
+    /// A flush does not wait for the second round of an earlier write.
+    FlushOvertakesWaiter,
     /// The last of several stream entries delivered to a consumer is not added to its pending list.
     DeliveredEntryNotPending,
     /// A stream entry that another consumer claims also stays pending for its previous owner.

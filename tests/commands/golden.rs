@@ -174,11 +174,13 @@ impl Scripts<'_> {
                     for applied in users {
                         events::route(&self.shared, NodeEvent::Users(applied));
                     }
-                    let filled = std::mem::take(&mut self.node.0.lock().filled);
-                    self.shared.blocked.filled(&filled, Box::new(|| ()));
+                    let flushed = std::mem::take(&mut self.node.0.lock().flushed);
+                    self.shared.blocked.flushed(&flushed);
                     if std::mem::take(&mut self.node.0.lock().swapped) {
                         self.shared.blocked.swapped();
                     }
+                    let filled = std::mem::take(&mut self.node.0.lock().filled);
+                    self.shared.blocked.filled(&filled, Box::new(|| ()));
                     let changed = std::mem::take(&mut self.node.0.lock().changed);
                     for (changed, tracking_clients) in changed {
                         events::route(&self.shared, NodeEvent::Changed(changed, tracking_clients));

@@ -178,6 +178,9 @@ pub const BUGS: &[Bug] = &[
     Bug::ListedWaiterServedAgain,
     Bug::NewConsumerOvertaken,
     Bug::ReturnedPopOvertaken,
+    Bug::KilledWaiterLosesElement,
+    Bug::UnblockIgnoresPop,
+    Bug::FlushOvertakesWaiter,
     Bug::SubscriptionOvertakenInProxy,
     Bug::FirstRequestOvertakenInProxy,
 ];
@@ -524,6 +527,9 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::ListedWaiterServedAgain
         | Bug::NewConsumerOvertaken
         | Bug::ReturnedPopOvertaken
+        | Bug::KilledWaiterLosesElement
+        | Bug::UnblockIgnoresPop
+        | Bug::FlushOvertakesWaiter
         | Bug::FirstRequestOvertakenInProxy
         | Bug::SubscriptionOvertakenInProxy => crate::order::plan(seed),
         Bug::ReadIndexWithoutLease => {

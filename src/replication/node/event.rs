@@ -23,8 +23,10 @@ pub enum NodeEvent {
     /// callback sends the replies of that entry's commands, and must be called after the blocked
     /// clients have been served.
     ReadyKey(Vec<ReadyKey>, Callback),
-    /// SWAPDB swapped two databases, or a snapshot replaced all databases.
+    /// SWAPDB swapped two databases, or a snapshot replaced all databases. A [`NodeEvent::ReadyKey`] follows.
     Swapped,
+    /// The databases with these numbers were emptied. A [`NodeEvent::ReadyKey`] follows.
+    Flushed(Vec<u8>),
     /// An entry has been applied. An index is left out if a snapshot has covered it, or if the node
     /// cannot vouch for its effects.
     Published(Publication),

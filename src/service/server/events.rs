@@ -78,8 +78,10 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
         }
         NodeEvent::Swapped => {
             shared.pubsub.check_for_snapshot();
+            note_closes(shared, || true);
             shared.blocked.swapped();
         }
+        NodeEvent::Flushed(databases) => shared.blocked.flushed(&databases),
         NodeEvent::ProposedUnder(ballot) => shared.pubsub.note_ballot(ballot),
         NodeEvent::Published(publication) => {
             if publication.items.contains(&Published::ScriptsFlushed) {

@@ -231,6 +231,9 @@ rules! {
     records_unrun_writes: V8,
     /// Of a pipeline that is returned because its client must block, it records only the awaited keys.
     lets_writes_pass_blocked: V9,
+    /// The deletion of a stream ends the wait of a listed consumer. An entry that lists too few clients can end
+    /// before its first item.
+    keeps_order_of_blocked_clients: V10,
 
     // `maxmemory`.
     /// Nodes evict only keys that the policy has chosen, and an entry ends if it has too few.

@@ -587,7 +587,7 @@ impl<'a> Keyspace<'a> {
         self.journal_swap([one, other])?;
         self.changes += 1;
         self.effects.changed.all = true;
-        self.effects.swapped = true;
+        (self.effects.swapped, self.effects.replaces_database) = (true, true);
         self.feed_writer().replace_databases(
             |db| one != other && (db == one || db == other),
             |keyspace| {
@@ -851,7 +851,8 @@ impl<'a> Keyspace<'a> {
         if self.meta.databases[database].keys == 0 {
             return;
         }
-        self.effects.swapped = true;
+        self.effects.flushed.push(database as u8);
+        self.effects.replaces_database = true;
         *self.database_mut(database) = Database::empty(self.meta.take_space());
         self.retire_unless_counted(old);
     }

@@ -9,7 +9,7 @@ use test_support::{Cluster, eventually, free_ports};
 
 use crate::wire::Wire;
 
-fn popped(key: &'static str, element: &'static str) -> Reply {
+pub fn popped(key: &'static str, element: &'static str) -> Reply {
     Reply::Array(vec![Reply::bulk(key), Reply::bulk(element)])
 }
 
@@ -92,16 +92,40 @@ fn a_waiter_is_served_before_the_write_that_follows_a_push() {
 }
 
 #[test]
-fn scripts_without_keys_overtake_no_waiter_beside_dozens_of_older_ones() {
-    let cluster = Cluster::start();
+fn a_write_without_keys_logs_no_idle_waiter() {
+    let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);
-    let _older =
-        Vec::from_iter((1..64).map(|it| block(&cluster, &mut wire, &format!("BLPOP {it} 0"), it)));
-    for thief in ["EVAL \"return redis.call('lpop', 'jobs')\" 0", "FLUSHDB"] {
-        let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 5", 64);
-        wire.ask(&format!("EVAL \"redis.call('rpush', 'jobs', 'job')\" 0; {thief}"));
-        assert_eq!(waiter.reply(), popped("jobs", "job"), "{thief}");
-    }
+    let mut waiter = block(&cluster, &mut wire, "BLPOP awaited-key 0", 1);
+    let Reply::Integer(before) = wire.ask("AK.TXID") else { panic!("AK.TXID fails") };
+    wire.ask("EVAL \"redis.call('incr', 'count')\" 0");
+    assert_eq!([wire.ask("FLUSHDB"), wire.ask("AK.TXID")], [Reply::OK, Reply::Integer(before + 2)]);
+    // The waiter would get this element in the script's own entry if that listed it.
+    wire.ask("EVAL \"redis.call('rpush', 'awaited-key', 'job')\" 0");
+    assert_eq!(waiter.reply(), popped("awaited-key", "job"));
+    assert_eq!(wire.ask("AK.TXID"), Reply::Integer(before + 4));
+}
+
+#[test]
+fn a_swap_serves_a_waiter_before_the_next_write() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    let mut waiter = block(&cluster, &mut wire, "BLPOP jobs 0", 1);
+    wire.ask("SELECT 1; RPUSH jobs job; SWAPDB 0 1; FLUSHALL");
+    assert_eq!(waiter.reply(), popped("jobs", "job"));
+}
+
+#[test]
+fn a_key_of_another_type_fails_only_a_new_waiter() {
+    let cluster = Cluster::single_node();
+    let mut wire = Wire::to_master(&cluster);
+    let mut older = block(&cluster, &mut wire, "BLPOP jobs other 0", 1);
+    assert!(matches!(wire.ask("MULTI; RPUSH jobs gone; SET jobs text; EXEC"), Reply::Array(_)));
+    let before = wire.ask("AK.TXID");
+    let reply = wire.ask("BLMOVE jobs taken LEFT LEFT 0");
+    assert!(matches!(&reply, Reply::Error(text) if text.starts_with("WRONGTYPE")), "{reply:?}");
+    assert_eq!(wire.ask("AK.TXID"), before);
+    wire.ask("DEL jobs; RPUSH jobs job");
+    assert_eq!(older.reply(), popped("jobs", "job"));
 }
 
 #[test]

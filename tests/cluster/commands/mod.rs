@@ -7,6 +7,7 @@ mod key_use;
 mod keyspace_notifications;
 mod node_settings;
 mod pipelines;
+mod pops_in_flight;
 mod pubsub;
 mod ranges;
 mod scripts;

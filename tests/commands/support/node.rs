@@ -78,6 +78,7 @@ pub struct Node {
     pub blocked: Option<Arc<Blocked>>,
     /// Whether SWAPDB has run since the test last cleared this flag.
     pub swapped: bool,
+    pub flushed: Vec<u8>,
     /// Messages and events for subscribers, until the test takes them.
     pub published: Vec<Published>,
     /// The enabled classes of keyspace notifications.
@@ -398,6 +399,7 @@ impl OneNode {
         node.changes += effects.changes;
         node.filled.extend(effects.filled);
         node.swapped |= effects.swapped;
+        node.flushed.extend(&effects.flushed);
         node.published.extend(effects.published);
         node.events = effects.events;
         node.users.extend(effects.users.map(|table| AppliedUsers {

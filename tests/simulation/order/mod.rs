@@ -2,6 +2,7 @@
 //! their rows. Each request is sent just after the one before it has reached the server, and long before
 //! that is answered. The results must be those of Redis, which runs each request on arrival.
 
+mod in_flight;
 mod queues;
 mod waits;
 
@@ -86,7 +87,8 @@ impl World {
             ("write that loses its place", write_that_loses_its_place),
             ("uncertain write", waits::uncertain_write),
         ];
-        for (number, (name, race)) in all.repeat(REPEATS).into_iter().chain(slow).enumerate() {
+        let repeated = [all.repeat(REPEATS), in_flight::RACES.repeat(REPEATS)].concat();
+        for (number, (name, race)) in repeated.into_iter().chain(slow).enumerate() {
             if races.connect().and_then(|()| race(&mut races, &format!("race:{number}"))).is_none()
             {
                 return;
@@ -428,6 +430,9 @@ fn each_way_of_overtaking_is_found() {
         Bug::ListedWaiterServedAgain,
         Bug::NewConsumerOvertaken,
         Bug::ReturnedPopOvertaken,
+        Bug::KilledWaiterLosesElement,
+        Bug::UnblockIgnoresPop,
+        Bug::FlushOvertakesWaiter,
         Bug::SubscriptionOvertaken,
         Bug::TransactionMissesMessage,
         Bug::SubscriptionOvertakenInProxy,

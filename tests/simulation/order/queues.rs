@@ -6,9 +6,15 @@ use super::{POLL_US, Races, TIMEOUT_US};
 use crate::link::words;
 
 /// Opens a connection, and waits until the master has blocked it in `command`.
-fn block(races: &mut Races, command: &str) -> Option<usize> {
-    let (client, master) = (races.add_client()?, races.master()?);
+pub fn block(races: &mut Races, command: &str) -> Option<usize> {
+    let client = races.add_client()?;
     races.call(client, "PING")?;
+    block_client(races, client, command)
+}
+
+/// Works like [`block`] on a connection that is open already.
+pub fn block_client(races: &mut Races, client: usize, command: &str) -> Option<usize> {
+    let master = races.master()?;
     let blocked =
         |races: &mut Races| Some(races.world.process(master)?.sessions.shared().blocked.count());
     let (before, until_us) = (blocked(races)?, races.world.now_us + TIMEOUT_US);
@@ -21,7 +27,7 @@ fn block(races: &mut Races, command: &str) -> Option<usize> {
 }
 
 /// Expects that the reply to a client's blocking command has `element`.
-fn expect_element(races: &mut Races, client: usize, element: &str) -> Option<()> {
+pub fn expect_element(races: &mut Races, client: usize, element: &str) -> Option<()> {
     fn has(reply: &Reply, element: &Reply) -> bool {
         reply == element
             || matches!(reply, Reply::Array(it) if it.iter().any(|it| has(it, element)))

@@ -74,6 +74,8 @@ pub struct Proxy {
     routing: Routing,
     pub sharing: sharing::Sharing,
     departures: departures::Departures,
+    /// See [`World::allow_close`].
+    killed: Option<usize>,
     /// The relays by the connection of their client.
     ends: BTreeMap<usize, End>,
     steady: Vec<(SteadyClient, Link)>,
@@ -87,6 +89,7 @@ impl Default for Proxy {
             routing: Routing::default(),
             sharing: Default::default(),
             departures: Default::default(),
+            killed: None,
             ends: BTreeMap::new(),
             steady: Vec::new(),
         }
@@ -172,6 +175,11 @@ impl World {
         }
     }
 
+    /// Lets the relay of a connection close it, if it has one, because its client is about to be killed.
+    pub fn allow_close(&mut self, front: usize) {
+        self.proxy.killed = Some(front);
+    }
+
     pub fn send_to_proxy(&mut self, front: usize, bytes: &[u8]) {
         self.proxy
             .ends
@@ -227,6 +235,12 @@ impl World {
                         .for_each(|it| self.send_to_server(upstream, it));
                 }
                 (Action::Wait(_), None) => return,
+                // The client still gets the output that is on its way.
+                (Action::Close, _) if self.proxy.killed == Some(front) => {
+                    self.close_relay(front);
+                    self.connections[front].open = true;
+                    return self.refuse_connection(front);
+                }
                 // The features with subscribers decide whether that was necessary.
                 (Action::Close, _) if may_close => return self.close_relay(front),
                 // The proxy cannot recover a logged transaction that subscribes.

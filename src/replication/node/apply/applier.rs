@@ -252,6 +252,7 @@ impl Applier {
         snapshots.note_saved(self.applied.changes);
         self.emit(NodeEvent::Changed(Changed::ALL, TrackingClients::default()));
         self.emit(NodeEvent::Swapped);
+        self.emit(NodeEvent::ReadyKey(Vec::new(), Box::new(|| ())));
         Ok(Some(snapshot))
     }
 
@@ -305,8 +306,11 @@ impl Applier {
             if effects.range_deletion_ended {
                 self.emit(NodeEvent::RangeDeletionEnded);
             }
+            let replaces_database = effects.swapped || !effects.flushed.is_empty();
             if effects.swapped {
                 self.emit(NodeEvent::Swapped);
+            } else if !effects.flushed.is_empty() {
+                self.emit(NodeEvent::Flushed(std::mem::take(&mut effects.flushed)));
             }
             if !effects.changed.is_empty() || tracking_clients.items().next().is_some() {
                 self.emit(NodeEvent::Changed(
@@ -349,7 +353,7 @@ impl Applier {
                 answers.into_iter().for_each(|answered| debtors.answer(answered));
             };
             match &self.on_node_event {
-                Some(on_node_event) if has_standby || !filled.is_empty() => {
+                Some(on_node_event) if has_standby || replaces_database || !filled.is_empty() => {
                     on_node_event(NodeEvent::ReadyKey(filled, Box::new(send_replies)))
                 }
                 _ => send_replies(),

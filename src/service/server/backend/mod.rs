@@ -185,6 +185,11 @@ pub trait Backend: Send + Sync {
     /// may be ignored, so the caller repeats it until the snapshot exists.
     fn write_own_snapshot(&self, _index: u64) {}
 
+    /// Returns how long a write waits for its outcome before it fails.
+    fn write_timeout_us(&self) -> u64 {
+        crate::node::write_timeout_us(0)
+    }
+
     /// Returns what serves this node's files to backups, if the node has files.
     fn backup_source(&self) -> Option<&Source> {
         None

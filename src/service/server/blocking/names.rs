@@ -2,7 +2,9 @@
 //!
 //! | The later request | Waits for an earlier | Until that is |
 //! |---|---|---|
-//! | Write or blocking command | Write or blocking command with the same key, or a flush | Submitted |
+//! | Write or blocking command | Write or blocking command with the same key | Submitted |
+//! | Write or blocking command | Flush | Applied |
+//! | Flush | Write | Applied |
 //! | Write | Subscription to notifications | In effect |
 //! | Message | Message on the same channel | Submitted, or delivered if the later one is not logged |
 //! | Message | Subscription to its channel or to any pattern | In effect |
@@ -14,7 +16,7 @@
 
 use crate::command::admission::Admitted;
 use crate::command::parse::is;
-use crate::command::spec::access::UPDATE;
+use crate::command::spec::access::{REMOVE, UPDATE};
 use crate::command::spec::{Behaviour, Flag, Group, KeyFlag, KeySpec, Spec};
 use crate::keyspace::subscribers::{Kind, Name};
 use crate::keyspace::{order_hash, order_slot};
@@ -80,9 +82,19 @@ pub struct KeyName {
     databases: Databases,
     /// An estimate of the most elements that the request adds to it.
     pub elements: u16,
+    /// One bit for the type of key that the request works on or may create, or 0 if nothing is known of that.
+    pub type_bit: u8,
+    /// Whether the request may delete or replace the key's consumer groups.
+    pub may_end_groups: bool,
 }
 
 impl KeyName {
+    /// Returns the name of a key that a request does not use, but whose earlier writes it must follow.
+    pub fn of_source(db: u8, hash: u64) -> KeyName {
+        let databases = Databases::One(db);
+        KeyName { hash, databases, elements: 0, type_bit: 0, may_end_groups: false }
+    }
+
     pub fn is_in(&self, db: u8) -> bool {
         !matches!(self.databases, Databases::One(own) if own != db)
     }
@@ -123,6 +135,20 @@ fn may_fill(spec: &Spec, keys: &KeySpec) -> bool {
     }
 }
 
+/// Returns the [`KeyName::type_bit`] of a write's `keys`. The types on which no command blocks share a bit.
+#[inline]
+fn type_bit(spec: &Spec, keys: &KeySpec) -> u8 {
+    match spec.group {
+        _ if keys.flags.contains(&KeyFlag::ReadOnly) => 0,
+        Group::Scripting => 0,
+        Group::Generic if keys.flags == UPDATE || keys.flags == REMOVE => 0,
+        Group::List => 1,
+        Group::SortedSet => 2,
+        Group::Stream => 4,
+        _ => 8,
+    }
+}
+
 impl Names {
     /// Adds the names of a call in the database `db`.
     #[inline]
@@ -138,7 +164,13 @@ impl Names {
             for keys in spec.keys {
                 let elements =
                     if spec.runs_lua() { ELEMENTS_OF_SCRIPT } else { may_fill(spec, keys).into() };
-                let name = |at: usize| KeyName { hash: order_hash(&args[at]), databases, elements };
+                let type_bit = type_bit(spec, keys);
+                let may_end_groups = !keys.flags.contains(&KeyFlag::ReadOnly)
+                    && (spec.group != Group::Stream || spec.name == "xgroup|destroy");
+                let name = |at: usize| {
+                    let hash = order_hash(&args[at]);
+                    KeyName { hash, databases, elements, type_bit, may_end_groups }
+                };
                 self.keys.extend(keys.positions(args).map(name));
             }
             match &mut self.keys[first..] {
@@ -201,13 +233,8 @@ impl Names {
         !self.flushes.is_empty()
     }
 
-    /// Returns the most elements that the requests are expected to add to keys that they do not name, unless
-    /// they are expected to leave those alone.
-    pub fn unnamed_elements(&self) -> Option<usize> {
-        match self.fills_any_key {
-            true => Some(ELEMENTS_OF_SCRIPT.into()),
-            false => self.has_flush().then_some(0),
-        }
+    pub fn has_script(&self) -> bool {
+        self.has_script
     }
 
     /// Returns whether the requests can fill a key that they do not name, even if that is not expected.

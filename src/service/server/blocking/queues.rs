@@ -12,10 +12,11 @@
 //!
 //! Invariants: a blocked command has one proposal in flight, or is listed in any number of entries, so it
 //! takes elements at most once. If a key has elements and waiters, the command of one of them is in flight.
-//! A disconnected client is in no queue; if its command was already in flight, the elements that it takes
-//! are lost, as in Redis.
+//! A client that the node closes or unblocks is offered nothing more, but keeps its waiter until the entries in
+//! flight have ended. One that has gone is in no queue; what its command in flight takes is lost, as in Redis.
 
 mod listing;
+mod moves;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::take;
@@ -28,6 +29,7 @@ use resp::Reply;
 
 pub(in crate::server) use self::listing::Demand;
 use self::listing::Listing;
+use self::moves::Moves;
 use super::order::Order;
 use crate::command::acl::DEFAULT_USER;
 use crate::command::admission::{Admitted, OwnedCall};
@@ -36,11 +38,11 @@ use crate::command::batch::{self, RoundMark};
 use crate::command::parse::{WRONG_TYPE, command_bytes};
 use crate::command::spec::Sharing;
 use crate::keyspace::{ReadyKey, Type, order_hash, order_slot};
-use crate::node::{Callback, SubmissionReplies, TrackingClient, TrackingClients};
+use crate::node::{Callback, ReplySlot, SubmissionReplies, TrackingClient, TrackingClients};
 use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::proxy::resumption::Place;
 use crate::server::clients::registry::Client;
-use crate::server::clients::state::UnblockSignal;
+use crate::server::clients::state::{ClientState, Unblock, UnblockSignal};
 use crate::server::{ClientRefusal, ClientSubmission};
 
 /// Called exactly once with the result of a batch of commands that was submitted to the log.
@@ -82,6 +84,8 @@ struct Waiter {
     client: Option<Arc<Client>>,
     tracking_client: Option<TrackingClient>,
     unblocked: UnblockSignal,
+    /// What CLIENT UNBLOCK waits for: whether the pop in flight finds nothing.
+    unblocker: Option<ReplySlot<bool>>,
     /// The name of the client's user.
     user: Bytes,
     /// The round of the command, if it came through a proxy.
@@ -127,6 +131,11 @@ struct Waiter {
 
 impl Waiter {
     fn wake(&self) {
+        if let Some(unblocker) = &self.unblocker
+            && self.outlook() != Found::Proposed
+        {
+            unblocker.set(self.found == Found::Nothing);
+        }
         if let Some(client) = &self.client {
             client.notify();
         }
@@ -148,7 +157,12 @@ impl Waiter {
     /// that has closed only its sending side still gets the elements that it finds at once.
     fn is_over(&self) -> bool {
         let has_closed = || self.client.as_ref().is_some_and(|client| client.has_closed());
-        self.is_expired || self.unblocked.is_set() || self.found_nothing && has_closed()
+        self.is_expired || self.is_dismissed() || self.found_nothing && has_closed()
+    }
+
+    /// Returns whether the node is closing or unblocking its client.
+    fn is_dismissed(&self) -> bool {
+        self.unblocked.is_set() || self.client.as_ref().is_some_and(|client| client.must_finish())
     }
 
     /// Appends the level and the user of a call of its command with `args`.
@@ -238,6 +252,7 @@ struct Queues {
     waiters: BTreeMap<WaiterId, Waiter>,
     by_key: HashMap<Key, BTreeMap<Sharing, BTreeSet<WaiterId>>>,
     listing: Listing,
+    moves: Moves,
 }
 
 /// All clients of a node that are blocked on keys.
@@ -245,6 +260,8 @@ struct Queues {
 pub struct Blocked {
     /// The number of waiters. While it is 0, writes skip the queues and their lock.
     count: AtomicUsize,
+    /// Whether any waiter moves its element to another key.
+    has_moves: AtomicBool,
     /// Whether proposed commands name their users; see [`Blocked::name_users`].
     names_users: AtomicBool,
     queues: Mutex<Queues>,
@@ -318,6 +335,7 @@ impl Blocked {
             client,
             tracking_client,
             unblocked,
+            unblocker: None,
             user,
             round,
             db,
@@ -341,6 +359,8 @@ impl Blocked {
             is_expired: false,
             passed_over: BTreeSet::new(),
         };
+        queues.moves.add(&waiter);
+        self.has_moves.store(!queues.moves.is_empty(), Ordering::SeqCst);
         queues.waiters.insert(number, waiter);
         self.count.store(queues.waiters.len(), Ordering::SeqCst);
         number
@@ -367,6 +387,9 @@ impl Blocked {
 
     fn remove(&self, queues: &mut Queues, number: WaiterId) -> Option<Waiter> {
         let waiter = queues.waiters.remove(&number)?;
+        waiter.unblocker.iter().for_each(|it| it.set(waiter.outlook() == Found::Nothing));
+        queues.moves.remove(&waiter);
+        self.has_moves.store(!queues.moves.is_empty(), Ordering::SeqCst);
         for key in &waiter.keys {
             let key = (waiter.db, key.clone());
             let Some(of_key) = queues.by_key.get_mut(&key) else { continue };
@@ -400,6 +423,47 @@ impl Blocked {
         found
     }
 
+    /// Implements CLIENT UNBLOCK. `outcome` learns whether that has ended the client's wait, at once or when its
+    /// pop in flight has ended.
+    pub(in crate::server) fn unblock(
+        &self,
+        client: &ClientState,
+        how: Unblock,
+        outcome: &ReplySlot<bool>,
+    ) {
+        // Under this lock, no entry can list the waiter between the check and the signal.
+        let mut queues = self.queues.lock();
+        let Some(number) = *client.waiter() else { return outcome.set(client.unblock(how)) };
+        let Some(waiter) = queues.waiters.get_mut(&number) else { return outcome.set(false) };
+        match waiter.outlook() {
+            Found::Nothing => outcome.set(client.unblock(how)),
+            // A client does not count as blocked before its first attempt has ended.
+            Found::Proposed if client.block().is_none() && client.unblock(how) => {
+                (waiter.is_leaving, waiter.unblocker) = (true, Some(outcome.clone()));
+                if plants(Bug::UnblockIgnoresPop) {
+                    outcome.set(true);
+                }
+            }
+            _ => outcome.set(false),
+        }
+    }
+
+    /// Ends the waits for the pops in flight, because the log has stopped. Returns whether there were any.
+    pub(in crate::server) fn fail_pops_in_flight(&self) -> bool {
+        let mut queues = self.queues.lock();
+        let in_flight = queues.waiters.values_mut().filter(|it| it.outlook() == Found::Proposed);
+        let fail = |waiter: &mut Waiter| {
+            waiter.found = Found::Refused(ClientRefusal::Uncertain);
+            waiter.wake();
+        };
+        in_flight.map(fail).count() > 0
+    }
+
+    /// Returns the status of a waiter, in which any entry that lists it counts as a proposal.
+    pub(in crate::server) fn outlook(&self, number: WaiterId) -> Found {
+        self.queues.lock().waiters.get(&number).map_or(Found::Nothing, Waiter::outlook)
+    }
+
     /// Returns the status of a waiter. It is [`Found::Nothing`] while entries only list it.
     pub(in crate::server) fn status(&self, number: WaiterId) -> Found {
         let queues = self.queues.lock();
@@ -429,7 +493,7 @@ impl Blocked {
 
     /// Returns whether a waiter is proposed or listed, and has no result yet.
     pub(in crate::server) fn is_in_flight(&self, number: WaiterId) -> bool {
-        self.queues.lock().waiters.get(&number).is_some_and(|it| it.outlook() == Found::Proposed)
+        self.outlook(number) == Found::Proposed
     }
 
     /// Returns whether the command of the blocked client `number` has found no element. From then on, it
@@ -491,19 +555,21 @@ impl Blocked {
         queues.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
     }
 
-    /// Rechecks all keys that clients are blocked on, after databases were swapped, flushed or
-    /// replaced.
-    pub fn swapped(self: &Arc<Self>) {
-        let queues = self.queues.lock();
-        let all = |(db, key): &Key| ReadyKey {
-            db: *db,
-            key: key.clone(),
-            kind: None,
-            elements: u64::MAX,
-        };
-        let filled: Vec<ReadyKey> = queues.by_key.keys().map(all).collect();
-        drop(queues);
-        self.propose_for(Vec::new(), (&filled, &BTreeSet::new()), Box::new(|| ()));
+    /// Makes the next call of [`Blocked::filled`] recheck all awaited keys, after databases were swapped or replaced.
+    pub fn swapped(&self) {
+        self.recheck(|_| true, None);
+    }
+
+    /// The same for the streams of databases that were emptied. The waiters for other types go on waiting.
+    pub fn flushed(&self, databases: &[u8]) {
+        self.recheck(|db| databases.contains(&db), Some(Type::Stream));
+    }
+
+    fn recheck(&self, is_changed: impl Fn(u8) -> bool, kind: Option<Type>) {
+        let Queues { by_key, listing, .. } = &mut *self.queues.lock();
+        let all =
+            |(db, key): &Key| ReadyKey { db: *db, key: key.clone(), kind, elements: u64::MAX };
+        listing.left.extend(by_key.keys().filter(|it| is_changed(it.0)).map(all));
     }
 
     /// Serves the clients that are blocked on the keys in `filled`, to which a log entry has added
@@ -544,7 +610,7 @@ impl Blocked {
         let mut left_to_list: Vec<(WaiterId, Key, Type)> = Vec::new();
         served.retain(|(number, meant)| {
             let waiter = waiters.get_mut(number).filter(|waiter| waiter.found == Found::Nothing);
-            let Some(waiter) = waiter else { return false };
+            let Some(waiter) = waiter.filter(|it| !it.is_dismissed()) else { return false };
             let is_free = waiter.outlook() == Found::Nothing;
             match is_free {
                 true => waiter.found = Found::Proposed,
@@ -616,7 +682,7 @@ impl Blocked {
         }
         let submission = items.into_submission(served.len().max(1) as u32);
         let moved = served.iter().filter_map(|(number, _)| waiters[number].destination.as_ref());
-        let moved = moved.filter(|key| by_key.contains_key(*key)).map(|it| (order_hash(&it.1), 1));
+        let moved = moved.map(|(_, key)| (order_hash(key), 1));
         let demand = listing.demand(self, moved.collect(), false);
         let then = self.after_listing(listing, left_to_list, then);
         let blocked = Arc::clone(self);

@@ -17,6 +17,9 @@
 //! The writes to a slot form a *sequence* for as long as its count stays above zero. A guard lets a write run
 //! only if the log has passed over no earlier one of its sequence (`command/apply/guards.rs`).
 //!
+//! A flush names no slots, so no guard can order it. It waits until the earlier writes have ended, and keeps its
+//! place until it has ended itself.
+//!
 //! Invariants:
 //! - From its first event to its end, a write has a place with its marks, or is counted.
 //! - A request waits only for numbers below all of its own, so no waits form a cycle.
@@ -25,7 +28,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::names::{Mark, Names};
-use crate::keyspace::awaited_slot;
+use crate::keyspace::{awaited_slot, order_slot};
 use crate::planted::{Bug, clear_if_planted, plants};
 
 /// The least time that a request gets once the earlier ones have let it go.
@@ -153,6 +156,8 @@ struct Slot {
     count: u32,
     /// So many of them would have changed nothing at their arrival.
     no_ops: u32,
+    /// The [`super::names::KeyName::type_bit`] of each write of the sequence.
+    types: u8,
     /// The value of `Scheduler::settled` when the sequence began.
     since: u64,
 }
@@ -183,6 +188,10 @@ pub struct Scheduler<W, R> {
     blocking: BTreeMap<u16, usize>,
     /// The number of unapplied flushes.
     flushes: usize,
+    /// The numbers of the writes that are counted.
+    counted: BTreeSet<u64>,
+    /// The flushes that wait for the end of those with lower numbers.
+    waiting_flushes: Vec<W>,
     /// A log index that is applied, and not below any at which a write has come back.
     settled: u64,
     /// Those who wait for the end of a slot's sequence.
@@ -204,6 +213,8 @@ impl<W, R> Default for Scheduler<W, R> {
             slots: Vec::new(),
             blocking: BTreeMap::new(),
             flushes: 0,
+            counted: BTreeSet::new(),
+            waiting_flushes: Vec::new(),
             settled: 0,
             draining: BTreeMap::new(),
             last_proposal: 0,
@@ -250,11 +261,19 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
             self.follow(Follower { rank: turn.number, awaited, waiting: Waiting::Write(write) });
             return None;
         }
+        let is_flush = turn.names.has_flush() && !plants(Bug::FlushOvertakesWaiter);
+        if is_flush {
+            self.hold(turn);
+            if self.counted.first().is_some_and(|first| *first < turn.number) {
+                self.waiting_flushes.push(write);
+                return None;
+            }
+        }
         let mut guard = self.count(turn);
         clear_if_planted(Bug::ReturnedWriteOvertaken, &mut guard);
         // It may come back like the write before it. If all that wait followed it again, each pass through
         // the log would settle only one of them.
-        let is_followed = turn.has_place && (turn.failed_at == 0 || !turn.may_return);
+        let is_followed = turn.has_place && !is_flush && (turn.failed_at == 0 || !turn.may_return);
         let entry = is_followed.then(|| self.entries.get(&turn.number)).flatten();
         let place =
             entry.map(|entry| ProposedPlace { number: turn.number, version: entry.version });
@@ -335,6 +354,14 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
         in_log.fold(if has_earlier { Earlier::Waiting } else { Earlier::None }, Earlier::max)
     }
 
+    /// Returns whether a write in the log may give a key of the request another type than that expects.
+    pub fn may_change_type(&self, names: &Names) -> bool {
+        let mut typed = names.keys.iter().filter(|key| key.type_bit != 0);
+        typed.any(|key| {
+            self.slot(order_slot(key.hash)).is_some_and(|it| it.types & !key.type_bit != 0)
+        })
+    }
+
     /// Wakes a request once the result of [`Scheduler::earlier`] may have changed.
     pub fn await_writes(&mut self, names: &Names, rank: u64, drained: usize, request: R) {
         let awaited = names.awaited_writes();
@@ -388,12 +415,14 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
         for (position, slot) in turn.names.slots().enumerate() {
             let slot = &mut self.slots[usize::from(slot)];
             if slot.count == 0 {
-                slot.since = self.settled;
+                (slot.since, slot.types) = (self.settled, 0);
             }
+            slot.types |= turn.names.keys.get(position).map_or(0, |key| key.type_bit);
             slot.count += 1;
             slot.no_ops += u32::from(position < turn.no_op_keys);
         }
         self.flushes += usize::from(turn.names.has_flush());
+        self.counted.insert(turn.number);
         self.last_proposal += 1;
         turn.proposal = Some(self.last_proposal);
         since.map(|since| (followed, since))
@@ -418,6 +447,10 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
                 released.extend(self.draining.remove(&number).into_iter().flatten());
             }
         }
+        self.counted.remove(&turn.number);
+        let first = self.counted.first().copied().unwrap_or(u64::MAX);
+        let flushes = self.waiting_flushes.extract_if(.., |it| it.as_mut().number < first);
+        released.extend(flushes.map(Waiting::Write));
         released.into_iter().for_each(|waiting| self.resume(waiting));
     }
 

@@ -21,6 +21,10 @@ pub const UNSENT_BYTES_MAX: usize = 1 << 30;
 /// been applied cannot wait. A higher `maxmemory-clients` replaces this limit.
 pub const UNSENT_BYTES_CLOSE: usize = 3 << 30;
 
+/// The longest time for which a client that must end waits for the outcome of its write or pop. It applies while
+/// writes wait instead of failing, as behind a long script.
+pub const OUTCOME_WAIT_MAX: Duration = Duration::from_secs(10);
+
 /// The limits for client connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConnectionLimits {

@@ -117,6 +117,10 @@ impl Client {
         self.kill();
     }
 
+    pub(in crate::server) fn is_evicted(&self) -> bool {
+        self.loss() == Some(EVICTED)
+    }
+
     pub(in crate::server) fn note_loss(&self, reason: Event) {
         self.loss.get_or_init(|| reason);
     }
@@ -228,7 +232,8 @@ impl Client {
         self.leave(FINISH);
     }
 
-    /// Closes the connection immediately, and drops pending replies.
+    /// Closes the connection without waiting for the client to read. A write or pop in flight still gets its
+    /// reply.
     pub fn kill(&self) {
         self.leave(KILL);
         self.release_writes();

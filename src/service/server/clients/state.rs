@@ -20,6 +20,7 @@ use super::registry::Client;
 use super::tally::Event;
 use crate::proxy::control::Origin;
 use crate::server::ClientRefusal;
+use crate::server::blocking::queues::WaiterId;
 use crate::server::clients::listing::{Shown, Traffic};
 
 /// A setting of a connection that is on or off. RESET turns all of them off.
@@ -111,6 +112,8 @@ pub(in crate::server) struct ClientState {
     /// Whether the same client of a proxy has a newer connection.
     is_replaced: AtomicBool,
     for_proxy: Mutex<ForProxy>,
+    /// Its command in the wait queues, until that has its reply.
+    waiter: Mutex<Option<WaiterId>>,
     /// The version of the CONFIG SET whose reply waits for other nodes, or 0.
     pending_settings: AtomicU64,
     /// It changes only when the connection turns out to be that of a proxy.
@@ -378,6 +381,7 @@ impl ClientState {
             Some(connection) => connection.kill(),
             None => (),
         }
+        self.connection().inspect(|connection| connection.notify());
         !was_killed
     }
 
@@ -419,9 +423,19 @@ impl ClientState {
 
     pub fn clear_blocked(&self) {
         self.blocked.store(NOT_BLOCKED, Ordering::SeqCst);
+        *self.waiter() = None;
     }
 
-    /// Implements CLIENT UNBLOCK. Returns whether the client was blocked.
+    pub fn waiter(&self) -> MutexGuard<'_, Option<WaiterId>> {
+        self.waiter.lock()
+    }
+
+    /// Returns whether CLIENT UNBLOCK has ended the current wait.
+    pub fn is_unblocked(&self) -> bool {
+        self.blocked.load(Ordering::SeqCst) > BLOCKED
+    }
+
+    /// Tells the session about CLIENT UNBLOCK. Returns whether the client was blocked.
     pub fn unblock(&self, how: Unblock) -> bool {
         let before =
             self.blocked.compare_exchange(BLOCKED, how as u8, Ordering::SeqCst, Ordering::SeqCst);

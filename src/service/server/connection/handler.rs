@@ -71,8 +71,8 @@ pub trait ConnectionHandler: Send + 'static {
         false
     }
 
-    /// Returns whether the first queued request has already started, so that a graceful close must
-    /// wait for its result.
+    /// Returns whether a write or pop is in flight, or has no reply yet. Before the node closes the connection,
+    /// it goes on calling `handle` without requests for as long as that holds.
     fn awaits_outcome(&self) -> bool {
         false
     }

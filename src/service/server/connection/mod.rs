@@ -18,10 +18,11 @@
 //! A client that still has to log in gets small buffers and little time. Its requests are decoded
 //! one at a time, so that the usual limits apply to whatever follows its AUTH in a pipeline.
 //!
-//! [`listener`] accepts the connections, [`opening`] adds TLS to them, and `port` gives each its handler.
+//! `closing` ends a connection. [`listener`] accepts the connections, [`opening`] adds TLS to them, and `port` gives each its handler.
 //! `shared` does the same for the clients on a proxy's shared connection.
 
 mod backlog;
+mod closing;
 mod handler;
 mod immediate;
 mod input;
@@ -46,7 +47,6 @@ use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use resp::Protocol;
@@ -61,16 +61,13 @@ pub use self::immediate::{ImmediateHandler, ImmediateReplies};
 use self::input::{Input, READ_AHEAD_BYTES, Undecodable};
 use super::limits::{ConnectionLimits, OutputWatch};
 use super::registry::Registration;
-use crate::client_memory::{Account, Buffer, PIECE_BYTES, Urgency};
+use crate::client_memory::{Account, Buffer, PIECE_BYTES, PROGRESS_INTERVAL, Urgency};
 use crate::net::{AnyStream, Stream};
 use crate::proxy::control::SHARE;
 use crate::proxy::transport::Transport;
 use crate::server::clients::tally::{Event, Harm};
 use crate::server::threads::io_threads::LONG_STEP_THREADS_MAX;
 
-/// How long input is read and discarded before closing. Closing with unread input would reset the
-/// connection and destroy replies that the client has not read yet.
-const LINGER: Duration = Duration::from_secs(1);
 /// How often a blocked write is tried again within the flush timeout. A socket can take a little more
 /// without signalling it. If that were first noticed at the deadline, the timeout would begin again,
 /// and the budget for clients would take a slow reader for a stalled one.
@@ -83,6 +80,9 @@ const MALFORMED: Event = ("its request was malformed or too large", Harm::Always
 enum End {
     /// The client gets time to read the remaining replies.
     Graceful,
+    /// The node closes the connection against the client's will, or ends the wait of a half-closed one. The
+    /// client still gets the outcome of what is in flight.
+    Forced,
     /// The connection is broken or must be closed without delay.
     Immediate,
     /// A proxy has sent [`SHARE`].
@@ -148,8 +148,10 @@ struct State<H: ConnectionHandler> {
     /// When the connection is closed unless the client has logged in. It is `None` if the client
     /// has logged in or need not.
     login_deadline: Option<Instant>,
-    /// The future that was pending when the connection broke, if the handler needs its outcome.
+    /// The future that was pending when the connection began to end.
     unfinished: Option<H::Ticket>,
+    /// Whether the unsent output may have elements that were popped for the client.
+    has_outcome: bool,
     /// Whether the connection has a socket that can be shared.
     may_share: bool,
     /// Whether it is a stream of a shared connection.
@@ -188,6 +190,7 @@ impl<H: ConnectionHandler> Connection<H> {
             sending: Sending::Open,
             login_deadline: None,
             unfinished: None,
+            has_outcome: false,
             may_share: false,
             is_stream: matches!(stream, Transport::Shared(_)),
         };
@@ -201,7 +204,7 @@ impl<H: ConnectionHandler> Connection<H> {
             let next = match pending_step.take() {
                 Some(step) => match self.write_spooled().await {
                     Ok(()) => self.run_step(step).await,
-                    Err(end) => Err(end),
+                    Err(_) => Err(End::Immediate),
                 },
                 None => self.turn().await,
             };
@@ -246,6 +249,10 @@ impl<H: ConnectionHandler> Connection<H> {
                     self.linger().await;
                     return None;
                 }
+                Err(End::Forced) => {
+                    self.close_by_force().await;
+                    return None;
+                }
                 Err(End::Immediate) => {
                     self.close_at_once().await;
                     return None;
@@ -263,6 +270,7 @@ impl<H: ConnectionHandler> Connection<H> {
         // A connection that is about to close first sends what it has, and how far a subscriber has got.
         // The flag is read once, so that no close can pass that by.
         let must_finish = state.registration.client().must_finish();
+        state.has_outcome &= state.has_unsent_output();
         if state.registration.client().take_call() || must_finish || state.is_delivering {
             self.deliver().await?;
             if self.state.is_delivering {
@@ -398,7 +406,7 @@ impl<H: ConnectionHandler> Connection<H> {
             }
             if let Err(end) = self.write().await {
                 if let Step::Wait(ticket) = step {
-                    self.state.keep_if_needed(ticket);
+                    self.state.unfinished = Some(ticket);
                 }
                 return Err(end);
             }
@@ -424,15 +432,14 @@ impl<H: ConnectionHandler> Connection<H> {
                 Step::Close => return Err(End::Graceful),
                 Step::Wait(mut ticket) => {
                     let outcome = self.wait_for(&mut ticket).await;
-                    let outcome = outcome.inspect_err(|_| self.state.keep_if_needed(ticket))?;
+                    let outcome = outcome.inspect_err(|_| self.state.unfinished = Some(ticket))?;
                     let state = &mut *self.state;
                     thread_buffers::borrow(&mut state.out);
                     state.handler.resume(outcome, &mut state.out);
                     if state.registration.client().take_call() {
                         state.handler.deliver(&mut state.out);
                     }
-                    if state.registration.client().must_finish() && !state.handler.awaits_outcome()
-                    {
+                    if state.registration.client().must_finish() {
                         // The connection is closing gracefully, so drop the requests that have not
                         // started yet.
                         state.input.requests.clear();
@@ -462,7 +469,7 @@ impl<H: ConnectionHandler> Connection<H> {
                         .close("its input buffer filled up while a blocking command was waiting"));
                 }
                 Sending::Open => None,
-                Sending::Closed(_) if detects_disconnect => return Err(End::Immediate),
+                Sending::Closed(_) if detects_disconnect => return Err(End::Forced),
                 Sending::Closed(_) if state.has_unsent_output() => None,
                 Sending::Closed(since) => Some(since + state.limits.half_closed_timeout),
             };
@@ -522,8 +529,11 @@ impl<H: ConnectionHandler> Connection<H> {
         state.memory().set_awaits_client(state.has_unsent_output() || state.handler.is_blocked());
         state.memory().set_idle(!state.has_unsent_output());
         let (deadline, login_deadline) = (state.output_deadline(), state.login_deadline);
-        let retry_at =
-            deadline.map(|_| Instant::now() + state.limits.flush_timeout / WRITE_RETRIES);
+        let mut retry_after = state.limits.flush_timeout / WRITE_RETRIES;
+        if state.memory().is_short() {
+            retry_after = retry_after.min(PROGRESS_INTERVAL);
+        }
+        let retry_at = deadline.map(|_| Instant::now() + retry_after);
         let reads = state.sending == Sending::Open
             && state.input.undecoded_bytes() < read_bytes.min(state.read_ahead_bytes_max());
         let client = state.registration.client().clone();
@@ -542,47 +552,11 @@ impl<H: ConnectionHandler> Connection<H> {
         });
         tokio::select! {
             biased;
-            () = client.killed() => Err(End::Immediate),
+            () = client.killed() => Err(End::Forced),
             transferred = transferred => transferred,
             () = until(deadline) => Err(state.close("it has stopped reading its replies")),
             () = until(login_deadline) => state.check_login(),
             () = until(retry_at) => Ok(()),
-        }
-    }
-
-    /// Closes the socket, and then lets the handler finish what it has started.
-    async fn close_at_once(self) {
-        let Connection { stream, mut state } = self;
-        // Other threads cannot learn of the client's close from a closed socket, and would still serve its pop.
-        state.registration.client().set_closed();
-        stream.close();
-        if state.has_unsent_output() || state.input.missing_bytes() > 0 {
-            state.registration.client().note_unanswered();
-        }
-        if let Some(ticket) = state.unfinished.take() {
-            let outcome = ticket.await;
-            state.handler.resume(outcome, &mut BytesMut::new());
-        }
-        state.handler.on_close();
-    }
-
-    /// Writes the remaining replies, shuts down the sending side of the socket, and gives the
-    /// client a moment to read the replies.
-    async fn linger(mut self) {
-        self.state.handler.on_close();
-        while self.state.has_unsent_output() {
-            if self.transfer(Urgency::Ordinary).await.is_err() {
-                return;
-            }
-        }
-        let Connection { stream, state } = self;
-        let State { handler, registration, input, .. } = *state;
-        // Drop the session now, so that other clients see this one as disconnected.
-        drop((handler, input));
-        registration.client().memory().close();
-        tokio::select! {
-            () = stream.linger(LINGER) => {}
-            () = registration.client().killed() => {}
         }
     }
 }
@@ -626,6 +600,7 @@ impl<H: ConnectionHandler> State<H> {
 
     fn handle(&mut self) -> Step<H::Ticket> {
         self.memory().set_awaits_client(false);
+        self.has_outcome |= self.handler.awaits_outcome();
         thread_buffers::borrow(&mut self.out);
         self.handler.handle(&mut self.input.requests, &mut self.out)
     }
@@ -648,10 +623,6 @@ impl<H: ConnectionHandler> State<H> {
             && self.input.requests.len() == 1
             && self.input.undecoded_bytes() == 0
             && !self.has_unsent_output()
-    }
-
-    fn keep_if_needed(&mut self, ticket: H::Ticket) {
-        self.unfinished = self.handler.needs_outcome().then_some(ticket);
     }
 
     /// Applies or lifts the limits before login, and ends the connection if its time has run out.
@@ -818,7 +789,7 @@ impl<H: ConnectionHandler> State<H> {
         self.registration.client().note_loss((reason, Harm::Always));
         // A proxy must not hide this from its client.
         self.registration.client().kill();
-        End::Immediate
+        End::Forced
     }
 }
 

@@ -11,7 +11,8 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{ConnectionHandler, LINGER};
+use super::ConnectionHandler;
+use super::closing::LINGER;
 use crate::net::tls::{Counted, Endpoint};
 use crate::net::{LogLimit, Stream, is_closed};
 use crate::server::clients::tally::Harm;

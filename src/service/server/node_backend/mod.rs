@@ -223,6 +223,10 @@ impl Backend for NodeBackend {
         self.handle.release_loading_writes();
     }
 
+    fn write_timeout_us(&self) -> u64 {
+        crate::node::write_timeout_us(self.config.cluster.lease.as_micros() as u64)
+    }
+
     fn scratch_space(&self) -> (PathBuf, u64) {
         (self.directory.clone(), self.disk_reserve_bytes())
     }

@@ -18,8 +18,8 @@ use crate::command::spec::Flag;
 use crate::config::OutputLimit;
 use crate::config::is_unspecified;
 use crate::node::{self, Outcome};
+use crate::server::backend::ClientSubmission;
 use crate::server::backend::refusal::ClientRefusal;
-use crate::server::backend::{Backend, ClientSubmission};
 use crate::server::clients::registry::Client;
 use crate::server::connection::{self, ConnectionHandler, SpooledOutput};
 use crate::server::node_backend::NodeBackend;
@@ -148,16 +148,11 @@ impl SessionHandler {
             Step::Submit(submission) => {
                 connection::Step::Wait(Ticket::Outcome(self.submit(submission)))
             }
-            Step::Park(_) if self.client.must_finish() && self.awaits_outcome() => {
-                connection::Step::Wait(Ticket::Pop(self.client.clone()))
-            }
-            Step::Park(longest) => {
-                let call = self.client.clone();
-                connection::Step::Wait(Ticket::Call(
-                    call,
-                    longest.map(|time| Box::pin(sleep(time))),
-                ))
-            }
+            Step::Park(longest) => connection::Step::Wait(Ticket::Call {
+                client: self.client.clone(),
+                timer: longest.map(|time| Box::pin(sleep(time))),
+                outlasts_close: self.session.state.waits_for == Some(Reason::PopInFlight),
+            }),
         }
     }
 }
@@ -166,11 +161,15 @@ impl SessionHandler {
 pub enum Ticket {
     /// The result of the writes that the session submitted to the log.
     Outcome(oneshot::Receiver<Outcome>),
-    /// The session waits until its connection is woken, or until the optional timer fires.
-    Call(Arc<Client>, Option<Pin<Box<Sleep>>>),
-    /// The result of a blocking command, such as BLPOP, that has been proposed to the log. A
-    /// graceful close waits for this result.
-    Pop(Arc<Client>),
+    /// The session waits until its connection is woken or has to close, or until the optional timer fires.
+    Call {
+        /// The connection.
+        client: Arc<Client>,
+        /// The longest wait.
+        timer: Option<Pin<Box<Sleep>>>,
+        /// Whether a close does not end the wait, because that is for a pop in flight.
+        outlasts_close: bool,
+    },
 }
 
 impl Future for Ticket {
@@ -186,20 +185,12 @@ impl Future for Ticket {
                 let uncertain = |_| Err(node::Refusal::Uncertain);
                 Pin::new(outcome).poll(context).map(|it| Some(it.unwrap_or_else(uncertain)))
             }
-            Ticket::Pop(client) => {
-                client.wakes(context.waker());
-                if client.is_called() || client.is_killed() {
-                    Poll::Ready(None)
-                } else {
-                    Poll::Pending
-                }
-            }
-            Ticket::Call(client, longest) => {
+            Ticket::Call { client, timer, outlasts_close } => {
                 // The waker is registered before the check, so that no wake-up is missed.
                 client.wakes(context.waker());
-                let is_over =
-                    longest.as_mut().is_some_and(|it| it.as_mut().poll(context).is_ready());
-                if client.is_signalled() || is_over { Poll::Ready(None) } else { Poll::Pending }
+                let is_over = timer.as_mut().is_some_and(|it| it.as_mut().poll(context).is_ready());
+                let is_woken = client.is_called() || client.must_finish() && !*outlasts_close;
+                if is_woken || is_over { Poll::Ready(None) } else { Poll::Pending }
             }
         }
     }
@@ -242,10 +233,7 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn awaits_outcome(&self) -> bool {
-        // A proxy learns from the next master what the entries that list its client have done.
-        let is_left_to_proxy =
-            || self.session.is_blocked_through_proxy() && self.backend.lease(u64::MAX).is_err();
-        self.session.has_pop_in_flight() && !self.client.is_killed() && !is_left_to_proxy()
+        self.session.awaits_outcome()
     }
 
     fn needs_outcome(&self) -> bool {

@@ -175,16 +175,12 @@ impl Session {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Nothing)
     }
 
-    /// Works like [`Session::is_blocked_and_unserved`], but only for the client of a proxy.
-    fn is_blocked_through_proxy(&self) -> bool {
-        self.client.is_proxied() && self.is_blocked_and_unserved()
-    }
-
-    /// Returns whether the client's blocking command has been proposed to the log and has no result
-    /// yet.
-    pub fn has_pop_in_flight(&self) -> bool {
-        let call = self.state.parking.blocked_call();
-        call.is_some_and(|(id, _)| self.shared.blocked.is_in_flight(id))
+    /// Returns whether a write or pop of the client is in flight, or has no reply yet. A proxy that has replaced
+    /// the connection reads the outcome from the log.
+    pub fn awaits_outcome(&self) -> bool {
+        let pops = |(id, _)| self.shared.blocked.outlook(id) != Found::Nothing;
+        (self.state.pipeline.is_in_flight() || self.state.parking.blocked_call().is_some_and(pops))
+            && !self.client.is_replaced()
     }
 
     /// Lets the requests of other clients pass those of this session. Call it before waiting for the client

@@ -207,6 +207,11 @@ impl Responder<'_> {
         let Some(found) = self.state.parking.cancel_blocked(self.shared, self.client) else {
             return;
         };
+        // As in Redis, such a client sees only the close.
+        let is_cut = self.client.connection().is_some_and(|it| it.is_killed() || it.has_closed());
+        if found == Found::Nothing && (is_cut || self.client.is_killed()) {
+            return;
+        }
         if let Some(attachment) = &mut self.state.attachment {
             match &found {
                 Found::Answer(_) => self.state.pipeline.round.handled += 1,

@@ -9,6 +9,7 @@ use resp::Request;
 use super::attachment::Phase;
 use super::context::{Context, Response, Wait};
 use super::dispatch::dispatch;
+use super::parked::blocked;
 use super::proxied::{self, Before, Next};
 use super::respond::Responder;
 use super::rewind::Recorded;
@@ -136,7 +137,10 @@ fn handle_requests(
         let state = &mut *responder.state;
         if cx.renew_rights() && cx.client.is_killed() {
             requests.clear();
-            return if state.pipeline.has_items() { submit(cx, state) } else { Step::Close };
+            return match state.pipeline.has_items() {
+                true => submit(cx, state),
+                false => cancel_blocked(cx, responder).unwrap_or(Step::Close),
+            };
         }
         if let Some(step) = await_settings(cx, responder) {
             return step;
@@ -188,12 +192,13 @@ fn finish_earlier_work(
 ) -> Option<Step> {
     if cx.client.is_killed() {
         requests.clear();
-        return Some(Step::Close);
+        return cancel_blocked(cx, responder).or(Some(Step::Close));
     }
-    if requests.is_empty() {
-        // A blocked command stays in the request queue unless the connection is closing. If the
-        // queue is empty, any blocked command must therefore be cancelled.
-        responder.cancel_blocked();
+    // A blocked command stays in the request queue unless the connection is closing.
+    if requests.is_empty()
+        && let Some(step) = cancel_blocked(cx, responder)
+    {
+        return Some(step);
     }
     loop {
         let step = match responder.resume_counting(cx) {
@@ -205,6 +210,16 @@ fn finish_earlier_work(
             return step;
         }
     }
+}
+
+/// Ends the blocked command of a client whose connection is closing. Returns the wait for its pop, if that is in
+/// flight.
+fn cancel_blocked(cx: Context, responder: &mut Responder) -> Option<Step> {
+    if let Err(wait) = blocked::await_pop(cx, &responder.state.parking) {
+        return begin_wait(cx, responder, wait);
+    }
+    responder.cancel_blocked();
+    None
 }
 
 /// Dispatches the first request, accounts for it and removes it from the queue. Returns the step that ends the

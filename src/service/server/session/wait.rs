@@ -72,6 +72,8 @@ pub enum Reason {
     DeletedCount,
     /// Elements for a blocking command.
     Elements,
+    /// The outcome of a pop in flight, whose client must end or is being unblocked.
+    PopInFlight,
     /// The copies that WAIT or WAITAOF asks for.
     Copies,
     /// A snapshot or an RDB file.
@@ -127,6 +129,7 @@ impl Reason {
             Reason::DeletionSlot => (Some(RangeDeletionEnded), Some(SELDOM), true, Some(Held)),
             Reason::DeletedCount => (Some(RangeDeletionEnded), None, false, None),
             Reason::Elements => (None, None, false, None),
+            Reason::PopInFlight => (None, Some(SELDOM), false, None),
             Reason::Copies => (Some(Synced), None, false, Some(Copies)),
             Reason::Snapshot => (Some(SnapshotFinished), None, false, None),
             Reason::Export => (None, None, false, Some(Held)),

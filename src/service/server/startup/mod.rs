@@ -273,6 +273,9 @@ impl Server {
         };
         self.closing.store(true, Ordering::SeqCst);
         self.listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+        if self.shared.blocked.fail_pops_in_flight() {
+            self.listener.shutdown(CLIENT_SHUTDOWN_TIMEOUT).await;
+        }
         self.links.peers.shutdown().await;
         if let Some(proxy) = &self.proxy {
             proxy.shutdown(PROXY_SHUTDOWN_TIMEOUT).await;

@@ -115,6 +115,8 @@ pub struct Effects {
     pub filled: Vec<ReadyKey>,
     /// Whether two databases were swapped.
     pub swapped: bool,
+    /// The numbers of the databases that were emptied.
+    pub flushed: Vec<u8>,
     /// The messages and keyspace events for subscribers, in order.
     pub published: Vec<Published>,
     /// The texts of the scripts that the entry has stored in slots.
@@ -282,6 +284,7 @@ pub fn apply_batch(
         moves: recorded.moves,
         filled: recorded.ready_keys,
         swapped: recorded.swapped,
+        flushed: recorded.flushed,
         published: recorded.published,
         repeated_scripts: texts.filter(|text| !text.is_empty()).collect(),
         events: recorded.event_classes,
@@ -407,7 +410,10 @@ impl<'a> Applying<'a> {
         }
         'items: while next.read(batch, payload, &mut self.keyspace)? {
             for (at, item) in next.items.iter().enumerate() {
-                if !outcomes.is_empty() {
+                // The clients that were served before the first item count as progress.
+                let yields = self.keyspace.rules().keeps_order_of_blocked_clients
+                    && serving.as_ref().is_some_and(|it| it.ends_entry());
+                if !outcomes.is_empty() || yields {
                     if self.keyspace.rules().has_budgets && self.is_entry_full()
                         || self.keyspace.eviction().has_outgrown_victims(bytes_at_start)
                         || serving.as_ref().is_some_and(|it| it.ends_entry())

@@ -63,8 +63,6 @@ pub(super) struct Serving<'a> {
     due: BTreeSet<Attempt>,
     /// The queues whose listed clients have left elements for others.
     exhausted: Vec<usize>,
-    /// Whether a swap of databases has been offered, and so is missing from the effects.
-    has_swapped: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -89,6 +87,11 @@ enum Found {
 }
 
 impl Serving<'_> {
+    fn awaited_type(&self, client: usize) -> Option<Type> {
+        let Item::Command(call) = &self.commands[client].item else { return None };
+        spec_of(call).map(awaited_type)
+    }
+
     /// Schedules the first client of a queue that still waits, from `offset` on.
     fn offer(&mut self, queue: usize, offset: usize, is_filled: bool) {
         let (listed, skipped) = (&self.list.queues[queue], &mut self.skipped[queue]);
@@ -121,7 +124,6 @@ impl Serving<'_> {
     pub(super) fn finish(mut self, effects: &mut EntryEffects, outcomes: &mut Vec<ItemOutcome>) {
         // The streams of feeds get their entries after the last item.
         self.offer_ready_keys(effects);
-        effects.swapped |= self.has_swapped;
         if !self.due.is_empty() || !self.arrivals.is_empty() {
             let nulls = self.outcomes.iter_mut().zip(&self.is_done).filter(|(_, done)| !**done);
             nulls.for_each(|(outcome, _)| *outcome = NotRun::EntryFull.into());
@@ -169,7 +171,6 @@ impl Applying<'_> {
             offered: 0,
             due: BTreeSet::new(),
             exhausted: Vec::new(),
-            has_swapped: false,
             list,
         }))
     }
@@ -183,8 +184,7 @@ impl Applying<'_> {
         serving.reached = outcomes.len();
         // Nodes may stop a script at different points, so the swap of one that is rolled back must not count.
         let is_kept = outcomes.last().is_some_and(|it| matches!(it.ending, Ending::Applied(_)));
-        if std::mem::take(&mut self.keyspace.effects().swapped) && is_kept {
-            serving.has_swapped = true;
+        if std::mem::take(&mut self.keyspace.effects().replaces_database) && is_kept {
             (0..serving.list.queues.len()).for_each(|queue| serving.offer(queue, 0, true));
         }
         while let Some(&(_, queue)) = serving.arrivals.first().filter(|it| it.0 <= serving.reached)
@@ -231,6 +231,7 @@ impl Applying<'_> {
             // An error such as OOM must not end the wait of a client whose key has nothing for it.
             Some(Reply::Error(_)) if !self.has_type_for(serving, client, queue)? => {
                 outcome = NotRun::EntryFull.into();
+                self.forget_elements(serving, client, queue);
                 Found::Error
             }
             _ => {
@@ -244,21 +245,34 @@ impl Applying<'_> {
         Ok(found)
     }
 
-    /// Returns whether the key of `queue` has the type that a client's command waits for.
+    /// Tells the master that the elements are gone that this entry has added for a client. A second round would
+    /// end its wait with the error.
+    fn forget_elements(&mut self, serving: &Serving, client: usize, queue: usize) {
+        let (queue, kind) = (&serving.list.queues[queue], serving.awaited_type(client));
+        let ready_keys = self.keyspace.effects().ready_keys.iter_mut();
+        let own =
+            ready_keys.filter(|it| it.kind == kind && it.db == queue.db && it.key == queue.key);
+        own.filter(|_| kind != Some(Type::Stream)).for_each(|it| it.elements = 0);
+    }
+
+    /// Returns whether the key of `queue` has the type that a client's command waits for. A consumer also waits
+    /// for the end of its stream.
     fn has_type_for(
         &self,
         serving: &Serving,
         client: usize,
         queue: usize,
     ) -> Result<bool, StoreError> {
-        let Item::Command(call) = &serving.commands[client].item else { return Ok(false) };
-        let queue = &serving.list.queues[queue];
+        let (queue, awaited) = (&serving.list.queues[queue], serving.awaited_type(client));
+        if awaited == Some(Type::Stream) && self.keyspace.rules().keeps_order_of_blocked_clients {
+            return Ok(true);
+        }
         if usize::from(queue.db) >= self.keyspace.databases() {
             return Ok(false);
         }
         let found = self.keyspace.view().in_database(queue.db, |it| it.find_header(&queue.key))?;
         let kind = found.map_err(ReadError::into_store_error)?.map(|header| header.kind);
-        Ok(kind.is_some() && kind == spec_of(call).map(awaited_type))
+        Ok(kind.is_some() && kind == awaited)
     }
 
     /// Records the served clients, and the keys whose elements are due to others.

@@ -13,7 +13,7 @@ use crate::command::collection::popping::{
     BMPOP_KEYS, BPOP_KEYS, MPOP_KEYS, check_timeout, count_option, counted_keys, keys_and_timeout,
     nothing_to_pop, source_and_timeout, timeout_and_keys,
 };
-use crate::command::collection::{all_absent, collection};
+use crate::command::collection::{collection, elements};
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE};
@@ -228,7 +228,7 @@ fn move_element(keyspace: &mut Keyspace, call: Move) -> Outcome {
 }
 
 fn moves_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    Ok(all_absent(view, [&args[1]])?.then_some(Reply::Null))
+    Ok(elements(view, &args[1], Type::List)?.is_none().then_some(Reply::Null))
 }
 
 struct MultiPop<'a> {

@@ -25,8 +25,12 @@ pub struct EntryEffects {
     pub published: Vec<Published>,
     /// The keys that blocked clients should check again, in order.
     pub ready_keys: Vec<ReadyKey>,
-    /// Whether a database was swapped or flushed.
+    /// Whether two databases were swapped.
     pub swapped: bool,
+    /// The numbers of the databases that were emptied.
+    pub flushed: Vec<u8>,
+    /// Whether either has happened since the listed clients were last served.
+    pub replaces_database: bool,
     /// The number of expired hash fields that were deleted in the background. A hash that expired
     /// as a whole counts as one field.
     pub expired_fields: usize,

@@ -6,7 +6,8 @@
 //! several keys may be served from another one, so its queues also count the demands for its other keys.
 //!
 //! A listed waiter cannot leave until its entry has ended. So a write that adds nothing, whose demand is 0, has
-//! the waiters listed only if it could remove elements that no demand counts.
+//! the waiters listed only if it could remove elements that no demand counts. A write has no demand for a key that
+//! it does not name.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
@@ -31,10 +32,6 @@ use crate::server::blocking::names::{KeyName, Names};
 /// that is left out can be overtaken, so these suffice for the default `maxclients` with two keys each.
 const WAITERS_MAX: usize = 32_768;
 const BYTES_MAX: usize = 4 << 20;
-/// A write that names no keys has a demand for all awaited keys, up to this number.
-const UNNAMED_KEYS_MAX: usize = 64;
-/// Beyond that, it has one for the keys of so many of the oldest waiters.
-const UNNAMED_WAITERS_MAX: usize = 16;
 
 /// What the queues keep for the choice.
 #[derive(Default)]
@@ -131,7 +128,7 @@ struct Chosen {
 impl Waiter {
     /// Returns whether its session waits for the entries that list it, so that no further one may.
     fn awaits_entries(&self) -> bool {
-        self.is_leaving || self.client.as_ref().is_some_and(|client| client.must_finish())
+        self.is_leaving || self.is_dismissed()
     }
 
     /// Returns whether an entry may list it. Otherwise it is about to be proposed, or to leave.
@@ -312,20 +309,25 @@ impl Blocked {
         if self.count() == 0 || plants(Bug::WaiterOvertaken) {
             return None;
         }
-        let Queues { listing, waiters, .. } = &mut *self.queues.lock();
-        let is_awaited = |key: &&KeyName| listing.keys_with(key.hash).any(|(db, _)| key.is_in(*db));
-        let named = names.keys.iter().filter(is_awaited);
-        let mut elements: Vec<_> = named.map(|key| (key.hash, usize::from(key.elements))).collect();
-        if let Some(unnamed) = names.unnamed_elements() {
-            let oldest = waiters.values().take(UNNAMED_WAITERS_MAX);
-            let keys = oldest.flat_map(|waiter| waiter.keys.iter().take(UNNAMED_WAITERS_MAX));
-            let hashes: BTreeSet<u64> = match listing.keys.len() <= UNNAMED_KEYS_MAX {
-                true => listing.keys.iter().map(|(hash, _)| *hash).collect(),
-                false => keys.map(|key| order_hash(key)).collect(),
-            };
-            elements.extend(hashes.into_iter().map(|hash| (hash, unnamed)));
-        }
+        let Queues { listing, by_key, .. } = &mut *self.queues.lock();
+        let demand_of = |name: &KeyName| {
+            let keys = listing.keys_with(name.hash).filter(|(db, _)| name.is_in(*db));
+            // The consumers of a stream must learn of its deletion before a later write creates it again.
+            let least =
+                |it: &Sharing| usize::from(name.may_end_groups && matches!(it, Sharing::Group(_)));
+            let least = keys.flat_map(|key| by_key[key].keys()).map(least).max()?;
+            Some((name.hash, least.max(name.elements.into())))
+        };
+        let elements = names.keys.iter().filter_map(demand_of).collect();
         listing.demand(self, elements, names.can_fill_unnamed())
+    }
+
+    /// Returns whether a write or pop in flight has a demand for one of these keys.
+    pub(in crate::server) fn has_demand_for(&self, names: &Names) -> bool {
+        self.count() > 0 && {
+            let demands = &self.queues.lock().listing.demands;
+            names.keys.iter().any(|key| demands.contains_key(&key.hash))
+        }
     }
 
     /// Records that an earlier write to the keys of a new waiter is unapplied. That write has no demand for them.
@@ -407,7 +409,7 @@ impl Blocked {
             drop(demand);
             let (queues, mut again, mut left) = (blocked.queues.lock(), Vec::new(), Vec::new());
             for (number, (db, key), kind) in waiters {
-                match queues.waiters.get(&number).filter(|it| !it.is_expired) {
+                match queues.waiters.get(&number).filter(|it| !it.is_over()) {
                     Some(waiter) if waiter.is_passed_over() => {
                         again.push((number, Some((db, key))))
                     }

@@ -410,10 +410,10 @@ fn only_a_write_that_can_fill_a_key_has_its_waiters_listed() {
     let fills = "rpush a x; lpushx a x; linsert a before x y; lmove b a left left; zadd a 1 x; \
         zincrby a 1 x; zunionstore a 1 b; zrangestore a b 0 1; geoadd a 0 0 x; xadd a * f v; \
         xgroup setid a g 0; rename b a; renamenx b a; copy b a; move a 1; restore a 0 x; \
-        sort b store a; swapdb 0 1; eval s 1 a; eval s 0";
+        sort b store a; eval s 1 a";
     let leaves = "lpop a; ltrim a 0 1; lrem a 0 x; lmove a b left left; zrem a x; xack a g 1; \
         xtrim a maxlen 1; xdel a 1; xreadgroup group g c streams a >; del a; expire a 1; set a x; \
-        hset a f v; rename a b; copy a b; flushall; eval s 1 b";
+        hset a f v; rename a b; copy a b; flushall; swapdb 0 1; eval s 1 b; eval s 0";
     for (lines, db, is_listed) in [(fills, 0, true), (leaves, 0, false), ("rpush a x", 1, false)] {
         for line in lines.split("; ") {
             let (blocked, _) = blocked();
@@ -485,4 +485,28 @@ fn an_attempt_outlasts_its_timeout_and_fails_with_its_entry() {
         respond(Err(refusal.clone()));
         assert_eq!(blocked.status(waiter), Found::Refused(expected));
     }
+}
+
+#[test]
+fn client_unblock_learns_the_outcome_of_the_entries_that_list_the_waiter() {
+    for (reply, is_unblocked) in [(Reply::bulk("job"), false), (Reply::NullArray, true)] {
+        let (blocked, _) = blocked();
+        let (waiter, client) = (idle(&blocked, 1)[0], ClientState::default());
+        *client.waiter() = Some(waiter);
+        let (_push, outcome) = (push(&blocked), ReplySlot::new(|| ()));
+        let listed = list(&blocked).expect("it is idle");
+        blocked.unblock(&client, Unblock::Timeout, &outcome);
+        assert!(outcome.get().is_none() && list(&blocked).is_none());
+        (listed.respond)(Ok([Ending::Applied(reply)].into_iter().collect()));
+        assert_eq!(outcome.get(), Some(&is_unblocked));
+    }
+}
+
+#[test]
+fn a_flush_proposes_no_waiter_for_a_list() {
+    let (blocked, proposed) = blocked();
+    idle(&blocked, 3);
+    blocked.flushed(&[0]);
+    blocked.filled(&[], Box::new(|| ()));
+    assert!(proposed.lock().is_empty());
 }

@@ -144,6 +144,22 @@ fn a_write_that_comes_back_at_once_keeps_its_marks() {
 }
 
 #[test]
+fn a_flush_follows_a_write_that_comes_back_and_is_followed_only_once_it_has_ended() {
+    let scheduler = &mut Tested::default();
+    let mut first = offer(scheduler, write(0, 0, "set a 1")).remove(0);
+    assert!(offer(scheduler, write(1, 0, "flushdb")).is_empty());
+    assert!(offer(scheduler, write(2, 0, "set b 1")).is_empty());
+    scheduler.come_back(&mut first.turn, Fate::Applied, 1, true);
+    let mut log = offer(scheduler, first);
+    for id in 0..3 {
+        assert_eq!(ids(&log), [id]);
+        scheduler.end(&mut log[0].turn, Fate::Applied);
+        log = run(scheduler, None);
+    }
+    assert!(log.is_empty() && !scheduler.has_marks());
+}
+
+#[test]
 fn a_long_queue_does_not_recurse() {
     let mut scheduler = Tested::default();
     let first = delayed(&mut scheduler, 0, "del a", u64::MAX);
@@ -159,7 +175,10 @@ fn only_a_later_proposal_settles_an_uncertain_write() {
         let scheduler = &mut Tested::default();
         let propose =
             |scheduler: &mut Tested, line| offer(scheduler, write(0, 0, line)).remove(0).turn;
-        let (mut before, mut uncertain) = (propose(scheduler, "set b 1"), propose(scheduler, line));
+        // It has a higher number, so a flush does not wait for it.
+        let cold = delayed(scheduler, 0, line, u64::MAX);
+        let mut before = offer(scheduler, write(0, 1, "set b 1")).remove(0).turn;
+        let mut uncertain = offer(scheduler, cold).remove(0).turn;
         scheduler.end(&mut uncertain, Fate::Uncertain);
         scheduler.end(&mut before, Fate::Applied);
         let [mut refused, mut later] = ["set b 1"; 2].map(|line| propose(scheduler, line));

@@ -4,15 +4,16 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::help::{self, help};
-use crate::command::parse::{SYNTAX, integer, integer_argument, is};
+use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::users::UserTable;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::clients::Clients;
 use crate::server::clients::pause::Paused;
-use crate::server::clients::state::{ClientFlag, ClientState, Unblock};
+use crate::server::clients::state::{ClientFlag, ClientState};
 use crate::server::clients::tally::KILLED;
 use crate::server::session::context::Context;
 use crate::server::session::data::ClientTracking;
+use crate::server::session::parked::unblock;
 use crate::server::session::parked::wait::timeout;
 
 /// Runs a CLIENT subcommand. Its name and arity have already been validated.
@@ -34,7 +35,7 @@ pub fn run(cx: Context, tracking: &mut ClientTracking, args: &[Bytes]) -> Result
         "kill" => kill(cx, rest),
         "no-evict" => switch(own, ClientFlag::NoEvict, &rest[0]),
         "no-touch" => switch(own, ClientFlag::NoTouch, &rest[0]),
-        "unblock" => unblock(clients, rest),
+        "unblock" => unblock::without_waiting(cx, rest),
         "pause" => pause(cx, rest),
         "unpause" => {
             cx.shared.pause.end();
@@ -115,22 +116,6 @@ fn switch(client: &ClientState, flag: ClientFlag, option: &[u8]) -> Result<Reply
     }
     client.set(flag, is(option, "ON"));
     Ok(Reply::OK)
-}
-
-fn unblock(clients: &Clients, options: &[Bytes]) -> Result<Reply, Reply> {
-    let how = match options.get(1) {
-        None => Unblock::Timeout,
-        Some(how) if is(how, "TIMEOUT") => Unblock::Timeout,
-        Some(how) if is(how, "ERROR") => Unblock::Error,
-        Some(_) => {
-            return Err(Reply::error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"));
-        }
-    };
-    if options.len() > 2 {
-        return Err(SYNTAX);
-    }
-    let client = u64::try_from(integer_argument(&options[0])?).ok().and_then(|id| clients.get(id));
-    Ok(Reply::Integer(client.is_some_and(|client| client.unblock(how)).into()))
 }
 
 fn pause(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {

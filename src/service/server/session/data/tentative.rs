@@ -103,7 +103,8 @@ fn join(data: &mut DataContext, call: Admitted, lookahead: Lookahead) -> Option<
     // Waiting writes nothing to the log. So a pop begins a batch only if that saves a round, or if an earlier
     // write may make its answer from the view wrong.
     let earlier = (!data.pipeline.has_items()).then(|| data.pipeline.arrivals.earlier(cx));
-    if let Some(earlier) = earlier.filter(|it| *it != Earlier::Unsettled) {
+    let may_change_type = || data.pipeline.arrivals.may_change_type(cx);
+    if let Some(earlier) = earlier.filter(|it| *it != Earlier::Unsettled && !may_change_type()) {
         match dry_run::reply(data, call) {
             Ok(None) if is_before_write(data, lookahead) => (),
             Ok(Some(Reply::Error(_))) if earlier != Earlier::None => (),

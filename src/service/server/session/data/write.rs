@@ -117,7 +117,10 @@ fn run_marked(
     data.pipeline.push_command(cx, call, data.asking, seed, once, estimate);
     data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
     // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.
-    let is_last = spec.does(Behaviour::RepliesLater) || spec.does(Behaviour::FlushesScripts);
+    let is_last = spec.does(Behaviour::RepliesLater)
+        || spec.does(Behaviour::FlushesScripts)
+        // SWAPDB serves blocked clients in a second round, which the next write must not overtake.
+        || spec.does(Behaviour::ChangesDatabase) && spec.keys.is_empty() && cx.shared.blocked.count() > 0;
     Ok(Response::Batched { is_last })
 }
 

@@ -11,7 +11,7 @@ use crate::server::clients::state::ClientFlag;
 use crate::server::session::commands::{self, cluster, debug, member, subscribe};
 use crate::server::session::context::{Context, Handled, Lookahead, Reason, Response};
 use crate::server::session::export::Exporting;
-use crate::server::session::parked::{save, wait};
+use crate::server::session::parked::{save, unblock, wait};
 use crate::server::session::reply_mode::ReplyMode;
 use crate::server::session::state::SessionState;
 use crate::server::session::subscribing;
@@ -81,6 +81,9 @@ pub fn run(
         Connection::Quit => Response::Close(Some(Reply::OK)),
         Connection::Client if args.len() == 3 && is(&args[1], "REPLY") => {
             state.reply_mode.set(&args[2]).map_or(Response::None, Response::Reply)
+        }
+        Connection::Client if is(&args[1], "UNBLOCK") => {
+            unblock::run(cx, &mut state.parking, &args[2..])?.into()
         }
         Connection::Wait => wait::run(cx, &mut state.parking, args, false)?.into(),
         Connection::WaitAof => wait::run(cx, &mut state.parking, args, true)?.into(),

@@ -113,10 +113,23 @@ impl Arrivals {
         earlier
     }
 
+    /// Returns whether an earlier write may give a key of the current request another type than that expects.
+    pub fn may_change_type(&self, cx: Context) -> bool {
+        cx.shared.order.with(|scheduler| scheduler.may_change_type(&self.request.0))
+    }
+
     /// Returns the position of the current request. Call it before the view is taken.
     pub fn position(&self, cx: Context) -> Position {
         let is_patient = || self.behind_since_us.is_none_or(|it| cx.now_us() < it + BEHIND_US_MAX);
-        match self.earlier(cx) {
+        let names = &self.request.0;
+        let earlier = match self.earlier(cx) {
+            // A pop of the wait queues is in flight. A script may only read, and then must not wait for that.
+            Earlier::None if !names.has_script() && cx.shared.blocked.has_demand_for(names) => {
+                Earlier::InLog
+            }
+            earlier => earlier,
+        };
+        match earlier {
             Earlier::None => Position::First,
             _ if cx.may_read_on_replica() && cx.check_master().is_err() => Position::First,
             Earlier::Unsettled => Position::InLog,
@@ -204,8 +217,12 @@ impl Arrivals {
         may_return: bool,
         tracked_client: Option<u64>,
     ) -> QueuedSubmission {
-        let (names, place) = std::mem::take(&mut self.batch);
+        let (mut names, place) = std::mem::take(&mut self.batch);
         let no_op_keys = std::mem::take(&mut self.no_op_keys).min(names.keys.len());
+        // A script gets these only now that it is known to write.
+        if names.has_script() {
+            shared.blocked.add_sources(&mut names);
+        }
         let deadline_us = shared.clock.now_us().saturating_add(PLACE_US);
         let place = place.map(OrderTicket::into_number);
         self.returned.lock().gives_way = false;
@@ -258,6 +275,9 @@ pub fn note_names(cx: Context, state: &mut SessionState, call: Admitted) {
         names.add(cx.client.db(), call);
     } else if is_exec(call) {
         state.transaction.calls(cx.client.db()).for_each(|(db, call)| names.add(db, call));
+    }
+    if !names.has_script() && names.awaited_slots.is_empty() {
+        cx.shared.blocked.add_sources(names);
     }
     let arrivals = &mut state.pipeline.arrivals;
     if arrivals.request.1.is_some()

@@ -7,13 +7,13 @@
 //! A change of the user's rules wakes the client, which gets NOPERM if it has lost its right. The
 //! proposed command names the user too, so it pops nothing even if the element arrives first.
 
-use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use resp::Reply;
 
+use super::patience::Patience;
 use super::{Parked, Parking, UNBLOCKED};
 use crate::command::admission::{Action, Admitted};
 use crate::command::context::ReadContext;
@@ -39,8 +39,6 @@ use crate::store::StoreError;
 const RETURN_GRACE_US: u64 = 50_000;
 /// How often a blocked XREADGROUP with CLAIM looks for entries that have become idle, as in Redis.
 const CLAIM_INTERVAL_US: u64 = 100_000;
-/// How long a command that must end, at its timeout for example, waits for the entries that list it.
-const LEAVING_US: u64 = 10_000_000;
 
 /// A blocked command, such as BLPOP, that is registered in the wait queues of its keys.
 pub(super) struct BlockedCall {
@@ -48,8 +46,8 @@ pub(super) struct BlockedCall {
     pub(super) id: WaiterId,
     /// When the command times out, by the monotonic clock; `None` if it never does.
     until_us: Option<u64>,
-    /// When its wait for the entries that list it ends with UNCERTAIN, once it has tried to leave.
-    leaves_at_us: Cell<Option<u64>>,
+    /// Its wait for the entries that may still serve it, once it has tried to leave.
+    leaving: Patience,
     /// The command does not ask to be served before this time on the monotonic clock.
     yields_until_us: u64,
     /// Whether an earlier write to its keys was unapplied at its arrival.
@@ -79,10 +77,35 @@ pub fn run(data: &mut DataContext, parking: &mut Parking, call: Admitted) -> Han
     let Some(Parked::Blocked(blocked)) = &mut parking.parked else {
         unreachable!("the command was enqueued above")
     };
-    match call.action() {
+    let (cx, key) = (data.cx, call.first_key());
+    let handled = match call.action() {
+        _ if let Some(it) = blocked.if_served(cx, cx.shared.blocked.status(blocked.id), key) => it,
+        _ if cx.client.is_unblocked() => blocked.keep_waiting(cx, call),
         Action::Read(read) => blocked.poll_read(data, call, read),
         _ => blocked.poll_write(data, call),
+    };
+    let (Err(Wait::Park(Reason::ColdRows, _)), Some(until_us)) = (&handled, blocked.until_us)
+    else {
+        return handled;
+    };
+    match until_us.saturating_add(cx.backend.write_timeout_us()).saturating_sub(cx.now_us()) {
+        0 => {
+            let refusal = ClientRefusal::TryAgain("the disk is too slow; nothing was done".into());
+            blocked.give_up(cx, cx.refuse(&refusal, key), key)
+        }
+        left_us => Err(Reason::ColdRows.wait_us(left_us)),
     }
+}
+
+/// Makes a blocked client whose connection is closing wait for its pop, if that is in flight.
+pub fn await_pop(cx: Context, parking: &Parking) -> Result<(), Wait> {
+    let Some(Parked::Blocked(call)) = &parking.parked else { return Ok(()) };
+    // A proxy that keeps its client learns the outcome on its next connection.
+    let is_left_to_proxy = cx.client.is_replaced()
+        || cx.client.is_proxied() && !cx.client.is_dismissed() && cx.check_master().is_err();
+    let mut is_in_flight = cx.shared.blocked.give_up(call.id) == Found::Proposed;
+    clear_if_planted(Bug::KilledWaiterLosesElement, &mut is_in_flight);
+    if is_in_flight && !is_left_to_proxy { call.leaving.wait(cx) } else { Ok(()) }
 }
 
 /// Ends a blocked command with `error`, because its user may no longer run it. If the command has
@@ -147,6 +170,7 @@ impl BlockedCall {
             call,
             (waits.keys, waits.sharing),
         );
+        *cx.client.waiter() = Some(id);
         let follows_write = spec.is_write() && data.pipeline.arrivals.earlier(cx) != Earlier::None;
         if follows_write {
             cx.shared.blocked.note_earlier_write(id);
@@ -156,7 +180,7 @@ impl BlockedCall {
         Ok(BlockedCall {
             id,
             until_us,
-            leaves_at_us: Cell::new(None),
+            leaving: Patience::default(),
             yields_until_us,
             follows_write,
             retry_at_us,
@@ -167,9 +191,6 @@ impl BlockedCall {
 
     fn poll_write(&mut self, data: &mut DataContext, call: Admitted) -> Handled {
         let (cx, key) = (data.cx, call.first_key());
-        if let Some(handled) = self.if_served(cx, cx.shared.blocked.status(self.id), key) {
-            return handled;
-        }
         let is_due = self.retry_at_us.is_some_and(|at_us| at_us <= cx.now_us());
         if is_due || !cx.shared.blocked.found_nothing(self.id) {
             let mut registration = None;
@@ -263,9 +284,11 @@ impl BlockedCall {
     fn if_served(&self, cx: Context, found: Found, key: Option<&[u8]>) -> Option<Handled> {
         Some(match found {
             Found::Nothing => return None,
-            Found::Proposed if self.time_left(cx) == Some(Duration::ZERO) => {
+            Found::Proposed
+                if self.time_left(cx) == Some(Duration::ZERO) || cx.client.is_unblocked() =>
+            {
                 cx.shared.blocked.expire(self.id);
-                Err(Reason::Elements.wait())
+                self.await_entries(cx, key)
             }
             Found::Proposed => Err(Wait::Park(Reason::Elements, self.time_left(cx))),
             Found::Answer(reply) => Ok(reply.into()),
@@ -285,12 +308,8 @@ impl BlockedCall {
 
     /// Makes a command that must end wait for the entries that may still serve it.
     fn await_entries(&self, cx: Context, key: Option<&[u8]>) -> Handled {
-        let until_us = self.leaves_at_us.get().unwrap_or(cx.now_us() + LEAVING_US);
-        self.leaves_at_us.set(Some(until_us));
-        match until_us.saturating_sub(cx.now_us()) {
-            0 => Ok(cx.refuse(&ClientRefusal::Uncertain, key).into()),
-            left_us => Err(Reason::Elements.wait_us(left_us)),
-        }
+        self.leaving.wait(cx)?;
+        Ok(cx.refuse(&ClientRefusal::Uncertain, key).into())
     }
 
     /// Returns the time until the timeout; `None` if there is none.
@@ -300,13 +319,13 @@ impl BlockedCall {
 
     /// Keeps the client blocked after its command has found no element, unless the command has
     /// timed out or CLIENT UNBLOCK has ended it.
-    fn keep_waiting(&self, cx: Context, call: Admitted) -> Handled {
+    fn keep_waiting(&mut self, cx: Context, call: Admitted) -> Handled {
         let is_forgotten = self.rounds > 0 && plants(Bug::WaiterTimeoutLost);
         let time_left = self.time_left(cx).filter(|_| !is_forgotten);
         let unblock = cx.client.block();
         if time_left != Some(Duration::ZERO) && unblock.is_none() {
             cx.shared.blocked.note_idle(self.id);
-            self.leaves_at_us.set(None);
+            self.leaving = Patience::default();
             let retry =
                 self.retry_at_us.map(|at| Duration::from_micros(at.saturating_sub(cx.now_us())));
             return Err(Wait::Park(Reason::Elements, time_left.into_iter().chain(retry).min()));

@@ -8,8 +8,10 @@
 pub mod blocked;
 pub mod counted;
 pub mod deletion_slots;
+mod patience;
 pub mod publish;
 pub mod save;
+pub mod unblock;
 pub mod wait;
 
 use std::borrow::Cow;
@@ -35,6 +37,9 @@ const UNBLOCKED: Reply =
 enum Parked {
     /// BLPOP or a similar command waits for elements.
     Blocked(BlockedCall),
+    /// CLIENT UNBLOCK waits until it is known whether the pop in flight has found elements, or until this time
+    /// on the monotonic clock.
+    Unblock(ReplySlot<bool>, u64),
     /// WAIT or WAITAOF waits until enough nodes have the writes on disk.
     Wait(WaitTarget),
     /// SAVE waits for a snapshot.
@@ -150,7 +155,6 @@ impl Parking {
     pub fn cancel_blocked(&mut self, shared: &Shared, client: &ClientState) -> Option<Found> {
         let Some(Parked::Blocked(call)) = &self.parked else { return None };
         let found = shared.blocked.leave(call.id, &shared.order).unwrap_or(Found::Nothing);
-        self.parked = None;
         self.unpark(shared, client);
         Some(found)
     }
