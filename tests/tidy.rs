@@ -290,6 +290,41 @@ fn only_the_rules_compare_cluster_versions() {
     assert!(sources.is_empty(), "add a field to keyspace::Rules instead: {sources:#?}");
 }
 
+/// The one file outside of `src/state` that names an old version. It recognizes an option by the version that added it.
+const NAMES_OLD_VERSION: &str = "src/tools/import/translate/rewrite.rs";
+
+/// Returns whether `code` names the constant of a cluster version at which no node serves.
+fn names_old_version(code: &str) -> bool {
+    let code = code.replace("IpAddr::V", "").replace("X509Version::V", "");
+    let mut words = code.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.any(|word| {
+        let number = word.strip_prefix('V').and_then(|rest| rest.parse::<u16>().ok());
+        number.is_some_and(|number| number < arakoon_state::keyspace::SERVING_VERSION)
+    })
+}
+
+#[test]
+fn only_the_replay_knows_cluster_versions_below_the_serving_one() {
+    assert!(names_old_version("version >= V8") && names_old_version("use keyspace::{V1, View};"));
+    assert!(!names_old_version("IpAddr::V6(address) if version >= V99"));
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut sources = Vec::new();
+    files(&root.join("src"), &mut sources);
+    sources.retain(|path| {
+        let is_test = path.ends_with("tests.rs") || path.with_file_name("").ends_with("tests");
+        let replays = path.starts_with(root.join("src/state"));
+        let text = std::fs::read_to_string(path).expect("a readable source");
+        !is_test
+            && !replays
+            && !path.ends_with(NAMES_OLD_VERSION)
+            && names_old_version(&code(&text))
+    });
+    assert!(
+        sources.is_empty(),
+        "no node serves at these versions, so delete the case: {sources:#?}"
+    );
+}
+
 /// Returns the code of a file, without comments and without anything from its first test module on.
 fn code(text: &str) -> String {
     let mut kept = String::new();

@@ -47,7 +47,7 @@ pub fn hello_as(version: &str, node: &NodeInfo, client: u64, protocol: Protocol)
         ("id", Reply::Integer(client as i64)),
         ("mode", Reply::bulk("standalone")),
         ("role", Reply::bulk(role)),
-        ("modules", modules::list(node)),
+        ("modules", modules::list()),
     ];
     Reply::Map(pairs.map(|(name, value)| (Reply::bulk(name), value)).to_vec())
 }

@@ -101,8 +101,8 @@ const SECTIONS: [Section; 14] = [
         replication::section(facts.node, facts.presentation.hidden_replicas, add);
     }),
     ("CPU", Shown::Default, cpu),
-    ("Modules", Shown::Default, |facts, add| {
-        modules::info_values(facts.node).for_each(|value| add("module", &value));
+    ("Modules", Shown::Default, |_, add| {
+        modules::info_values().for_each(|value| add("module", &value));
     }),
     ("Commandstats", Shown::All, commandstats),
     ("Errorstats", Shown::Default, errorstats),
