@@ -10,7 +10,7 @@ use crate::support::client::{Client, is_error};
 use crate::support::map::traffic_of;
 
 /// RedisBloom 8.8 returned this for DUMP after `BF.RESERVE f 0.001 50` and the items 0 to 399.
-const DUMP_OF_REDIS: &[u8] = include_bytes!("../fixtures/bloom-filter-payload.rdb");
+const DUMP_OF_REDIS: &[u8] = include_bytes!("../../fixtures/bloom-filter-payload.rdb");
 
 /// Sends BF.MADD or BF.MEXISTS with these numbers, and returns for how many the reply is 1.
 fn count(client: &mut Client, command: &str, items: Range<u32>) -> usize {

@@ -1,4 +1,4 @@
-//! The limits of queries, and the cluster version that the search commands need.
+//! The limits of queries.
 
 use std::time::Duration;
 

@@ -1,0 +1,9 @@
+//! Indexes and queries.
+
+mod cursors;
+mod deletions;
+mod limits;
+mod model;
+mod ranking;
+mod results;
+mod words;

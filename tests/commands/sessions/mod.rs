@@ -1,0 +1,10 @@
+//! What a session does with several commands, and what it keeps out of the log.
+
+mod batches;
+mod key_use;
+mod logins;
+mod no_ops;
+mod once_and_feeds;
+mod pipelines;
+mod read_ahead;
+mod watches;

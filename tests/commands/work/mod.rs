@@ -1,0 +1,6 @@
+//! The work that commands are charged for, and its limits.
+
+mod backlogs;
+mod limits;
+mod metering;
+mod read_costs;
