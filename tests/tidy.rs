@@ -39,7 +39,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("command", &["keyspace", "store", "rdb", "lua", "json", "search"]),
     ("export", &["command", "keyspace", "store", "rdb", "terminal"]),
     ("config", &["paxos", "keyspace"]),
-    ("peers", &["paxos", "net"]),
+    ("peers", &["paxos", "net", "keyspace"]),
     ("client_memory", &[]),
     ("proxy", &["client_memory", "command", "keyspace", "net", "status"]),
     ("transaction_log", &["paxos", "disk"]),

@@ -56,9 +56,10 @@ impl Versions {
 impl Driver {
     /// Returns whether this node's data has a cluster version at which it does not serve.
     pub(super) fn awaits_raise(&self) -> bool {
-        !self.is_witness
-            && self.cluster_version() < self.versions.gate.lowest_served()
-            && !plants(Bug::ServesBeforeRaise)
+        if plants(Bug::ServesBeforeRaise) {
+            return false;
+        }
+        !self.is_witness && self.cluster_version() < self.versions.gate.lowest_served()
     }
 
     pub(super) fn cluster_version(&self) -> u16 {
