@@ -45,7 +45,10 @@ BETWEEN_DATABASES = ["MOVE K D", "MOVE K D", "COPY L K DB D REPLACE", "SWAPDB 0 
 
 STORING = {"SORT", "ZUNIONSTORE", "ZRANGESTORE"}
 REMOVING = {"XTRIM", *STORING, *(it.split()[0] for it in OF_ANY_TYPE + BETWEEN_DATABASES)}
-WRITERS_OF_TYPES = [{"SET"}, {"RPUSH", "LPUSH"}, {"ZADD", "ZINCRBY"}, {"XADD", "XGROUP"}]
+WORDS_OF_TYPES = [
+    {"SET"},
+    *({it.split()[0] for it in FILLING[kind] + BLOCKING[kind] + CHANGING[kind]} for kind in FILLING),
+]
 
 
 @dataclass(frozen=True)
@@ -92,14 +95,27 @@ class Script:
             if all(a.client < b.client or not a.keys & b.keys for a, b in itertools.combinations(race, 2)):
                 yield replace(self, race=race)
 
-    def meets_limit(self) -> bool:
-        """Whether docs/reference/compatibility.md#blocking-commands-and-streams allows a difference."""
-        everything, race = ({word for it in part for word in it.words()} for part in (self.requests(), self.race))
-        # XREAD reads after the whole log entry, so it misses what is removed at once.
-        misses_entry = "XREAD" in everything and race & REMOVING
-        # Redis serves nobody if STORE replaces a value of another type.
-        types = [it for it in WRITERS_OF_TYPES if it & everything]
-        return bool(misses_entry or (race & STORING and len(types) > 1))
+    def limit(self) -> str | None:
+        """Returns the case of docs/reference/compatibility.md#blocking-commands-and-streams that applies, if any."""
+        requests = self.requests()
+        words, in_race = ({word for it in part for word in it.words()} for part in (requests, self.race))
+        has_moves = words & {"BLMOVE", "BRPOPLPUSH"}
+        fills_several = has_moves or any(
+            len(it.keys) > 1 and {"EXEC", "EVAL", "SWAPDB"} & {*it.words()} for it in requests
+        )
+        waits_on_several = any(it.blocks and len(it.keys) > 1 and not has_moves & {*it.words()} for it in requests)
+        scripts = [it for it in self.race if "EVAL" in it.words()]
+        has_several_types = sum(bool(it & words) for it in WORDS_OF_TYPES) > 1
+        cases = {
+            "XREAD misses what is removed at once": "XREAD" in words and in_race & REMOVING,
+            "several keys are filled together": fills_several and waits_on_several,
+            "a script reads the destination of a move": has_moves and scripts,
+            "a script gives a new client's key another type": has_several_types
+            and any(it.blocks and script.client < it.client for script in scripts for it in self.race),
+            "Redis serves nobody after XGROUP SETID": "SETID" in words,
+            "Redis serves nobody after a STORE over another type": has_several_types and words & STORING,
+        }
+        return next((name for name, applies in cases.items() if applies), None)
 
 
 class Generator:
@@ -172,7 +188,4 @@ class Generator:
 
 
 def script_of(seed: int) -> Script:
-    chance = random.Random(seed)
-    while (script := Generator(chance).script()).meets_limit():
-        pass
-    return script
+    return Generator(random.Random(seed)).script()
