@@ -112,6 +112,9 @@ class Script:
             "a script reads the destination of a move": has_moves and scripts,
             "a script gives a new client's key another type": has_several_types
             and any(it.blocks and script.client < it.client for script in scripts for it in self.race),
+            "SWAPDB gives one of several keys another type": has_several_types
+            and "SWAPDB" in words
+            and any(it.blocks and len(it.keys) > 1 for it in requests),
             "Redis serves nobody after XGROUP SETID": "SETID" in words,
             "Redis serves nobody after a STORE over another type": has_several_types and words & STORING,
         }
