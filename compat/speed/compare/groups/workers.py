@@ -28,7 +28,7 @@ class Jobs:
     """One queue with its workers. A job is lost if it was acknowledged, and neither arrived nor remains."""
 
     def __init__(self, driver: Driver, name: str, block_seconds: int = BLOCK_SECONDS) -> None:
-        self.driver, self.name, self.key = driver, name, f"jobs:{next(driver.numbers)}"
+        self.driver, self.name, self.key = driver, name, f"jobs:{name}:{next(driver.numbers)}"
         self.block_seconds = block_seconds
         self.acknowledged: set[int] = set()
         self.received: set[int] = set()
