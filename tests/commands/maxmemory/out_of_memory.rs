@@ -88,7 +88,9 @@ fn transactions_and_scripts_follow_the_flags_of_their_cluster_version() {
             expect(client, &format!("MULTI; DEL other; {read}; EXEC"), expected);
             let call = format!("redis.call('{}')", read.replace(' ', "', '"));
             expect(client, &format!("EVAL \"return {call}\" 0"), OOM);
-            let logged = format!("MULTI; DEL other; EVAL \"return {call}\" 0; EXEC");
+            // A connection's first deletion of a missing key is logged.
+            let logged =
+                format!("MULTI; DEL {}; EVAL \"return {call}\" 0; EXEC", read.replace(' ', ":"));
             expect(client, &logged, if is_new { "[:0, -OOM" } else { "[:0, [" });
             expect(client, &format!("EVAL \"redis.call('del', 'x') return {call}\" 0"), "[");
         }

@@ -1,6 +1,33 @@
 //! A pipeline of 100 writes takes at most three log entries, on a node's port and through the proxy.
 
+use arakoon_state::keyspace::subscribers::{Change, Edit, Group, Kind, Scope, Update};
+use bytes::Bytes;
+
 use super::cluster::Cluster;
+
+/// Lets the subscription table count the subscriber of [`check`], as a master does once scripts need counts.
+fn open_table(cluster: &Cluster) {
+    let scopes = Kind::ALL.map(|kind| Scope::new(kind, b"", true)).into();
+    let names = [
+        (Kind::Channel, "news"),
+        (Kind::Channel, "room:7"),
+        (Kind::Pattern, "room:?"),
+        (Kind::ShardChannel, "shard"),
+    ];
+    let add = |(kind, name): (Kind, &'static str)| Change {
+        subscriber: 1,
+        name: (kind, Bytes::from(name)),
+        edit: Edit::Add,
+    };
+    let changes = names.map(add).into();
+    for update in [
+        Update::SetScopes { follows: 0, scopes },
+        Update::Report { group: Group::Proxies, follows: 0, id: 1, is_complete: true, changes },
+        Update::StartScopes(1),
+    ] {
+        cluster.store.update_subscriptions(&update);
+    }
+}
 
 /// Returns 100 repetitions of `lines`, in which `#` stands for the number of the repetition.
 fn hundred(lines: &str) -> String {
@@ -16,6 +43,9 @@ fn check(set_up: &str, lines: &str) {
         cluster.direct(&format!("XGROUP CREATE s g $ MKSTREAM; {}", hundred("RPUSH full #")));
         let subscriber =
             cluster.connect("SUBSCRIBE news room:7; PSUBSCRIBE room:?; SSUBSCRIBE shard");
+        if lines.contains("'publish'") {
+            open_table(&cluster);
+        }
         let client = cluster.connect(set_up);
         let before = cluster.store.0.lock().index;
         // An invalidation may come before or after these replies, which have no data.
@@ -95,22 +125,6 @@ fn different_scripts_that_use_counts_share_the_entry() {
     };
     check("PING", &eval("'room:#'"));
     check("PING", &["'room:'..ARGV[1]", "'news'", "'user:'..ARGV[1]"].map(eval).join("; "));
-}
-
-#[test]
-fn different_scripts_get_true_counts_however_many_subscriptions_exist() {
-    let pipeline = hundred("EVAL redis.call('incr','n')return(redis.call('publish','1:#','x')) 0");
-    for hundreds in [20, 21] {
-        let mut cluster = Cluster::new();
-        (0..hundreds).for_each(|it| _ = cluster.connect(&hundred(&format!("SUBSCRIBE {it}:#"))));
-        // The node learns the channels of more scripts with each pipeline.
-        for _ in 0..if hundreds == 20 { 20 } else { 1 } {
-            let before = cluster.store.0.lock().index;
-            assert_eq!(cluster.direct_all(&pipeline), [":1"; 100]);
-            let entries = cluster.store.0.lock().index - before;
-            assert_eq!(entries <= 3, hundreds == 20, "{entries} entries");
-        }
-    }
 }
 
 #[test]

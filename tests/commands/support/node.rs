@@ -18,6 +18,7 @@ use arakoon_service::server::{
 };
 use arakoon_state::command::apply::{Ending, ItemOutcome, Mode, NotRun, apply_batch};
 use arakoon_state::command::{Replies, batch};
+use arakoon_state::keyspace::subscribers::Update;
 use arakoon_state::keyspace::{
     CLUSTER_VERSION, Changed, ClusterRecord, EventClasses, Identity, Meta, Published, ReadyKey,
     Rules, ScriptLimits,
@@ -297,11 +298,21 @@ impl OneNode {
         let mut items = BytesMut::new();
         batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
         batch::encode_command(&mut items, 0, args);
+        ItemOutcome::replies(&self.apply_item(items)).remove(0)
+    }
+
+    /// Applies an update of the subscription table. No broker keeps that table here.
+    pub fn update_subscriptions(&self, update: &Update) {
+        let mut items = BytesMut::new();
+        batch::encode_subscriptions(&mut items, &update.encode());
+        self.apply_item(items);
+    }
+
+    fn apply_item(&self, items: BytesMut) -> Vec<ItemOutcome> {
         let (items, tracking_clients) = (items.freeze(), TrackingClients::default());
         let submission =
             ClientSubmission { has_scripts: false, items, count: 1, charge: 0, tracking_clients };
-        let outcomes = self.propose(submission).expect("the node takes writes").outcomes;
-        ItemOutcome::replies(&outcomes).remove(0)
+        self.propose(submission).expect("the node takes writes").outcomes
     }
 
     /// Applies a log entry that only advances the replicated clock and expires keys, as the master
