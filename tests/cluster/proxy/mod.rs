@@ -5,6 +5,7 @@ mod clients;
 mod counts;
 mod documents;
 mod failover;
+mod memory;
 mod more_databases;
 mod network;
 mod order;
