@@ -19,9 +19,9 @@ STEPS = 12
 VALID = {
     "replicaCount": ["1", "3", "4", "5"],
     "engine": ["sled", "fjall"],
-    "settings.lease": ["2s", "3s"],
+    "settings.lease": ["800ms", "1s"],
     r"commonLabels.app\.kubernetes\.io/part-of": ["shop", "bank"],
-    "proxy.timeout": ["10s", "20s"],
+    "proxy.timeout": ["3s", "20s"],
     "extraArgs": ["{--log=info}", "{--log=warn}"],
 }
 # An upgrade with such a value must change nothing, and its error must have these words.

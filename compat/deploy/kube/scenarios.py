@@ -301,7 +301,7 @@ def test_zones(operator: Operator) -> None:
         expect(machine.startswith(zone), f"{name} of the zone {zone} runs on {machine}")
     with Counters(operator.target(has_tls=True)) as counters:
         operator.passed("installed two zones and a witness, with TLS", counters)
-        operator.sh(f"{UPGRADE} --set settings.lease=3s --wait")
+        operator.sh(f"{UPGRADE} --set settings.lease=1s --wait")
         operator.sh("kubectl delete pod arakoon-witness-0")
         operator.settle(5, "arakoon-east-0")
         operator.passed("updated the nodes and the witness", counters)
