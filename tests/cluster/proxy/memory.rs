@@ -4,12 +4,13 @@ use std::time::{Duration, Instant};
 
 use resp::Reply;
 use rustix::net::sockopt::set_socket_recv_buffer_size;
-use test_support::{Cluster, Proxy, free_ports};
+use test_support::{Cluster, Proxy, free_ports, run_alone};
 
 use super::{ask, connect};
 
 #[test]
 fn stalled_readers_are_closed_instead_of_holding_up_another_client_of_their_proxy() {
+    run_alone();
     let (mut cluster, own) =
         (Cluster::stopped(1, "lease = '5s'"), format!("127.0.0.1:{}", free_ports(1)));
     cluster.set_node_settings(&format!("memory = '256MiB'\nproxy = '{own}'\nproxy_timeout = '1m'"));
@@ -29,10 +30,9 @@ fn stalled_readers_are_closed_instead_of_holding_up_another_client_of_their_prox
             set_socket_recv_buffer_size(client.socket(), 4 << 10).expect("shrink the buffer");
             (0..3).for_each(|_| client.send(&request).expect("send"));
         }
-        let began = Instant::now();
-        while began.elapsed() < Duration::from_secs(3) {
+        let expected = Reply::Array(vec![Reply::bulk(value.clone()); values]);
+        for _ in 0..16 {
             let sent = Instant::now();
-            let expected = Reply::Array(vec![Reply::bulk(value.clone()); values]);
             assert!(reader.call(&request).expect("a reply") == expected);
             // The bound leaves room for a busy machine. A wait for a long stall would take 10 s.
             assert!(sent.elapsed() < Duration::from_secs(6), "{:?} at {proxy}", sent.elapsed());
