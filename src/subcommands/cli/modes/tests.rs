@@ -28,7 +28,8 @@ const MODES: &[(&str, &[&str])] = &[
     ("man", &["--dir d"]),
 ];
 
-const VALUES: [&str; 8] = ["7", "7s", "7GiB", "127.0.0.7", "127.0.0.7:7", "fjall", "get=7", "del"];
+const VALUES: [&str; 8] =
+    ["7", "7s", "7GiB", "127.0.0.7", "127.0.0.7:7", "sled-rows", "get=7", "del"];
 
 fn parse_line(line: &str) -> Result<(Program, Vec<String>), clap::Error> {
     parse(["arakoon"].into_iter().chain(line.split_whitespace()).map(Into::into).collect())
