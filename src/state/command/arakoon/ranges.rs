@@ -14,7 +14,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer_argument, is};
 use crate::command::spec::access::{READ, REMOVE};
 use crate::command::spec::{
-    Behaviour, Category, Cost, Group, KeyFlags, More, Reach, Spec, read_kind, write_kind,
+    Behaviour, Category, Cost, Group, KeyFlags, More, Purpose, Reach, Spec, read_kind, write_kind,
 };
 use crate::keyspace::{
     BOUND_BYTES_MAX, KeyRange, Keyspace, Metering, RANGE_DELETIONS_MAX, Removed, Type, next_key,
@@ -74,6 +74,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Atomically deletes the keys between two bounds, and returns their number.",
         complexity: "O(N) for N keys, without blocking other clients",
         more: More {
+            purpose: |args| bounds(&args[1], &args[2]).map_or(Purpose::Edit, Purpose::DeleteRange),
             counterparts: counterparts::DELETE_RANGE,
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
@@ -95,6 +96,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Atomically deletes the keys with a given prefix, and returns their number.",
         complexity: "O(N) for N keys, without blocking other clients",
         more: More {
+            purpose: |args| Purpose::DeleteRange(KeyRange::of_prefix(&args[1])),
             counterparts: counterparts::DELETE_RANGE,
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],

@@ -10,7 +10,9 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{Time, TimeFormat, is};
 use crate::command::spec::access::{READ, UPDATE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::command::spec::{
+    Cost, Flag, Group, KeySpec, More, Purpose, Spec, Tip, read_kind, write_kind,
+};
 use crate::keyspace::{Keyspace, ReplicatedClock, V1, View};
 
 /// The specs of the commands in this module.
@@ -28,6 +30,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Gives a key a TTL in seconds.",
         complexity: "O(1)",
         more: More {
+            purpose: purpose,
             dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_expire(args)?)),
             ..More::NONE
         },
@@ -45,6 +48,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Gives a key a TTL in milliseconds.",
         complexity: "O(1)",
         more: More {
+            purpose: purpose,
             dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_pexpire(args)?)),
             ..More::NONE
         },
@@ -168,6 +172,11 @@ pub static COMMANDS: &[Spec] = &[
         more: More { min_version: |_| V1, ..More::NONE },
     },
 ];
+
+/// A lifetime that is not positive deletes the key, unless an option makes that conditional.
+fn purpose(args: &[Bytes]) -> Purpose {
+    Purpose::Delete.only_if(args.len() == 3 && matches!(&args[2][..], b"0" | [b'-', ..]))
+}
 
 /// The conditions under which an expiry time is changed. Compatible conditions can be combined.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

@@ -10,7 +10,8 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
 use crate::command::spec::access::{INSPECT, REMOVE};
 use crate::command::spec::{
-    Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
+    Behaviour, Category, Cost, Flag, Group, KeySpec, More, Purpose, Spec, Tip, read_kind,
+    write_kind,
 };
 use crate::keyspace::{KeyRange, Keyspace, Random, ReadError, View};
 
@@ -29,6 +30,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes keys atomically, and returns how many existed.",
         complexity: "O(N) for N keys",
         more: More {
+            purpose: |_| Purpose::Delete,
             dry_run: Some(deletes_nothing),
             tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum],
             ..More::NONE
@@ -47,6 +49,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes keys in the same way as DEL.",
         complexity: "O(N) for N keys",
         more: More {
+            purpose: |_| Purpose::Delete,
             dry_run: Some(deletes_nothing),
             tips: &[Tip::RequestMultiShard, Tip::ResponseAggSum],
             ..More::NONE
@@ -147,6 +150,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes every key in the selected database.",
         complexity: "O(1)",
         more: More {
+            purpose: |_| Purpose::DeleteRange(KeyRange::all()),
             behaviours: &[Behaviour::Deletes],
             categories: &[Category::Keyspace, Category::Dangerous],
             tips: &[Tip::RequestAllShards, Tip::ResponseAllSucceeded],
@@ -167,6 +171,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes every key in every database.",
         complexity: "O(1)",
         more: More {
+            purpose: |_| Purpose::DeleteAll,
             behaviours: &[Behaviour::Deletes],
             categories: &[Category::Keyspace, Category::Dangerous],
             tips: &[Tip::RequestAllShards, Tip::ResponseAllSucceeded],

@@ -9,7 +9,7 @@ use super::metering::metered;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, wrong_arity};
 use crate::command::spec::access::{DROP, EDIT};
-use crate::command::spec::{Cost, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{Cost, Group, KeySpec, More, Purpose, Spec, write_kind};
 use crate::json::{Kind, Path, Value, outermost};
 use crate::keyspace::{EventClass, Keyspace};
 
@@ -27,7 +27,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [path]",
         summary: "Deletes the values at a path, and the key if that leaves its document empty.",
         complexity: "O(N) for a document of N bytes",
-        more: More::NONE,
+        more: More { purpose: deletion_purpose, ..More::NONE },
     },
     Spec {
         name: "json.forget",
@@ -41,7 +41,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [path]",
         summary: "Deletes the values at a path, and is another name for JSON.DEL.",
         complexity: "O(N) for a document of N bytes",
-        more: More::NONE,
+        more: More { purpose: deletion_purpose, ..More::NONE },
     },
     Spec {
         name: "json.clear",
@@ -58,6 +58,10 @@ pub static COMMANDS: &[Spec] = &[
         more: More::NONE,
     },
 ];
+
+fn deletion_purpose(args: &[Bytes]) -> Purpose {
+    Purpose::Delete.only_if(args.get(2).is_none_or(|path| matches!(&path[..], b"$" | b".")))
+}
 
 /// What happens if a path removes the last member or element of the root. An import chooses it with
 /// an option behind the path, where Redis ignores all arguments.

@@ -12,7 +12,9 @@ use crate::command::admission::trial;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, is, wrong_arity};
 use crate::command::spec::access::UPDATE;
-use crate::command::spec::{Cost, Find, Flag, Group, KeySpec, More, Spec, Values, write_kind};
+use crate::command::spec::{
+    Cost, Find, Flag, Group, KeySpec, More, Purpose, Spec, Values, write_kind,
+};
 use crate::json::{
     self, Budget, Document, Editor, Kind, Last, Path, PathCredit, Precision, Value, outermost,
 };
@@ -33,6 +35,9 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Creates a document, or sets the values at a path of it.",
         complexity: "O(N) for a document of N bytes",
         more: More {
+            purpose: |args| {
+                Purpose::Overwrite.only_if(args.len() == 4 && matches!(&args[2][..], b"$" | b"."))
+            },
             dry_run: Some(|view, args| if args.len() > 4 { trial(view, args) } else { Ok(None) }),
             ..More::NONE
         },

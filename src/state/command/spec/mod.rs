@@ -7,6 +7,7 @@ mod category;
 mod cost;
 mod flag;
 mod keys;
+mod purpose;
 
 use bytes::Bytes;
 use resp::Reply;
@@ -15,6 +16,7 @@ pub use self::category::{Category, Group};
 pub use self::cost::{Cost, Values};
 pub use self::flag::{Behaviour, Flag, Tip};
 pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, Reach, access};
+pub use self::purpose::{Purpose, PurposeOf};
 use super::admission::sealed::Sealed;
 use super::audit::SubjectsOf;
 use super::batch;
@@ -138,6 +140,8 @@ pub struct More {
     pub waits: Option<WaitsOf>,
     /// Set for a command whose calls the audit trail records; see [`super::audit`].
     pub audit: Option<SubjectsOf>,
+    /// Returns what a call of a write asks for.
+    pub purpose: PurposeOf,
 }
 
 /// What a blocking call waits for.
@@ -182,6 +186,7 @@ impl More {
         dry_run: None,
         waits: None,
         audit: None,
+        purpose: |_| Purpose::Edit,
     };
 }
 

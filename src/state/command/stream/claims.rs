@@ -14,7 +14,9 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::UPDATE;
-use crate::command::spec::{Category, Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
+use crate::command::spec::{
+    Category, Cost, Flag, Group, KeySpec, More, Purpose, Spec, Tip, write_kind,
+};
 use crate::keyspace::{
     Candidate, Collection, Consumer, Entry, Keyspace, Metering, Pending, ReadStream, StreamGroup,
     StreamId, Type, V2, entry_reply_bytes,
@@ -49,6 +51,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Transfers pending entries that have been idle long enough to another consumer.",
         complexity: "O(N log M) for N examined entries among M pending ones",
         more: More {
+            purpose: |_| Purpose::Poll,
             dry_run: Some(claims_nothing),
             tips: &[Tip::NondeterministicOutput],
             ..More::NONE

@@ -14,7 +14,8 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::spec::access::READ;
 use crate::command::spec::{
-    Begin, Cost, Find, Flag, Group, KeySpec, More, Sharing, Spec, Waits, read_kind, write_kind,
+    Begin, Cost, Find, Flag, Group, KeySpec, More, Purpose, Sharing, Spec, Waits, read_kind,
+    write_kind,
 };
 use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Metering, OldLag, Pending, ReadStream, StreamGroup,
@@ -51,6 +52,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Delivers new or pending entries to a consumer of a group, optionally blocking.",
         complexity: "O(N log M) for N returned entries in a stream of M",
         more: More {
+            purpose: |_| Purpose::Poll,
             min_version: |args| if has_claim(args) { V5 } else { 0 },
             dry_run: Some(delivers_nothing),
             waits: Some(waits),

@@ -13,7 +13,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, wrong_arity};
 use crate::command::spec::access::{READ, REMOVE, TAKE};
 use crate::command::spec::{
-    Cost, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
+    Cost, Flag, Group, KeyFlags, KeySpec, More, Purpose, Spec, read_kind, write_kind,
 };
 use crate::keyspace::{Keyspace, Stored, Type, View};
 
@@ -45,7 +45,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [IFEQ value | IFNE value | IFDEQ digest | IFDNE digest]",
         summary: "Deletes a key, optionally only if its value or digest does or does not match.",
         complexity: "O(N) for a string of N bytes",
-        more: More { dry_run: Some(delex_deletes_nothing), ..More::NONE },
+        more: More {
+            purpose: |args| Purpose::Delete.only_if(args.len() == 2),
+            dry_run: Some(delex_deletes_nothing),
+            ..More::NONE
+        },
     },
     Spec {
         name: "digest",

@@ -8,7 +8,7 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{DeadlineOptions, SYNTAX, Time, check_pair, integer, is, wrong_arity};
 use crate::command::spec::access::{INSERT, OVERWRITE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, write_kind};
+use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Purpose, Spec, Tip, write_kind};
 use crate::keyspace::{EventClass, Keyspace};
 
 /// The specs of the commands in this module.
@@ -25,7 +25,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "(key value) ...",
         summary: "Sets several string keys atomically.",
         complexity: "O(N) for N keys",
-        more: More { tips: &[Tip::RequestMultiShard, Tip::ResponseAllSucceeded], ..More::NONE },
+        more: More {
+            purpose: |_| Purpose::Overwrite,
+            tips: &[Tip::RequestMultiShard, Tip::ResponseAllSucceeded],
+            ..More::NONE
+        },
     },
     Spec {
         name: "msetnx",

@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{DeadlineOptions, SYNTAX, Time, TimeFormat, check_pair, is};
 use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE};
 use crate::command::spec::{
-    Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Spec, Values, write_kind,
+    Cost, Deprecated, Flag, Group, KeyFlags, KeySpec, More, Purpose, Spec, Values, write_kind,
 };
 use crate::keyspace::{Header, Keyspace};
 use crate::store::StoreError;
@@ -30,7 +30,12 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
         summary: "Sets a key to a string, with an optional condition and expiry time.",
         complexity: "O(1)",
-        more: More { dry_run: Some(sets_nothing), level: level_of_set, ..More::NONE },
+        more: More {
+            purpose: set_purpose,
+            dry_run: Some(sets_nothing),
+            level: level_of_set,
+            ..More::NONE
+        },
     },
     Spec {
         name: "setnx",
@@ -63,6 +68,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Sets a key to a string with a TTL in seconds.",
         complexity: "O(1)",
         more: More {
+            purpose: |_| Purpose::Overwrite,
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `EX`" }),
             ..More::NONE
         },
@@ -80,6 +86,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Sets a key to a string with a TTL in milliseconds.",
         complexity: "O(1)",
         more: More {
+            purpose: |_| Purpose::Overwrite,
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `PX`" }),
             ..More::NONE
         },
@@ -102,6 +109,13 @@ pub static COMMANDS: &[Spec] = &[
         },
     },
 ];
+
+fn set_purpose(args: &[Bytes]) -> Purpose {
+    let is_condition = |option: &Bytes| {
+        matches!(&option.to_ascii_uppercase()[..], b"NX" | b"XX" | [b'I', b'F', ..])
+    };
+    Purpose::Overwrite.only_if(!args[3..].iter().any(is_condition))
+}
 
 /// Returns the version of command semantics ("level") that a node must support to apply this SET.
 /// IFEQ and the other comparisons need level 2: a node that knows only level 1 would reject them as

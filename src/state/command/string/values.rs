@@ -14,7 +14,7 @@ use crate::command::parse::{
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{ADD, CHANGE, INSPECT, READ, TAKE, UPDATE};
 use crate::command::spec::{
-    Cost, Deprecated, Flag, Group, KeySpec, More, Spec, Tip, Values, read_kind, write_kind,
+    Cost, Deprecated, Flag, Group, KeySpec, More, Purpose, Spec, Tip, Values, read_kind, write_kind,
 };
 use crate::keyspace::{EventClass, Keyspace, Stored, Type, View};
 
@@ -47,6 +47,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes a string key, and returns its value.",
         complexity: "O(1)",
         more: More {
+            purpose: |_| Purpose::Delete,
             dry_run: Some(|view, args| deletes_no_key(view, &args[1..], Reply::Null)),
             ..More::NONE
         },

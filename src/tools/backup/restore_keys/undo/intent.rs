@@ -1,7 +1,4 @@
 //! Reads from the commands of a write what its changes do not show, such as a DEL of a missing key.
-//!
-//! Most of that is in the specs. They are released types that gain no member, so two tables here name
-//! commands. Any other command counts as an edit of the keys that it changes, which is the cautious reading.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +6,7 @@ use bytes::Bytes;
 
 use super::marker::Marker;
 use super::record::Later;
-use crate::command::arakoon::ranges::bounds;
-use crate::command::spec::{Behaviour, Flag, Group, KeyFlag, Spec};
+use crate::command::spec::{Behaviour, Flag, Group, KeyFlag, Purpose, Spec};
 use crate::command::table;
 use crate::keyspace::{Elements, KeyRange, ReadError, ReadStream, StreamGroup, Type, View};
 
@@ -65,8 +61,14 @@ impl<'a> Intent<'a> {
     }
 
     fn add_write(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
-        self.ranges.extend(deleted_range(spec.name, db, args));
-        let effect = effect_of(spec.name, args);
+        let effect = match (spec.more.purpose)(args) {
+            Purpose::Edit => Later::Edited,
+            Purpose::Delete => Later::Deleted,
+            Purpose::Overwrite => Later::Overwritten,
+            Purpose::Poll => Later::Nothing,
+            Purpose::DeleteRange(range) => return self.ranges.push((Some(db), range)),
+            Purpose::DeleteAll => return self.ranges.push((None, KeyRange::all())),
+        };
         for keys in spec.keys {
             let flags = keys.flags_for(args);
             let has = |flag: KeyFlag| flags.contains(&flag);
@@ -89,36 +91,6 @@ impl<'a> Intent<'a> {
         if spec.keys.iter().any(|keys| keys.flags.contains(&KeyFlag::Access)) {
             self.read.extend(spec.keys_of(args).map(|key| (db, &key[..])));
         }
-    }
-}
-
-fn deleted_range(command: &str, db: u8, args: &[Bytes]) -> Option<(Option<u8>, KeyRange)> {
-    match command {
-        "flushall" => Some((None, KeyRange::all())),
-        "flushdb" => Some((Some(db), KeyRange::all())),
-        "ak.delprefix" => Some((Some(db), KeyRange::of_prefix(&args[1]))),
-        "ak.delrange" => Some((Some(db), bounds(&args[1], &args[2]).ok()?)),
-        _ => None,
-    }
-}
-
-fn effect_of(command: &str, args: &[Bytes]) -> Later {
-    let is_condition = |option: &Bytes| {
-        matches!(&option.to_ascii_uppercase()[..], b"NX" | b"XX" | [b'I', b'F', ..])
-    };
-    let is_root = || args.get(2).is_none_or(|path| matches!(&path[..], b"$" | b"."));
-    match command {
-        "del" | "unlink" | "getdel" => Later::Deleted,
-        "delex" if args.len() == 2 => Later::Deleted,
-        "json.del" | "json.forget" if is_root() => Later::Deleted,
-        "expire" | "pexpire" if args.len() == 3 && matches!(&args[2][..], b"0" | [b'-', ..]) => {
-            Later::Deleted
-        }
-        "setex" | "psetex" | "mset" => Later::Overwritten,
-        "set" if !args[3..].iter().any(is_condition) => Later::Overwritten,
-        "json.set" if args.len() == 4 && is_root() => Later::Overwritten,
-        "xreadgroup" | "xautoclaim" => Later::Nothing,
-        _ => Later::Edited,
     }
 }
 
