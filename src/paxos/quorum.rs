@@ -54,7 +54,7 @@ impl NodeSet {
     }
 
     /// Returns whether the two sets have a member in common.
-    pub fn intersects(self, other: NodeSet) -> bool {
+    pub(crate) fn intersects(self, other: NodeSet) -> bool {
         self.without(other) != self
     }
 }

@@ -93,7 +93,7 @@ impl Settings {
 
     /// Returns how long all nodes of a zone must be silent before the zone counts as lost: four
     /// leases, but with a long lease only 3 s or two leases.
-    pub fn zone_silence_us(&self) -> u64 {
+    pub(crate) fn zone_silence_us(&self) -> u64 {
         (4 * self.lease_us).min(3_000_000).max(2 * self.lease_us)
     }
 
@@ -103,12 +103,12 @@ impl Settings {
     }
 
     /// Returns the interval between the probes of an idle node.
-    pub fn probe_us(&self) -> u64 {
+    pub(crate) fn probe_us(&self) -> u64 {
         self.stall_us() / 2
     }
 
     /// Returns the interval between the rounds of a survey.
-    pub fn survey_round_us(&self) -> u64 {
+    pub(crate) fn survey_round_us(&self) -> u64 {
         self.zone_silence_us() / 2
     }
 
@@ -124,19 +124,19 @@ impl Settings {
 
     /// Returns the resend timeout for `bytes` of entries, assuming 32 MB per second for sending and
     /// syncing them. Resending too early would only delay the reply.
-    pub fn resend_entries_us(&self, bytes: usize) -> u64 {
+    pub(crate) fn resend_entries_us(&self, bytes: usize) -> u64 {
         self.resend_us() + bytes as u64 / 32
     }
 
     /// Returns the limit on the bytes in flight to a lagging follower. It exceeds the ordinary
     /// window, because that follower must receive entries faster than the leader proposes them.
-    pub fn catch_up_window_bytes_max(&self) -> usize {
+    pub(crate) fn catch_up_window_bytes_max(&self) -> usize {
         4 * self.window_bytes_max
     }
 
     /// Lengthens `span_us` to allow for clock drift. When the returned duration has passed on this
     /// node's clock, at least `span_us` has passed on every other node's.
-    pub fn lengthened(&self, span_us: u64) -> u64 {
+    pub(crate) fn lengthened(&self, span_us: u64) -> u64 {
         span_us + span_us.saturating_mul(2 * CLOCK_RATE_BOUND_PPM).div_ceil(1_000_000)
     }
 

@@ -32,8 +32,6 @@ pub struct MemoryPlan {
     pub store: StoreOptions,
     /// The size of the storage engine's own cache.
     pub engine_cache_bytes: u64,
-    /// This is `None`, because no engine has write buffers.
-    pub write_buffers_bytes: Option<u64>,
 }
 
 impl MemoryPlan {
@@ -72,7 +70,6 @@ impl MemoryPlan {
             store: store.with_memtables_at_most(memtables_bytes.try_into().unwrap_or(usize::MAX)),
             engine_cache_bytes: engine_cache_bytes
                 .clamp(ENGINE_CACHE_BYTES_MIN, ENGINE_CACHE_BYTES_MAX),
-            write_buffers_bytes: None,
         }
     }
 

@@ -4,7 +4,7 @@ pub mod cluster_identity;
 pub mod data_directory;
 pub mod disk_plan;
 pub mod lost_log;
-pub mod memory_plan;
+pub(crate) mod memory_plan;
 pub mod open;
 mod options;
 pub mod prefilled;

@@ -139,12 +139,12 @@ impl Stream {
     }
 
     /// Removes the stream from its runtime.
-    pub fn detach(self) -> io::Result<Detached> {
+    pub(crate) fn detach(self) -> io::Result<Detached> {
         Ok(Detached { socket: self.socket.into_std()?, tls: self.tls })
     }
 
     /// Returns the IP address of the other side.
-    pub fn remote_ip(&self) -> io::Result<IpAddr> {
+    pub(crate) fn remote_ip(&self) -> io::Result<IpAddr> {
         Ok(self.socket.peer_addr()?.ip())
     }
 
@@ -166,7 +166,7 @@ impl Stream {
 
     /// Writes a keepalive byte unless that would have to wait. If the socket is full, the next call
     /// flushes what TLS has buffered. An error is ignored, because the next read detects it.
-    pub fn try_send_keepalive(&mut self, byte: u8) {
+    pub(crate) fn try_send_keepalive(&mut self, byte: u8) {
         let _ = match &mut self.tls {
             None => self.socket.try_write(&[byte]),
             Some(tls) => tls.try_write(&self.socket, &[byte]),

@@ -21,7 +21,7 @@ pub fn member_list(rows: &dyn Rows) -> Result<Option<MemberList>, StoreError> {
 }
 
 /// Replaces the member list. New members have no admitted incarnation yet.
-pub fn set_member_list(rows: &mut dyn RowsMut, list: &MemberList) -> Result<(), StoreError> {
+pub(crate) fn set_member_list(rows: &mut dyn RowsMut, list: &MemberList) -> Result<(), StoreError> {
     rows.put(&LIST_ROW, list.encode().into());
     change_members(rows, |known| known.resize(known.len().max(list.members.len()), 0))
 }
@@ -35,7 +35,7 @@ pub fn members(rows: &dyn Rows) -> Result<Vec<u64>, StoreError> {
 
 /// Deletes the member list and the incarnations. Afterwards no member has a vote, as before
 /// bootstrap.
-pub fn forget_members(rows: &mut dyn RowsMut) {
+pub(crate) fn forget_members(rows: &mut dyn RowsMut) {
     rows.delete(&MEMBERS_ROW);
     rows.delete(&LIST_ROW);
 }

@@ -215,7 +215,7 @@ pub struct SnapshotId {
 
 impl SnapshotId {
     /// Returns the first eight bytes of the hash in hexadecimal, as `status` prints them.
-    pub fn short_hash(&self) -> String {
+    pub(crate) fn short_hash(&self) -> String {
         data_encoding::HEXLOWER.encode(&self.hash[..8])
     }
 }

@@ -27,6 +27,6 @@ pub enum Refusal {
 impl Refusal {
     /// The error for requests while this node has skipped a command that panicked, and does not
     /// know yet whether the other nodes skipped it too.
-    pub const UNCONFIRMED: Refusal =
+    pub(crate) const UNCONFIRMED: Refusal =
         Refusal::TryAgain("this node is recovering from an internal error in a command");
 }

@@ -148,7 +148,8 @@ impl Peers {
 
     /// Changes this node's incarnation (the number that identifies one lifetime of its disk). All
     /// connections reconnect, and their queued frames are dropped.
-    pub fn set_incarnation(&self, incarnation: Incarnation) {
+    #[cfg(test)]
+    pub(crate) fn set_incarnation(&self, incarnation: Incarnation) {
         self.incarnation.send_if_modified(|current| {
             let changed = *current != incarnation;
             *current = incarnation;
@@ -158,7 +159,7 @@ impl Peers {
 
     /// Sets the identity of this node's cluster. Each open connection then repeats its handshake,
     /// unless its peer has already reported the same identity.
-    pub fn set_identity(&self, identity: u128) {
+    pub(crate) fn set_identity(&self, identity: u128) {
         self.handshake_state.set_identity(identity);
     }
 
@@ -192,7 +193,7 @@ impl Peers {
     }
 
     /// Returns what is wrong with a member's peer address, if anything is known to be.
-    pub fn address_problem(&self, node: NodeId) -> Option<AddressProblem> {
+    pub(crate) fn address_problem(&self, node: NodeId) -> Option<AddressProblem> {
         self.handshake_state.address_problem(node)
     }
 

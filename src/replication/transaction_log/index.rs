@@ -290,6 +290,7 @@ impl LogIndex {
     }
 
     /// Returns the total size of the segment files.
+    #[cfg(test)]
     pub fn bytes_on_disk(&self) -> u64 {
         self.segments.values().map(|segment| segment.length_bytes).sum()
     }

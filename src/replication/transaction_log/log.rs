@@ -78,7 +78,7 @@ impl TransactionLog {
 
     /// Returns the cluster version that the log in `directory` has recorded, without changing anything.
     /// It is `None` if there is no readable log.
-    pub fn read_cluster_version(disk: &dyn Disk, directory: &Path) -> Option<u16> {
+    pub(crate) fn read_cluster_version(disk: &dyn Disk, directory: &Path) -> Option<u16> {
         recovery::read_cluster_version(disk, directory)
     }
 
@@ -244,7 +244,7 @@ impl TransactionLog {
     }
 
     /// Returns a handle for preallocating segments, which can be used on any thread.
-    pub fn preparer(&self) -> SegmentPreparer {
+    pub(crate) fn preparer(&self) -> SegmentPreparer {
         self.preparer.clone()
     }
 
@@ -358,7 +358,7 @@ impl TransactionLog {
     ///
     /// # Errors
     /// See [`TransactionLog::append_all`].
-    pub fn mark_if_room(&mut self, version: u16) -> Result<(), LogError> {
+    pub(crate) fn mark_if_room(&mut self, version: u16) -> Result<(), LogError> {
         let is_full =
             || self.disk.bytes_free(&self.directory).is_ok_and(|it| it < 2 * SMALL_SEGMENT_BYTES);
         match version <= self.active.cluster_version || is_full() {
@@ -402,12 +402,13 @@ impl TransactionLog {
     }
 
     /// Returns the total size of the log's files, including preallocated ones.
-    pub fn bytes_on_disk(&self) -> u64 {
+    #[cfg(test)]
+    pub(crate) fn bytes_on_disk(&self) -> u64 {
         self.reader.index.read().bytes_on_disk() + self.preparer.bytes_on_disk()
     }
 
     /// Returns the approximate size of the records that hold the entries from `index` on.
-    pub fn bytes_since(&self, index: Index) -> u64 {
+    pub(crate) fn bytes_since(&self, index: Index) -> u64 {
         self.reader.index.read().bytes_since(index)
     }
 

@@ -113,7 +113,7 @@ impl SegmentPreparer {
     /// # Errors
     /// See [`SegmentPreparer::prepare_step`].
     #[cfg(test)]
-    pub fn prepare_if_needed(&self) -> Result<(), LogError> {
+    pub(crate) fn prepare_if_needed(&self) -> Result<(), LogError> {
         if self.is_half_full() {
             while self.fill_slice(&mut self.shared.next.lock(), self.next_bytes())? {}
         }
@@ -123,7 +123,7 @@ impl SegmentPreparer {
     /// Writes one more chunk of zeros to a future segment file, if the log is idle or preallocation
     /// is behind schedule. Returns whether the caller should call again at once. `is_idle` means
     /// that the log is idle and the disk has free space.
-    pub fn prepare_step(&self, is_idle: bool) -> Result<bool, LogError> {
+    pub(crate) fn prepare_step(&self, is_idle: bool) -> Result<bool, LogError> {
         let Shared { next, spares, .. } = &*self.shared;
         let (mut next, next_bytes) = (next.lock(), self.next_bytes());
         let filled_bytes = next.as_ref().map_or(0, |next| next.filled_bytes);
@@ -152,7 +152,7 @@ impl SegmentPreparer {
     }
 
     /// Returns whether less than an eighth of the active segment is free.
-    pub fn is_active_nearly_full(&self) -> bool {
+    pub(crate) fn is_active_nearly_full(&self) -> bool {
         let Shared { active_end, active_bytes, .. } = &*self.shared;
         active_end.load(Ordering::Relaxed) > active_bytes.load(Ordering::Relaxed) / 8 * 7
     }
@@ -257,7 +257,7 @@ impl SegmentPreparer {
     ///
     /// # Errors
     /// [`LogError::Io`].
-    pub fn remove_spares(&self) -> Result<(), LogError> {
+    pub(crate) fn remove_spares(&self) -> Result<(), LogError> {
         self.limit_spares(1)
     }
 

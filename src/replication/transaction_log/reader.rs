@@ -75,7 +75,7 @@ impl Reader {
     }
 
     /// Returns the approximate size of the records that hold the entries from `index` on.
-    pub fn bytes_since(&self, index: Index) -> u64 {
+    pub(crate) fn bytes_since(&self, index: Index) -> u64 {
         self.index.read().bytes_since(index)
     }
 

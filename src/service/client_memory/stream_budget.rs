@@ -77,7 +77,7 @@ impl Reservation {
     }
 
     /// Returns whether so many quarters of the budget are reserved.
-    pub fn is_scarce(&self, quarters: usize) -> bool {
+    pub(crate) fn is_scarce(&self, quarters: usize) -> bool {
         let limit_bytes = self.stream_budget.limit_bytes.load(Relaxed);
         self.stream_budget.reserved_bytes() >= limit_bytes / 4 * quarters
     }
@@ -90,7 +90,7 @@ impl Reservation {
     }
 
     /// Records the size of the owner's buffer with unread bytes.
-    pub fn set_held_bytes(&mut self, bytes: usize) {
+    pub(crate) fn set_held_bytes(&mut self, bytes: usize) {
         let change = bytes.wrapping_sub(std::mem::replace(&mut self.held_bytes, bytes));
         if change != 0 {
             self.stream_budget.held_bytes.fetch_add(change, Relaxed);

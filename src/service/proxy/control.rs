@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::protocol::{self, Message, NAME};
 
 /// The longest text in an [`Origin`], in bytes.
-pub const ORIGIN_TEXT_BYTES_MAX: usize = 256;
+pub(crate) const ORIGIN_TEXT_BYTES_MAX: usize = 256;
 /// The request that makes a connection [shared](super::multiplex). Nothing else may be on its way. The reply
 /// is the number of the node's threads for clients, and only packets follow it.
 pub(crate) const SHARE: [&[u8]; 2] = [NAME, b"share"];

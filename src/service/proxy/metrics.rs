@@ -29,7 +29,6 @@ impl Figure {
 
 /// The figures of one proxy. [`Metrics`] has their meanings.
 #[derive(Debug, Default)]
-#[expect(missing_docs, reason = "the help text of each metric describes its field")]
 pub struct Counters {
     pub has_master: Figure,
     /// Whether the proxy is shutting down. Only its readiness shows that.

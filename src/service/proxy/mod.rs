@@ -15,14 +15,14 @@ pub mod control;
 mod dialer;
 mod http;
 mod listener;
-pub mod metrics;
+pub(crate) mod metrics;
 pub mod multiplex;
 mod nodes;
 pub(crate) mod pacing;
 mod placement;
 pub mod protocol;
 pub mod relay;
-pub mod resumption;
+pub(crate) mod resumption;
 pub mod router;
 mod sharing;
 mod silence;
@@ -144,7 +144,7 @@ impl Proxy {
     }
 
     /// Returns a function that replaces [`Options::nodes`].
-    pub fn node_setter(&self) -> impl Fn(Vec<String>) + Send + use<> {
+    pub(crate) fn node_setter(&self) -> impl Fn(Vec<String>) + Send + use<> {
         let nodes = self.services.nodes.clone();
         move |seeds| nodes.set_seeds(seeds)
     }

@@ -24,11 +24,11 @@ use crate::keyspace::Round;
 /// The name of the requests that carry a [`Message`]. Unlike a command's name it must be in upper case.
 pub const NAME: &[u8] = b"AK.PROXY";
 /// The first byte of a frame. No RESP reply begins with it.
-pub const FRAME_TAG: u8 = 1;
+pub(crate) const FRAME_TAG: u8 = 1;
 /// The size of a frame before its output.
 pub const HEADER_BYTES: usize = 1 + 1 + 4 + 4 + 8 + 4;
 /// The most requests in one round.
-pub const ROUND_REQUESTS_MAX: u32 = 2048;
+pub(crate) const ROUND_REQUESTS_MAX: u32 = 2048;
 
 /// What a proxy tells a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,12 +97,12 @@ impl Message {
     }
 
     /// Appends the request that carries this message and a trailer.
-    pub fn encode_with(&self, trailer: &impl Serialize, out: &mut BytesMut) {
+    pub(crate) fn encode_with(&self, trailer: &impl Serialize, out: &mut BytesMut) {
         encode_request(&[NAME, &encode(&(self, trailer))], out);
     }
 
     /// Decodes the trailer in the arguments of a request with the name [`NAME`], if it has one.
-    pub fn trailer<T: DeserializeOwned>(args: &[Bytes]) -> Option<T> {
+    pub(crate) fn trailer<T: DeserializeOwned>(args: &[Bytes]) -> Option<T> {
         let [_, encoded] = args else { return None };
         postcard::from_bytes::<(Message, T)>(encoded).ok().map(|(_, trailer)| trailer)
     }

@@ -100,14 +100,14 @@ pub fn route(shared: &Arc<Shared>, event: NodeEvent) {
 
 /// Tells the proxies how far their subscribers have been served, before they move to the next master. It
 /// never blocks.
-pub fn report_positions(shared: &Arc<Shared>) {
+pub(crate) fn report_positions(shared: &Arc<Shared>) {
     let for_relay = shared.clone();
     shared.relay.run(move || for_relay.pubsub.sequence().report_positions());
 }
 
 /// Tells the clients with caches that this node has no master, so that they may miss invalidations. It
 /// never blocks.
-pub fn invalidate_caches(shared: &Arc<Shared>) {
+pub(crate) fn invalidate_caches(shared: &Arc<Shared>) {
     let for_relay = shared.clone();
     shared.relay.run(move || {
         for_relay.blocked.release_pushes();
@@ -137,7 +137,7 @@ fn wake_on_relay(shared: &Arc<Shared>, awaited: Awaited) {
 }
 
 /// Publishes Sentinel events to this node's subscribers, in order. It never blocks.
-pub fn publish_sentinel_events(shared: &Arc<Shared>, events: Vec<Event>) {
+pub(crate) fn publish_sentinel_events(shared: &Arc<Shared>, events: Vec<Event>) {
     for event in events {
         let for_relay = shared.clone();
         shared.relay.run(move || {

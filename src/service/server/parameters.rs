@@ -116,32 +116,32 @@ impl Default for Parameters {
 impl Parameters {
     /// Returns the duration above which a command is added to SLOWLOG. A negative value disables
     /// SLOWLOG.
-    pub fn slowlog_slower_than_us(&self) -> i64 {
+    pub(crate) fn slowlog_slower_than_us(&self) -> i64 {
         self.slowlog_slower_than_us.load(Ordering::Relaxed)
     }
 
     /// Returns the number of entries that SLOWLOG keeps.
-    pub fn slowlog_entries_max(&self) -> usize {
+    pub(crate) fn slowlog_entries_max(&self) -> usize {
         usize::try_from(self.slowlog_entries_max.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
     /// Returns the duration above which LATENCY records an event. 0 disables the monitor.
-    pub fn latency_threshold_ms(&self) -> i64 {
+    pub(crate) fn latency_threshold_ms(&self) -> i64 {
         self.latency_threshold_ms.load(Ordering::Relaxed)
     }
 
     /// Returns whether INFO shows latency percentiles for each command.
-    pub fn latency_tracking(&self) -> bool {
+    pub(crate) fn latency_tracking(&self) -> bool {
         self.latency_tracking.load(Ordering::Relaxed)
     }
 
     /// Returns the percentiles that INFO shows.
-    pub fn percentiles(&self) -> Vec<f64> {
+    pub(crate) fn percentiles(&self) -> Vec<f64> {
         self.percentiles.lock().clone()
     }
 
     /// Returns the idle time after which a client is disconnected. 0 means never.
-    pub fn timeout_s(&self) -> u64 {
+    pub(crate) fn timeout_s(&self) -> u64 {
         u64::try_from(self.timeout_s.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
@@ -153,12 +153,12 @@ impl Parameters {
 
     /// Returns how long a script may run before clients that would wait for it get BUSY. 0 means
     /// never.
-    pub fn busy_threshold_ms(&self) -> u64 {
+    pub(crate) fn busy_threshold_ms(&self) -> u64 {
         u64::try_from(self.busy_threshold_ms.load(Ordering::Relaxed)).unwrap_or(0)
     }
 
     /// Returns the number of entries that ACL LOG keeps.
-    pub fn acl_log_entries_max(&self) -> usize {
+    pub(crate) fn acl_log_entries_max(&self) -> usize {
         usize::try_from(self.acl_log_entries_max.load(Ordering::Relaxed)).unwrap_or(0)
     }
 

@@ -162,19 +162,19 @@ impl Shared {
 
     /// Sets the function from which INFO gets the numbers of queued and dropped diagnostic log
     /// lines.
-    pub fn with_log(mut self, unwritten: fn() -> UnwrittenLog) -> Shared {
+    pub(crate) fn with_log(mut self, unwritten: fn() -> UnwrittenLog) -> Shared {
         self.unwritten_log = unwritten;
         self
     }
 
     /// Sets the node's TLS. Without this call, the node has none.
-    pub fn with_tls(mut self, tls: NodeTls) -> Shared {
+    pub(crate) fn with_tls(mut self, tls: NodeTls) -> Shared {
         self.tls = tls;
         self
     }
 
     /// Sets the ports that neither loopback nor TLS protects. Without this call, there are none.
-    pub fn with_exposed(self, exposed: UnauthenticatedPorts) -> Shared {
+    pub(crate) fn with_exposed(self, exposed: UnauthenticatedPorts) -> Shared {
         Shared { exposed: Mutex::new(exposed), ..self }
     }
 
@@ -261,11 +261,11 @@ impl Clock {
         (self.wall_ms)()
     }
 
-    pub fn wall_s(&self) -> u64 {
+    pub(crate) fn wall_s(&self) -> u64 {
         self.wall_ms() / 1000
     }
 
-    pub fn wall_us(&self) -> u64 {
+    pub(crate) fn wall_us(&self) -> u64 {
         self.wall_ms() * 1000
     }
 }

@@ -66,7 +66,7 @@ impl CurrentUsers {
     /// Returns whether a call must be answered with LOADING because the node does not know the
     /// users. This check comes before that of the login. `reads_on_replica` says whether the client
     /// may read from a replica. Otherwise the node refuses data commands anyway, as it is not the master.
-    pub fn must_wait(&self, call: &Resolved, reads_on_replica: bool) -> bool {
+    pub(crate) fn must_wait(&self, call: &Resolved, reads_on_replica: bool) -> bool {
         match (self.knowledge, call.spec().kind) {
             (Knowledge::Known, _) | (_, Kind::Connection(Connection::Quit)) => false,
             (Knowledge::Missing, _) => true,
@@ -180,19 +180,19 @@ impl Users {
 
     /// Records that the store is about to show the state at `index`, which may have other users.
     /// [`Users::set_applied`] must follow.
-    pub fn begin_change(&self, index: u64) {
+    pub(crate) fn begin_change(&self, index: u64) {
         self.changing_at.store(index, Ordering::SeqCst);
     }
 
     /// Returns whether the state at `index` may hold a change that is not in [`Users::current`] yet.
     /// Call it before [`Users::generation`], so that one of the two shows the change.
-    pub fn is_behind(&self, index: u64) -> bool {
+    pub(crate) fn is_behind(&self, index: u64) -> bool {
         let changing_at = self.changing_at.load(Ordering::SeqCst);
         changing_at != NO_CHANGE && index >= changing_at
     }
 
     /// Records the users that the node has applied.
-    pub fn set_applied(&self, applied: AppliedUsers) {
+    pub(crate) fn set_applied(&self, applied: AppliedUsers) {
         let mut state = self.state.lock();
         let is_seeded = applied.table.seeded().covers(self.seed.parts().before_v3());
         let compares =
@@ -258,7 +258,7 @@ impl Users {
     /// Returns `None` also if the call changes nothing because the cluster has no users, so that it
     /// runs as a connection command. `follows_change` rules that out: it says that an earlier write
     /// of this client, which is queued or in flight, may create users.
-    pub fn logged_form(
+    pub(crate) fn logged_form(
         &self,
         call: Admitted,
         follows_change: bool,
@@ -287,7 +287,7 @@ impl Users {
     }
 
     /// Returns the reply of ACL SAVE. It writes no file, since the users are stored with the data.
-    pub fn save_reply(&self) -> Reply {
+    pub(crate) fn save_reply(&self) -> Reply {
         if self.config.users_file.is_some() { Reply::OK } else { Reply::error(NO_FILE) }
     }
 
@@ -319,7 +319,7 @@ impl Users {
 
 /// Returns the name to log with a command or transaction of `user`, for `batch::encode_user`. The
 /// log names no user for `default`.
-pub fn logged_name(user: &User) -> Option<&Bytes> {
+pub(crate) fn logged_name(user: &User) -> Option<&Bytes> {
     Some(user.name()).filter(|name| *name != DEFAULT_USER)
 }
 

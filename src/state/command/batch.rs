@@ -110,7 +110,7 @@ pub const EXPIRED_PER_CLOCK_MAX: u16 = 1000;
 ///
 /// Levels are frozen: nothing may raise this one, and no further command gets a level. A new meaning
 /// needs a cluster version, with a flag in `keyspace/rules.rs` or with `More::min_version`.
-pub const LEVEL_MAX: u8 = 3;
+pub(crate) const LEVEL_MAX: u8 = 3;
 /// A version of the command semantics, called a level. This level adds these rules:
 /// - The size of results is limited (`apply/legacy/version_1.rs`).
 /// - Large key ranges are deleted over several log entries.
@@ -460,7 +460,7 @@ pub fn add_victims(batch: &[u8], victims: &[u8]) -> Bytes {
 }
 
 /// Appends the scripts that an entry stores in slots. They precede its first item.
-pub fn encode_scripts(out: &mut BytesMut, scripts: &[(u8, Bytes)]) {
+pub(crate) fn encode_scripts(out: &mut BytesMut, scripts: &[(u8, Bytes)]) {
     out.put_u8(SCRIPTS);
     put_number(out, scripts.len());
     for (slot, text) in scripts {
@@ -470,14 +470,14 @@ pub fn encode_scripts(out: &mut BytesMut, scripts: &[(u8, Bytes)]) {
 }
 
 /// Appends what stands for the text of the script with this SHA-1, which is in `slot`.
-pub fn encode_reference(out: &mut BytesMut, slot: u8, name: &[u8]) {
+pub(crate) fn encode_reference(out: &mut BytesMut, slot: u8, name: &[u8]) {
     out.put_slice(&REFERENCE);
     out.put_u8(slot);
     put_string(out, name);
 }
 
 /// Returns the offsets in `items` of an argument that was decoded from them, including its length.
-pub fn range_of_argument(items: &[u8], argument: &[u8]) -> Range<usize> {
+pub(crate) fn range_of_argument(items: &[u8], argument: &[u8]) -> Range<usize> {
     let start = argument.as_ptr().addr() - items.as_ptr().addr();
     let length_bytes = (usize::BITS - (argument.len() | 1).leading_zeros()).div_ceil(7) as usize;
     start - length_bytes..start + argument.len()
@@ -608,7 +608,7 @@ impl Batch {
 
     /// Returns the random seed for the scripts of the most recently decoded operation; see
     /// [`encode_seed`].
-    pub fn script_seed(&self) -> Option<u64> {
+    pub(crate) fn script_seed(&self) -> Option<u64> {
         self.items.script_seed
     }
 
@@ -640,7 +640,7 @@ impl Batch {
     }
 
     /// Takes the round of the most recently decoded operation, if it came through a proxy.
-    pub fn take_round(&mut self) -> Option<RoundMark> {
+    pub(crate) fn take_round(&mut self) -> Option<RoundMark> {
         self.items.round.take()
     }
 
@@ -650,7 +650,7 @@ impl Batch {
     }
 
     /// Takes the answers of the most recently decoded operation; see [`encode_answers`].
-    pub fn take_answers(&mut self) -> Option<Answers> {
+    pub(crate) fn take_answers(&mut self) -> Option<Answers> {
         self.items.answers.take()
     }
 }

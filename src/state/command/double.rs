@@ -35,7 +35,7 @@ pub fn print(value: f64) -> String {
 }
 
 /// Formats a geo distance with four decimal places.
-pub fn print_distance(value: f64) -> String {
+pub(crate) fn print_distance(value: f64) -> String {
     // Round to ten-thousandths, saturating at the range of an i64.
     let scaled = (value * 10_000.0).round_ties_even() as i64;
     let sign = if scaled < 0 { "-" } else { "" };
@@ -44,7 +44,7 @@ pub fn print_distance(value: f64) -> String {
 }
 
 /// Formats a coordinate with up to 17 decimal places, without trailing zeros.
-pub fn print_coordinate(value: f64) -> String {
+pub(crate) fn print_coordinate(value: f64) -> String {
     let digits = format!("{value:.17}");
     match digits.trim_end_matches('0').trim_end_matches('.') {
         "-0" => "0".to_owned(),

@@ -28,7 +28,7 @@ pub fn matches(pattern: &[u8], text: &[u8]) -> bool {
 
 /// Works like [`matches()`], and subtracts the number of pattern bytes that it reads from `budget`.
 /// Returns false as soon as the budget is zero.
-pub fn matches_within(pattern: &[u8], text: &[u8], budget: &mut u64) -> bool {
+pub(crate) fn matches_within(pattern: &[u8], text: &[u8], budget: &mut u64) -> bool {
     matches_while(pattern, text, |bytes| {
         *budget = budget.saturating_sub(bytes as u64);
         *budget > 0

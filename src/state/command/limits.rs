@@ -20,7 +20,7 @@ pub const ENTRY_BYTES_MAX: u64 = 64 << 20;
 pub const ENTRY_STEPS_MAX: u64 = 1_000_000;
 /// The steps that the search queries of one logged command or transaction may take in cluster version 4,
 /// during which all other writes wait. The slowest steps take about 3 µs.
-pub const QUERY_STEPS_MAX: u64 = 200_000;
+pub(crate) const QUERY_STEPS_MAX: u64 = 200_000;
 /// An entry whose queries have taken this many steps defers its remaining commands.
 pub const ENTRY_QUERY_STEPS_MAX: u64 = 50_000;
 
@@ -41,7 +41,7 @@ pub fn held_replies_too_large() -> Reply {
 }
 
 /// Returns RESTORE's failure for a payload above `limit`.
-pub fn too_large_to_restore(limit: &str) -> Failure {
+pub(crate) fn too_large_to_restore(limit: &str) -> Failure {
     limit_error(format!("RESTORE accepts at most {limit} (write the value in parts)"))
 }
 
@@ -62,7 +62,7 @@ pub fn over_budget(limit: Limit, Quota { steps, bytes }: Quota) -> Reply {
 }
 
 /// Returns the error for a read that examined too much data or produced too large a reply.
-pub fn read_exceeded(limit: Limit) -> Reply {
+pub(crate) fn read_exceeded(limit: Limit) -> Reply {
     limit_reply(match limit {
         Limit::Steps => "the command would examine too much data",
         Limit::Bytes | Limit::RowSize(_) => {

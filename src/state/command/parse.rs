@@ -76,7 +76,7 @@ pub fn is(argument: &[u8], option: &str) -> bool {
 
 /// Converts two offsets, which count from the end if negative, to an inclusive range within
 /// `length`. Returns `None` if the range is empty.
-pub fn offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
+pub(crate) fn offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     match first < 0 && last < 0 && first > last {
         true => None,
         false => clamped_offset_range(first, last, length),
@@ -85,7 +85,7 @@ pub fn offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
 
 /// Like [`offset_range`], but if both offsets lie before the start, the range is always offset 0
 /// alone, even if `first > last`. BITPOS behaves this way.
-pub fn clamped_offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
+pub(crate) fn clamped_offset_range(first: i64, last: i64, length: u64) -> Option<(u64, u64)> {
     let length = i64::try_from(length).unwrap_or(i64::MAX);
     let from_start = |offset: i64| if offset < 0 { offset.saturating_add(length) } else { offset };
     let (first, last) = (from_start(first).max(0), from_start(last).max(0).min(length - 1));
@@ -106,7 +106,7 @@ pub fn wrong_arity(name: &str) -> Reply {
 }
 
 /// Returns the error for an unknown subcommand. `container` is the command name in upper case.
-pub fn unknown_subcommand(container: &str, args: &[Bytes]) -> Reply {
+pub(crate) fn unknown_subcommand(container: &str, args: &[Bytes]) -> Reply {
     let subcommand = shown(&args[1]);
     Reply::error(format!("ERR unknown subcommand '{subcommand}'. Try {container} HELP."))
 }
@@ -134,7 +134,7 @@ pub fn check_command(bytes: usize) -> Result<(), Reply> {
 
 /// Returns the arguments unchanged. This is the parser for write commands that need no validation
 /// before they enter the log.
-pub fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
+pub(crate) fn all_arguments(args: &[Bytes]) -> Result<&[Bytes], Reply> {
     Ok(args)
 }
 
@@ -163,7 +163,7 @@ impl TimeFormat {
     pub const PXAT: TimeFormat = TimeFormat { unit_ms: 1, relative: false };
 
     /// Returns the format that an option selects, or `None` if it is not a time option.
-    pub fn of_option(option: &[u8]) -> Option<TimeFormat> {
+    pub(crate) fn of_option(option: &[u8]) -> Option<TimeFormat> {
         let forms =
             [("EX", Self::EX), ("PX", Self::PX), ("EXAT", Self::EXAT), ("PXAT", Self::PXAT)];
         forms.into_iter().find(|(name, _)| is(option, name)).map(|(_, form)| form)
@@ -206,7 +206,7 @@ impl Time {
 /// Consumes the value of an expiry option such as EX. `before` is the previous expiry option of the
 /// same command, if any. Repeating the same option is allowed, and the last value wins. Mixing
 /// different ones is a syntax error.
-pub fn next_time<'a>(
+pub(crate) fn next_time<'a>(
     options: &mut std::slice::Iter<'a, Bytes>,
     form: TimeFormat,
     before: Option<(&Bytes, TimeFormat)>,
@@ -261,7 +261,7 @@ pub fn parse_db(argument: &[u8]) -> Result<u8, Reply> {
 }
 
 /// Parses the number of one of `databases` databases.
-pub fn parse_db_below(argument: &[u8], databases: usize) -> Result<u8, Reply> {
+pub(crate) fn parse_db_below(argument: &[u8], databases: usize) -> Result<u8, Reply> {
     let number = integer_argument(argument)?;
     if i32::try_from(number).is_err() {
         let (least, most) = (i32::MIN, i32::MAX);
@@ -273,7 +273,7 @@ pub fn parse_db_below(argument: &[u8], databases: usize) -> Result<u8, Reply> {
 }
 
 /// Returns the error for an expiry time that is out of range. `name` is the command name.
-pub fn invalid_expire_time(name: &str) -> Reply {
+pub(crate) fn invalid_expire_time(name: &str) -> Reply {
     Reply::error(format!("ERR invalid expire time in '{name}' command"))
 }
 

@@ -39,7 +39,7 @@ impl ReplyBuilder {
 
     /// Charges the estimate that a released cluster version charges instead of the size of the next
     /// reply; see [`OldCharges::charge_old_estimate`].
-    pub fn charge_old_estimate<M: Metering>(
+    pub(crate) fn charge_old_estimate<M: Metering>(
         &mut self,
         source: &M,
         bytes: usize,

@@ -13,13 +13,13 @@ use bytes::{Buf, BufMut, Bytes};
 use resp::Reply;
 
 /// Returns a list of calls as an array of arrays.
-pub fn of_calls<'a>(calls: impl IntoIterator<Item = &'a Vec<Bytes>>) -> Vec<Reply> {
+pub(crate) fn of_calls<'a>(calls: impl IntoIterator<Item = &'a Vec<Bytes>>) -> Vec<Reply> {
     let array = |call: &Vec<Bytes>| Reply::Array(call.iter().cloned().map(Reply::Bulk).collect());
     calls.into_iter().map(array).collect()
 }
 
 /// Returns the calls that [`of_calls`] has converted, or `None` for any other replies.
-pub fn to_calls(arrays: &[Reply]) -> Option<Vec<Vec<Bytes>>> {
+pub(crate) fn to_calls(arrays: &[Reply]) -> Option<Vec<Vec<Bytes>>> {
     let argument = |reply: &Reply| match reply {
         Reply::Bulk(argument) => Some(argument.clone()),
         _ => None,

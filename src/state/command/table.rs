@@ -142,7 +142,7 @@ pub fn find_with_index(name: &[u8]) -> Option<(usize, &'static Spec)> {
 /// Returns the table index of a call's subcommand, or `index` if the call has no subcommand.
 /// `index` and `spec` may describe either the parent command or the subcommand itself.
 #[inline]
-pub fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
+pub(crate) fn index_of_call(index: usize, spec: &Spec, args: &[Bytes]) -> usize {
     if spec.more.subcommands.is_empty() { index } else { index_of_subcommand(index, spec, args) }
 }
 

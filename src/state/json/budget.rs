@@ -45,7 +45,7 @@ impl Default for PathCredit {
 
 impl PathCredit {
     /// Starts another document. What the earlier ones have not used of their own steps is lost.
-    pub fn next_document(&mut self) {
+    pub(crate) fn next_document(&mut self) {
         let steps = self.steps.min(PATH_STEPS_OF_COMMAND) + PATH_STEPS_OF_DOCUMENT;
         *self = PathCredit { steps, document_bytes: 0 };
     }

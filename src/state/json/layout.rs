@@ -16,7 +16,7 @@ pub struct Layout<'a> {
 
 impl Layout<'_> {
     /// Returns whether the layout adds nothing.
-    pub fn is_compact(&self) -> bool {
+    pub(crate) fn is_compact(&self) -> bool {
         *self == Layout::default()
     }
 

@@ -23,7 +23,7 @@ impl Number {
     }
 
     /// Returns the nearest double.
-    pub fn to_f64(self) -> f64 {
+    pub(crate) fn to_f64(self) -> f64 {
         match self {
             Number::Integer(integer) => integer as f64,
             Number::Float(float) => float,
@@ -31,7 +31,7 @@ impl Number {
     }
 
     /// Returns the number, if it is an integer that fits.
-    pub fn to_i64(self) -> Option<i64> {
+    pub(crate) fn to_i64(self) -> Option<i64> {
         match self {
             Number::Integer(integer) => integer.try_into().ok(),
             Number::Float(_) => None,
@@ -39,7 +39,7 @@ impl Number {
     }
 
     /// Appends the canonical text. That of a double is the shortest that parses to the same double.
-    pub fn push_to(self, out: &mut Vec<u8>) {
+    pub(crate) fn push_to(self, out: &mut Vec<u8>) {
         match self {
             Number::Integer(integer) => out.extend(itoa::Buffer::new().format(integer).as_bytes()),
             Number::Float(float) => out.extend(ryu::Buffer::new().format(float).as_bytes()),

@@ -102,7 +102,7 @@ impl<'a> Value<'a> {
     }
 
     /// Returns whether this is an element of an array.
-    pub fn is_element(self) -> bool {
+    pub(crate) fn is_element(self) -> bool {
         self.depth > 0 && self.key_bytes == 0
     }
 
@@ -152,7 +152,10 @@ pub struct Children<'a> {
 impl<'a> Children<'a> {
     /// Returns the next child, and charges the work of finding it.
     #[inline]
-    pub fn next_within(&mut self, budget: &mut Budget) -> Result<Option<Value<'a>>, Exceeded> {
+    pub(crate) fn next_within(
+        &mut self,
+        budget: &mut Budget,
+    ) -> Result<Option<Value<'a>>, Exceeded> {
         let child = self.next();
         budget.scan(VISIT_WORK + child.map_or(0, |child| child.entry.len()))?;
         Ok(child)

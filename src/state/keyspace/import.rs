@@ -121,12 +121,12 @@ impl Keyspace<'_> {
 
     /// Returns the time up to which keys and fields have expired: the replicated clock, or 0 while
     /// an import is open.
-    pub fn expired_until_ms(&self) -> u64 {
+    pub(crate) fn expired_until_ms(&self) -> u64 {
         expired_until_ms(self.meta.clock_ms, self.meta.is_importing)
     }
 
     /// Stores the record, and suspends or resumes expiry according to its state.
-    pub fn put_import(&mut self, record: &ImportRecord) {
+    pub(crate) fn put_import(&mut self, record: &ImportRecord) {
         let row = postcard::to_extend(record, vec![FORMAT]).expect("a vector has no size limit");
         self.rows.put(&ROW, row.into());
         let is_open = record.state == ImportState::Open;
@@ -136,7 +136,7 @@ impl Keyspace<'_> {
 
     /// Deletes the keys and fields that have expired, because they would reappear once expiry is
     /// suspended. Returns false if there are too many to delete at once.
-    pub fn delete_expired_before_import(&mut self) -> Result<bool, StoreError> {
+    pub(crate) fn delete_expired_before_import(&mut self) -> Result<bool, StoreError> {
         self.delete_expired(EXPIRED_AT_OPEN_MAX)?;
         Ok(self.meta.databases.iter().all(|database| database.earliest_ms > self.meta.clock_ms))
     }
@@ -147,7 +147,7 @@ impl Keyspace<'_> {
     }
 
     /// Returns a value that changes when a database with keys is flushed, or two are swapped.
-    pub fn database_layout(&self) -> Vec<u32> {
+    pub(crate) fn database_layout(&self) -> Vec<u32> {
         self.meta.databases.iter().map(|database| database.space).collect()
     }
 

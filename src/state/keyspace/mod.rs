@@ -110,7 +110,7 @@ mod skipped;
 mod streams;
 mod strings;
 pub mod subscribers;
-pub mod tree;
+pub(crate) mod tree;
 mod trial;
 mod unrun;
 mod users;

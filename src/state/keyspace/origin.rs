@@ -152,7 +152,7 @@ fn keys_with(view: &View, test: impl Fn(&Header) -> bool) -> Result<Vec<Bytes>, 
 impl Collection<'_, '_> {
     /// Returns the id to use in place of `id`, which XADD has generated at the time of day `now_ms`.
     /// It is higher if the old cluster may have used `id`.
-    pub fn unused_id(&self, id: StreamId, now_ms: u64) -> Result<StreamId, StoreError> {
+    pub(crate) fn unused_id(&self, id: StreamId, now_ms: u64) -> Result<StreamId, StoreError> {
         let Some(origin) = self.keyspace.origin()? else { return Ok(id) };
         Ok(match self.old {
             Some(old) if old.created.index < origin.index => origin.raise(id, now_ms),

@@ -279,12 +279,12 @@ impl Rules {
 
     /// Returns whether a logged script may call what needs `min_version`. Scripts exist from
     /// version 1 on, so every node that runs one has the commands of that version.
-    pub fn supports_in_scripts(&self, min_version: u16) -> bool {
+    pub(crate) fn supports_in_scripts(&self, min_version: u16) -> bool {
         self.version.max(V1) >= min_version
     }
 
     /// Returns whether every command and option of this program exists.
-    pub fn supports_everything(&self) -> bool {
+    pub(crate) fn supports_everything(&self) -> bool {
         self.supports(CLUSTER_VERSION)
     }
 }

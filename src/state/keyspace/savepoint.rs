@@ -192,7 +192,7 @@ impl Keyspace<'_> {
 
     /// Returns whether no range deletion was in progress when the current command or transaction
     /// began.
-    pub fn began_without_deletions(&self) -> bool {
+    pub(crate) fn began_without_deletions(&self) -> bool {
         self.savepoints
             .first()
             .is_some_and(|start| start.deletions.iter().all(|it| it.finished_ms != 0))

@@ -200,7 +200,7 @@ impl Keyspace<'_> {
 
 impl Sessions<'_> {
     /// Returns whether the item at `position` among the logged items of `round` may run.
-    pub fn enter_round(&mut self, round: &Round, position: u32) -> Result<bool, StoreError> {
+    pub(crate) fn enter_round(&mut self, round: &Round, position: u32) -> Result<bool, StoreError> {
         if let Some(open) = self.open.as_ref().filter(|open| open.round == *round) {
             return Ok(open.items == position);
         }
@@ -217,14 +217,14 @@ impl Sessions<'_> {
 
     /// Lets `append` add the record of the item that [`Sessions::enter_round`] has admitted to the
     /// records of its round.
-    pub fn record_in_round(&mut self, append: impl FnOnce(&mut Vec<u8>)) {
+    pub(crate) fn record_in_round(&mut self, append: impl FnOnce(&mut Vec<u8>)) {
         let open = self.open.as_mut().expect("the item has entered its round");
         append(&mut open.records);
         (open.items, open.is_changed) = (open.items + 1, true);
     }
 
     /// Writes the row of the open round, if there is one. No savepoint may be open.
-    pub fn leave_round(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn leave_round(&mut self) -> Result<(), StoreError> {
         let Some(open) = self.open.take().filter(|open| open.is_changed) else { return Ok(()) };
         self.put(&open.round, open.items, false, &open.records);
         if open.has_row { Ok(()) } else { self.add(&open.round.session) }

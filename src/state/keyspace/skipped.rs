@@ -59,7 +59,7 @@ impl Skipped {
 impl Keyspace<'_> {
     /// Records that the command or transaction at this position of the log entry panicked and was
     /// skipped.
-    pub fn skip_item(&mut self, position: usize) -> Result<(), StoreError> {
+    pub(crate) fn skip_item(&mut self, position: usize) -> Result<(), StoreError> {
         let (before, index) = (Skipped::read(&self.rows)?, self.version.index);
         let first_index = before.map_or(index, |it| it.first_index);
         self.put_skipped(Skipped::extended(before, first_index, [index, position as u64]));
@@ -68,7 +68,7 @@ impl Keyspace<'_> {
 
     /// Applies the cluster's decision to skip a set of commands that panic. `digest` identifies
     /// that set. If this node skipped other commands, or none, it is marked as diverged.
-    pub fn confirm_skips(&mut self, digest: u64) -> Result<(), StoreError> {
+    pub(crate) fn confirm_skips(&mut self, digest: u64) -> Result<(), StoreError> {
         match Skipped::read(&self.rows)? {
             Some(own) if own.digest == digest => self.rows.delete(&ROW),
             own => self.put_skipped(Skipped::extended(own, 0, [self.version.index, digest])),

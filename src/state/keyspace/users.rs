@@ -152,7 +152,7 @@ impl Keyspace<'_> {
     }
 
     /// Like [`read_creation`]. The read is not charged to the meter.
-    pub fn user_creation(&self, name: &[u8]) -> Result<Option<u64>, StoreError> {
+    pub(crate) fn user_creation(&self, name: &[u8]) -> Result<Option<u64>, StoreError> {
         read_creation(&*self.rows.unmetered, name)
     }
 
@@ -162,13 +162,17 @@ impl Keyspace<'_> {
     }
 
     /// Returns the totals of the stored users. The read is not charged to the meter.
-    pub fn user_summary(&self) -> Result<UserSummary, StoreError> {
+    pub(crate) fn user_summary(&self) -> Result<UserSummary, StoreError> {
         UserSummary::read(&*self.rows.unmetered)
     }
 
     /// Stores a user's rules, or deletes the user if `rules` is `None`. Returns whether the user
     /// existed.
-    pub fn put_user(&mut self, name: &[u8], rules: Option<Bytes>) -> Result<bool, StoreError> {
+    pub(crate) fn put_user(
+        &mut self,
+        name: &[u8],
+        rules: Option<Bytes>,
+    ) -> Result<bool, StoreError> {
         let (created, old) = read_user(&*self.rows.unmetered, name)?.unzip();
         if old == rules {
             return Ok(old.is_some());
@@ -190,7 +194,7 @@ impl Keyspace<'_> {
     }
 
     /// Deletes all users and the record of what was seeded, as if the cluster had never had users.
-    pub fn forget_users(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn forget_users(&mut self) -> Result<(), StoreError> {
         for (name, _) in read_users(&*self.rows.unmetered)? {
             self.put_user(&name, None)?;
         }
@@ -199,7 +203,7 @@ impl Keyspace<'_> {
     }
 
     /// Records that these parts of the config file's users have been copied.
-    pub fn mark_seeded(&mut self, seeded: Seeded) -> Result<(), StoreError> {
+    pub(crate) fn mark_seeded(&mut self, seeded: Seeded) -> Result<(), StoreError> {
         let seeded = if self.rules().records_open_default { seeded } else { seeded.before_v3() };
         let summary = self.user_summary()?;
         UserSummary { seeded: summary.seeded.with(seeded), ..summary }.write(&mut self.rows);

@@ -205,13 +205,13 @@ impl<'a> View<'a> {
     }
 
     /// Charges `steps` of work like [`View::spend`], if [`Rules::charges_element_work`] is set.
-    pub fn spend_on_elements(&self, steps: u64) -> Result<(), ReadError> {
+    pub(crate) fn spend_on_elements(&self, steps: u64) -> Result<(), ReadError> {
         if self.rules().charges_element_work { self.spend(steps) } else { Ok(()) }
     }
 
     /// Returns the meter of the logged command or transaction that uses this view. Returns `None`
     /// outside the log, and before cluster version 2.
-    pub fn item_meter(&self) -> Option<&'a Meter<'a>> {
+    pub(crate) fn item_meter(&self) -> Option<&'a Meter<'a>> {
         self.meter.outer.filter(|_| self.rules().has_budgets)
     }
 
@@ -495,7 +495,7 @@ impl<'a> View<'a> {
 
     /// Returns an upper bound on the keys in `range`, or `None` if the range has no rows. To read
     /// only one row, it returns the last row's key even if that key has expired or been deleted.
-    pub fn last_key(&self, range: &KeyRange) -> Result<Option<Bytes>, ReadError> {
+    pub(crate) fn last_key(&self, range: &KeyRange) -> Result<Option<Bytes>, ReadError> {
         let mut last = None;
         self.scan_rows(range, true, Part::Prefix, &mut |key, _| {
             last = Some(Bytes::copy_from_slice(key));

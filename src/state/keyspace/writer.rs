@@ -178,7 +178,7 @@ impl<'a> Keyspace<'a> {
 
     /// Applies a record of the cluster's identity, members and version; see
     /// [`ClusterRecord::adopt`].
-    pub fn adopt_cluster(&mut self, record: &ClusterRecord) -> Result<(), StoreError> {
+    pub(crate) fn adopt_cluster(&mut self, record: &ClusterRecord) -> Result<(), StoreError> {
         record.adopt(&mut self.rows)?;
         let raised = Rules::of(ClusterRecord::read_version(&*self.rows.unmetered)?);
         if raised.measures_removed_elements && !self.rules.measures_removed_elements {
@@ -262,20 +262,20 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Counts the move of an element between two keys as one change, as Redis does.
-    pub fn count_two_changes_as_one(&mut self) {
+    pub(crate) fn count_two_changes_as_one(&mut self) {
         self.changes -= 1;
     }
 
     /// Adds the storage key for `key` in `database` to `rows`, a list that [`Keyspace::expect`]
     /// will prefetch.
-    pub fn add_to_prefetch(&self, rows: &mut RowList, database: u8, key: &[u8]) {
+    pub(crate) fn add_to_prefetch(&self, rows: &mut RowList, database: u8, key: &[u8]) {
         let space = self.meta.databases[usize::from(database)].space;
         rows.add(&[&prefix(space, TAG_KEY), key]);
     }
 
     /// Calls `change` for each of `items`. `key_of` returns an item's key. The keys are prefetched
     /// in batches, so that the processor can overlap the cache misses of their lookups.
-    pub fn change_many<T>(
+    pub(crate) fn change_many<T>(
         &mut self,
         items: impl IntoIterator<Item = T>,
         key_of: impl Fn(&T) -> &[u8],
@@ -342,13 +342,13 @@ impl<'a> Keyspace<'a> {
 
     /// Returns whether the running command is part of a transaction or script, whose later commands
     /// may rely on its complete result.
-    pub fn is_in_compound_item(&self) -> bool {
+    pub(crate) fn is_in_compound_item(&self) -> bool {
         self.meter().is_enforced() && (self.rows.is_transaction || self.rows.is_in_script)
     }
 
     /// Marks the work since `begin_item` as a MULTI/EXEC transaction. `scans` says whether any of
     /// its commands scans keys.
-    pub fn begin_transaction(&mut self, scans: bool) {
+    pub(crate) fn begin_transaction(&mut self, scans: bool) {
         self.rows.begin_transaction(scans);
     }
 
@@ -406,7 +406,7 @@ impl<'a> Keyspace<'a> {
 
     /// Like [`Keyspace::find`], for a value that the caller drops before it loads the next one. See
     /// [`Metering::briefly`].
-    pub fn find_briefly(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
+    pub(crate) fn find_briefly(&mut self, key: &[u8]) -> Result<Option<Stored>, StoreError> {
         let before = self.loaded_bytes();
         let found = self.find(key);
         self.rows.loaded_bytes.set(before);
@@ -415,7 +415,7 @@ impl<'a> Keyspace<'a> {
 
     /// Like [`Keyspace::find`], but returns only the key's header (its metadata), without the
     /// value.
-    pub fn find_header(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
+    pub(crate) fn find_header(&mut self, key: &[u8]) -> Result<Option<Header>, StoreError> {
         let space = self.selected_space();
         let mut header = None;
         let mut decode = |prefix: &[u8], _: usize| header = Some(Header::decode(prefix));
@@ -449,7 +449,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Like [`Keyspace::put_string`], for a JSON document. `text` must be its canonical text.
-    pub fn put_json(
+    pub(crate) fn put_json(
         &mut self,
         key: &[u8],
         text: &[u8],
@@ -477,7 +477,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Sets a key's expiry time. 0 clears it, and a time in the past deletes the key.
-    pub fn set_deadline(
+    pub(crate) fn set_deadline(
         &mut self,
         key: &[u8],
         stored: &Stored,
@@ -522,7 +522,7 @@ impl<'a> Keyspace<'a> {
 
     /// Copies `source`, a value in the database `from`, to `key` in the selected database, with its
     /// expiry time. `old` is the current result of [`Keyspace::find`] for `key`.
-    pub fn put_copy(
+    pub(crate) fn put_copy(
         &mut self,
         key: &[u8],
         from: u8,
@@ -608,7 +608,11 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Deletes an existing key without emitting an event.
-    pub fn delete_without_event(&mut self, key: &[u8], header: &Header) -> Result<(), StoreError> {
+    pub(crate) fn delete_without_event(
+        &mut self,
+        key: &[u8],
+        header: &Header,
+    ) -> Result<(), StoreError> {
         self.changes += 1;
         if self.rules.keeps_creation_within_items
             && !self.rules.lists_deleted_names
@@ -621,7 +625,7 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Flushes the selected database in constant time.
-    pub fn flush_database(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn flush_database(&mut self) -> Result<(), StoreError> {
         self.changes += 1;
         let selected = self.selected();
         self.feed_writer().replace_databases(

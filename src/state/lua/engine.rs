@@ -87,7 +87,7 @@ impl Engine {
 
     /// Creates a Lua state that loads libraries as Redis does, which has no global `server`. It must
     /// not run scripts.
-    pub fn for_redis_libraries() -> Engine {
+    pub(crate) fn for_redis_libraries() -> Engine {
         let mut engine = Engine::new();
         engine.loader.hide_server_alias(&engine.lua).expect("this uses no client input");
         engine
@@ -168,13 +168,13 @@ impl Engine {
     }
 
     /// Returns the number of instructions that the last script execution counted against its limit.
-    pub fn instructions_used(&self) -> u64 {
+    pub(crate) fn instructions_used(&self) -> u64 {
         self.instructions_used
     }
 
     /// Runs a library's code and returns the functions that it registers, in order. The inner error
     /// is the reply for the client.
-    pub fn load_library(
+    pub(crate) fn load_library(
         &mut self,
         code: &[u8],
         limits: Limits,

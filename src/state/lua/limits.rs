@@ -45,7 +45,7 @@ impl Limits {
     /// Returns stricter limits for reusing a Lua interpreter that has already run other scripts. A
     /// script then either ends exactly as it would in a new interpreter, or stops with
     /// [`Stop::Memory`] and must be rerun in a new one.
-    pub const fn conservative(self) -> Limits {
+    pub(crate) const fn conservative(self) -> Limits {
         Limits { is_conservative: true, is_exact: false, ..self }
     }
 

@@ -43,7 +43,7 @@ pub(crate) enum Dialect {
 }
 
 impl Dialect {
-    pub const NEWEST: Dialect = Dialect::Redis7_4;
+    pub(crate) const NEWEST: Dialect = Dialect::Redis7_4;
 
     pub fn version(self) -> &'static str {
         ["7.2.6", "7.4.1"][self as usize]

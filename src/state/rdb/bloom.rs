@@ -80,7 +80,7 @@ impl Filter {
     }
 
     /// Returns each layer with the offset of its bits among those of all layers.
-    pub fn placed_layers(&self) -> impl Iterator<Item = (u64, &Layer)> {
+    pub(crate) fn placed_layers(&self) -> impl Iterator<Item = (u64, &Layer)> {
         self.layers
             .iter()
             .scan(0, |end, layer| Some((std::mem::replace(end, *end + layer.bytes), layer)))

@@ -148,7 +148,7 @@ pub struct Rules {
 impl Rules {
     /// The decoder settings of the newest cluster version. The element limit bounds memory, because
     /// a decoded element has about 40 bytes of overhead.
-    pub const NEWEST: Rules = Rules {
+    pub(crate) const NEWEST: Rules = Rules {
         elements_max: 10_000_000,
         reads_new_streams: true,
         reads_json: true,

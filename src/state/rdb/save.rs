@@ -78,7 +78,7 @@ impl Target {
     }
 
     /// Returns whether the format holds function libraries.
-    pub fn has_functions(self) -> bool {
+    pub(crate) fn has_functions(self) -> bool {
         self != Target::Redis6
     }
 
@@ -268,7 +268,7 @@ impl<'a> FileWriter<'a> {
     }
 
     /// Begins a sorted set.
-    pub fn sorted_set(&mut self, key: Key, members: u64) {
+    pub(crate) fn sorted_set(&mut self, key: Key, members: u64) {
         self.key(key, types::SORTED_SET);
         self.count(members);
     }
@@ -338,7 +338,7 @@ impl<'a> FileWriter<'a> {
     }
 
     /// Writes an entry of a stream, given as alternating field names and values.
-    pub fn stream_entry(&mut self, id: Id, strings: Vec<Bytes>) -> io::Result<()> {
+    pub(crate) fn stream_entry(&mut self, id: Id, strings: Vec<Bytes>) -> io::Result<()> {
         if self.node_size.begins_node(&strings) {
             self.end_node();
         }
@@ -347,7 +347,7 @@ impl<'a> FileWriter<'a> {
     }
 
     /// Ends the entries of a stream.
-    pub fn stream_totals(&mut self, totals: StreamTotals) -> io::Result<()> {
+    pub(crate) fn stream_totals(&mut self, totals: StreamTotals) -> io::Result<()> {
         self.end_node();
         stream::put_totals(&mut self.buffer, totals, self.target.stream_type().1);
         self.write_if_full()

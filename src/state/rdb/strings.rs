@@ -87,11 +87,11 @@ impl Reader {
     }
 
     /// Sets how many bytes decompression may produce.
-    pub fn inflating(self, inflatable: usize) -> Reader {
+    pub(crate) fn inflating(self, inflatable: usize) -> Reader {
         Reader { inflatable, ..self }
     }
 
-    pub fn limited_to(self, elements_max: u64) -> Reader {
+    pub(crate) fn limited_to(self, elements_max: u64) -> Reader {
         Reader { elements_max, ..self }
     }
 

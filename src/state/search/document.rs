@@ -67,7 +67,7 @@ impl Document {
     }
 
     /// Takes the values from a hash, of which `get` returns one field.
-    pub fn of_hash<E>(
+    pub(crate) fn of_hash<E>(
         schema: &Schema,
         budget: &mut Budget,
         get: impl FnMut(&[u8]) -> Result<Option<Bytes>, E>,
@@ -95,7 +95,7 @@ impl Document {
     }
 
     /// Takes the values from the canonical text of a document. `paths` is [`Schema::paths`].
-    pub fn of_json(
+    pub(crate) fn of_json(
         schema: &Schema,
         paths: &[Path],
         text: &[u8],

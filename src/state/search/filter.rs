@@ -96,7 +96,7 @@ impl Filter {
     }
 
     /// Returns whether the filter asks for an order by relevance: with a word, a weight or a `~`.
-    pub fn asks_for_ranking(&self) -> bool {
+    pub(crate) fn asks_for_ranking(&self) -> bool {
         use Filter::{Optional, Phrase, Weighted, Word};
         self.contains(|it| matches!(it, Word { .. } | Phrase { .. } | Optional(_) | Weighted(..)))
     }

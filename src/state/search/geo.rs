@@ -31,7 +31,7 @@ impl Point {
     }
 
     /// Returns the distance on a sphere, in metres.
-    pub fn distance_m(self, other: Point) -> f64 {
+    pub(crate) fn distance_m(self, other: Point) -> f64 {
         let haversine = |degrees: f64| {
             let sine = libm::sin(degrees.to_radians() / 2.0);
             sine * sine
@@ -43,7 +43,7 @@ impl Point {
     }
 
     /// Returns a range that contains the latitudes of all points within `radius_m`.
-    pub fn latitudes_within(self, radius_m: f64) -> Range {
+    pub(crate) fn latitudes_within(self, radius_m: f64) -> Range {
         // The margin covers the rounding errors of `distance_m`.
         let degrees = (radius_m / EARTH_RADIUS_M).to_degrees() + 1e-6;
         (Included(self.latitude - degrees), Included(self.latitude + degrees))

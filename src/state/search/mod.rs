@@ -10,20 +10,20 @@ mod document;
 mod evaluator;
 mod filter;
 mod geo;
-pub mod legacy;
+pub(crate) mod legacy;
 mod matching;
 mod pattern;
 mod postings;
 pub mod query;
 mod schema;
-pub mod scoring;
+pub(crate) mod scoring;
 mod terms;
 #[cfg(test)]
 mod tests;
 mod text;
 pub mod top;
 mod tree;
-pub mod varint;
+pub(crate) mod varint;
 mod vector;
 
 pub use document::{Document, Failure, Values};

@@ -31,12 +31,12 @@ const STEM_WORK: usize = 64;
 
 impl Pattern {
     /// Returns the pattern for a word in lower case and all words with its stem.
-    pub fn stemmed(word: Vec<u8>, language: super::Language) -> Pattern {
+    pub(crate) fn stemmed(word: Vec<u8>, language: super::Language) -> Pattern {
         Pattern::Stemmed { stem: language.stem_of_query(&word).into_owned(), word }
     }
 
     /// Returns bytes with which every matching term starts.
-    pub fn fixed_start(&self) -> &[u8] {
+    pub(crate) fn fixed_start(&self) -> &[u8] {
         match self {
             Pattern::Exact(text) | Pattern::Prefix(text) => text,
             Pattern::Wildcard(text) => {

@@ -86,7 +86,7 @@ impl Family {
     }
 
     /// Returns the text of a term, unless the term has only its start.
-    pub fn text_of(self, term: &[u8]) -> Option<&[u8]> {
+    pub(crate) fn text_of(self, term: &[u8]) -> Option<&[u8]> {
         let rest = term.get(if matches!(self, Family::Tag(_)) { 3 } else { 1 }..)?;
         let (text, end) = rest.split_at(memchr::memchr(0, rest)?);
         (end == [0, 0]).then_some(text)
@@ -349,14 +349,17 @@ impl Postings {
     }
 
     /// Returns the postings whose terms start with `prefix`.
-    pub fn starting_with<'p>(&'p self, prefix: &'p [u8]) -> impl Iterator<Item = Posting<'p>> {
+    pub(crate) fn starting_with<'p>(
+        &'p self,
+        prefix: &'p [u8],
+    ) -> impl Iterator<Item = Posting<'p>> {
         let first = self.entries.partition_point(|entry| entry.term.of(&self.bytes) < prefix);
         let rest = self.entries[first..].iter().map(|entry| self.posting(entry));
         rest.take_while(move |posting| posting.term.starts_with(prefix))
     }
 
     /// Returns each term whose posting differs in `new`, with its payload there if it has one.
-    pub fn changes_to<'p>(
+    pub(crate) fn changes_to<'p>(
         &'p self,
         new: &'p Postings,
     ) -> impl Iterator<Item = (&'p [u8], Option<&'p [u8]>)> {

@@ -228,13 +228,13 @@ impl Schema {
     }
 
     /// Replaces the default stop words.
-    pub fn set_stop_words<'w>(&mut self, words: impl IntoIterator<Item = &'w [u8]>) {
+    pub(crate) fn set_stop_words<'w>(&mut self, words: impl IntoIterator<Item = &'w [u8]>) {
         let lower = |word| Bytes::from(super::lower_case(word).into_owned());
         self.stop_words = Some(words.into_iter().map(lower).collect());
     }
 
     /// Returns whether a word in lower case is a stop word.
-    pub fn is_stop_word(&self, word: &[u8]) -> bool {
+    pub(crate) fn is_stop_word(&self, word: &[u8]) -> bool {
         match &self.stop_words {
             Some(words) => words.contains(word),
             None if word.len() > STOP_WORD_BYTES_MAX => false,
@@ -248,7 +248,7 @@ impl Schema {
     }
 
     /// Returns the numbers of the text fields that can be searched.
-    pub fn text_fields(&self) -> Vec<usize> {
+    pub(crate) fn text_fields(&self) -> Vec<usize> {
         let is_text = |it: &Field| it.is_indexed && matches!(it.kind, FieldKind::Text { .. });
         (0..self.fields.len()).filter(|number| is_text(&self.fields[*number])).collect()
     }

@@ -52,7 +52,7 @@ impl Terms {
     }
 
     /// Returns the term that has the value by which SORTBY orders a document, if it has one.
-    pub fn of_order(number: usize, field: &Field, values: &Values) -> Terms {
+    pub(crate) fn of_order(number: usize, field: &Field, values: &Values) -> Terms {
         let mut terms = Terms::default();
         terms.add_order(number, field, values);
         terms
@@ -126,7 +126,7 @@ impl Terms {
     }
 
     /// Returns what follows the term with which `bytes` start.
-    pub fn skip_one(bytes: &[u8]) -> Option<&[u8]> {
+    pub(crate) fn skip_one(bytes: &[u8]) -> Option<&[u8]> {
         let ([.., kind], rest) = bytes.split_first_chunk::<3>()?;
         match *kind {
             MISSING => Some(rest),
@@ -153,12 +153,12 @@ impl TermRange {
     }
 
     /// Returns the term of the documents that lack a field.
-    pub fn of_missing(field: usize) -> TermRange {
+    pub(crate) fn of_missing(field: usize) -> TermRange {
         TermRange::starting(field, MISSING, |_| ())
     }
 
     /// Returns the terms of a range of numbers or latitudes.
-    pub fn of_numbers(field: usize, (low, high): Range) -> TermRange {
+    pub(crate) fn of_numbers(field: usize, (low, high): Range) -> TermRange {
         let low = match low {
             Included(number) => ordered(number),
             Excluded(number) => ordered(number).saturating_add(1),
@@ -175,7 +175,7 @@ impl TermRange {
 
     /// Returns the terms that order the documents by a field, which start with 3 bytes and a value.
     /// Only an index with posting lists has them for all sortable fields.
-    pub fn of_order(number: usize, field: &Field, has_lists: bool) -> Option<TermRange> {
+    pub(crate) fn of_order(number: usize, field: &Field, has_lists: bool) -> Option<TermRange> {
         let is_sortable = field.is_sortable && has_lists;
         let kind = match field.kind {
             FieldKind::Numeric => (field.is_indexed || is_sortable).then_some(NUMBER),

@@ -23,7 +23,7 @@ impl<T> Top<T> {
     }
 
     /// Returns an item that has been dropped. No item that follows it in the order needs to be added.
-    pub fn cutoff(&self) -> Option<&T> {
+    pub(crate) fn cutoff(&self) -> Option<&T> {
         self.cutoff.as_ref()
     }
 
@@ -49,7 +49,7 @@ impl<T> Top<T> {
     }
 
     /// Returns the first items in order, and takes back their charges.
-    pub fn into_sorted<F: Fn(&T, &T) -> Ordering>(
+    pub(crate) fn into_sorted<F: Fn(&T, &T) -> Ordering>(
         mut self,
         order: F,
         budget: &mut Budget,

@@ -275,11 +275,6 @@ impl Shared {
 }
 
 impl Store {
-    /// Returns whether the engine's reads are so slow that other threads should do them.
-    pub fn loads_in_background(&self) -> bool {
-        self.shared.loads_in_background()
-    }
-
     /// Loads rows for other threads until [`Store::stop_loading`] is called. The number of threads
     /// that call this is the number of reads that the disk gets at once.
     pub fn serve_loads(&self) {

@@ -309,7 +309,8 @@ impl Store {
     }
 
     /// Sorts the frozen memtables.
-    pub fn sort_frozen_memtables(&self) {
+    #[cfg(test)]
+    pub(crate) fn sort_frozen_memtables(&self) {
         let frozen = self.shared.memtables.read().frozen.clone();
         frozen.iter().for_each(|memtable| memtable.changes.sort());
     }

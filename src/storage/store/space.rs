@@ -33,23 +33,12 @@ impl StoreSpace {
 }
 
 impl Store {
-    /// Returns the disk space that the engine's files take.
-    pub fn disk_bytes(&self) -> u64 {
-        StoreSpace::of(self).files_bytes
-    }
-
     /// Makes the engine merge its files while they hold more than `garbage_bytes_max` of obsolete
     /// rows. It may use `free_bytes` for that.
     pub fn limit_garbage(&self, garbage_bytes_max: u64, free_bytes: u64) -> Result<(), StoreError> {
         let mut flusher = self.shared.flusher.lock();
         flusher.garbage_and_free_bytes = Some((garbage_bytes_max, free_bytes));
         self.shared.record_corruption(flusher.publish_size(&self.shared))
-    }
-
-    /// Lets the engine compact its tombstones in the background, with at most `spare_bytes` of the
-    /// disk.
-    pub fn compact_tombstones(&self, spare_bytes: u64) -> Result<(), StoreError> {
-        self.shared.record_corruption(self.shared.engine.compact_tombstones(spare_bytes))
     }
 
     /// Asks the engine to release disk space that it no longer needs. Returns `false` if it cannot

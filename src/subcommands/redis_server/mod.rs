@@ -4,8 +4,8 @@
 //! classes that CONFIG SET uses too. [`first_start`] then loads Redis' data.
 
 mod access;
-pub mod first_start;
+pub(crate) mod first_start;
 mod plan;
-pub mod reader;
+pub(crate) mod reader;
 
 pub use self::plan::Plan;

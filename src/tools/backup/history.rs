@@ -37,7 +37,7 @@ impl Filter {
     }
 
     /// Returns whether `key` matches the pattern, or there is none.
-    pub fn matches_key(&self, key: &[u8]) -> bool {
+    pub(crate) fn matches_key(&self, key: &[u8]) -> bool {
         self.key.as_ref().is_none_or(|pattern| glob::matches(pattern, key))
     }
 

@@ -57,7 +57,7 @@ impl Backup {
 
     /// Like [`Backup::open`], but a manifest that is missing or damaged is rebuilt in memory, for
     /// which all files are read.
-    pub fn open_or_salvage(storage: Arc<dyn Storage>) -> Result<Backup, BackupError> {
+    pub(crate) fn open_or_salvage(storage: Arc<dyn Storage>) -> Result<Backup, BackupError> {
         let (cause, error) = match Stored::read(&*storage)? {
             Found::Intact(stored) => {
                 return Backup::with_manifest(storage, &stored.manifest).if_usable();

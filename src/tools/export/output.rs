@@ -57,7 +57,7 @@ impl Output {
     }
 
     /// Returns the size of what has been written.
-    pub fn written_bytes(&self) -> u64 {
+    pub(crate) fn written_bytes(&self) -> u64 {
         self.written_bytes
     }
 
@@ -70,7 +70,7 @@ impl Output {
     }
 
     /// Discards what has been written.
-    pub fn start_over(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn start_over(&mut self) -> anyhow::Result<()> {
         if self.written_bytes == 0 {
             return Ok(());
         }
@@ -116,12 +116,16 @@ fn open(path: &Path) -> io::Result<(File, Option<(Temporary, PathBuf)>)> {
 }
 
 /// Starts the progress display of an export.
-pub fn start_progress() -> Progress {
+pub(crate) fn start_progress() -> Progress {
     Progress::start("exporting", Unit::Items("keys"), None)
 }
 
 /// Shows how many keys are done, and how much has been written.
-pub fn show_progress(progress: &Progress, (keys_done, keys_total): (u64, u64), output: &Output) {
+pub(crate) fn show_progress(
+    progress: &Progress,
+    (keys_done, keys_total): (u64, u64),
+    output: &Output,
+) {
     progress.set_total(keys_total);
     progress.set(keys_done);
     progress.set_detail(format!("({} written)", Unit::Bytes.amount(output.written_bytes())));

@@ -34,7 +34,7 @@ impl Writes {
     }
 
     /// Fails if the user of `target` may not run one of the commands. No import may be open.
-    pub fn check_rights(&self, target: &mut Master) -> anyhow::Result<()> {
+    pub(crate) fn check_rights(&self, target: &mut Master) -> anyhow::Result<()> {
         // A node checks the rights before it rejects these calls as malformed.
         for line in ["AK.IMPORT APPLY x x x x x x x", "AK.IMPORT FINISH x"] {
             let reply = target.call(&line.split(' ').collect::<Vec<_>>())?;

@@ -94,12 +94,12 @@ impl Progress {
     }
 
     /// Sets the total, once it is known or when it changes.
-    pub fn set_total(&self, total: u64) {
+    pub(crate) fn set_total(&self, total: u64) {
         self.bar.set_length(total);
     }
 
     /// Sets the text behind the figures, as in "12,000 keys".
-    pub fn set_detail(&self, detail: impl Into<String>) {
+    pub(crate) fn set_detail(&self, detail: impl Into<String>) {
         self.bar.set_message(detail.into());
     }
 

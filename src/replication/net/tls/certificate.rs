@@ -33,7 +33,7 @@ impl RemoteCertificate<'_> {
 
     /// Returns whether the issuer is a peer authority of `arakoon tls init`, which signs only the
     /// certificates of one cluster's nodes.
-    pub fn is_from_peer_authority(self) -> bool {
+    pub(crate) fn is_from_peer_authority(self) -> bool {
         parse(self.0).is_some_and(|certificate| {
             let mut names = certificate.issuer().iter_common_name();
             names.any(|name| name.as_str().is_ok_and(|it| it.starts_with(PEER_AUTHORITY_NAME)))

@@ -122,7 +122,7 @@ impl Applier {
 
     /// Sets the callback that receives the cluster record (identity, version and members) whenever
     /// an entry or a snapshot sets it.
-    pub fn set_cluster_listener(&mut self, known: ClusterListener) {
+    pub(crate) fn set_cluster_listener(&mut self, known: ClusterListener) {
         self.cluster_known = Some(known);
     }
 

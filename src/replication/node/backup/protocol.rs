@@ -8,7 +8,7 @@ use crate::command::parse::is;
 use crate::paxos::{Ballot, Index};
 
 /// The most bytes in one string of a reply.
-pub const CHUNK_BYTES: usize = 1 << 20;
+pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
 /// The times that two healthy nodes report differ by less than this. A report that is further behind
 /// an earlier one shows that the cluster's clock was set back.
@@ -251,7 +251,7 @@ impl Offer {
 
 /// Encodes the reply to [`Request::Log`]. The records are split, because one entry can be longer
 /// than the longest string that a client accepts.
-pub fn encode_log(previous: Ballot, records: Vec<u8>) -> Reply {
+pub(crate) fn encode_log(previous: Ballot, records: Vec<u8>) -> Reply {
     let records = Bytes::from(records);
     let pieces = records.chunks(CHUNK_BYTES).map(|piece| Reply::Bulk(records.slice_ref(piece)));
     Reply::Array(std::iter::once(Reply::bulk(ballot_text(previous))).chain(pieces).collect())

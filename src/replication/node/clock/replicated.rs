@@ -96,7 +96,7 @@ impl StampClock {
 
     /// Returns the replicated clock's time, in ms, if this node has been the leader or has received
     /// the time from one since it started.
-    pub fn kept_ms(&self, now_us: u64) -> Option<u64> {
+    pub(crate) fn kept_ms(&self, now_us: u64) -> Option<u64> {
         self.is_synchronized.then(|| self.stamp_ms(now_us))
     }
 
@@ -114,7 +114,7 @@ impl StampClock {
 
     /// Advances the master's clock, and moves it towards the wall clock by at most 10% of the
     /// elapsed time.
-    pub fn slew(&mut self, wall_ms: u64, now_us: u64) {
+    pub(crate) fn slew(&mut self, wall_ms: u64, now_us: u64) {
         let elapsed_us = now_us.saturating_sub(self.at_us);
         let (now_stamp_us, wall_us) = (self.exact_us(now_us), wall_ms * 1000);
         let most_us = if plants(Bug::ClockSlewsAtOnce) { u64::MAX } else { elapsed_us / 10 };

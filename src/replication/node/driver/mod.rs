@@ -420,7 +420,7 @@ impl Driver {
 
     /// Returns whether the apply thread should wake the driver when it has applied entries.
     /// Otherwise the driver notices the progress at its next tick or input.
-    pub fn awaits_applied(&self) -> bool {
+    pub(crate) fn awaits_applied(&self) -> bool {
         // A store that was just loaded from a snapshot may briefly be ahead of the log.
         let unapplied = self.replica.last().index.0.saturating_sub(self.applied.index.0);
         let is_held_up =

@@ -71,12 +71,12 @@ impl Choice {
         Choice { meta, index, pool, scan, in_flight: VecDeque::new(), growth: GROWTH_MIN }
     }
 
-    pub fn has_policy_of(&self, meta: &Meta) -> bool {
+    pub(crate) fn has_policy_of(&self, meta: &Meta) -> bool {
         self.meta.maxmemory.policy == meta.maxmemory.policy
     }
 
     /// Returns whether the policy and the spaces of the databases are those of `meta`.
-    pub fn has_layout_of(&self, meta: &Meta) -> bool {
+    pub(crate) fn has_layout_of(&self, meta: &Meta) -> bool {
         let [own, other] =
             [&self.meta, meta].map(|meta| meta.databases.iter().map(|database| database.space));
         self.has_policy_of(meta) && own.eq(other)
@@ -124,7 +124,7 @@ impl Choice {
     }
 
     /// Returns the state to scan, where to start, and the number of keys.
-    pub fn next_scan(&mut self) -> Option<(Meta, Bytes, usize)> {
+    pub(crate) fn next_scan(&mut self) -> Option<(Meta, Bytes, usize)> {
         let (hand, count) = self.scan.next(self.meta.evictable_keys(), self.pool_has_all())?;
         Some((self.meta.clone(), hand, count))
     }
@@ -166,7 +166,7 @@ impl Choice {
     }
 
     /// Returns whether no further key may be named before an entry in flight is applied.
-    pub fn awaits_entries_in_flight(&self) -> bool {
+    pub(crate) fn awaits_entries_in_flight(&self) -> bool {
         self.named_in_flight() >= self.in_flight_max()
     }
 

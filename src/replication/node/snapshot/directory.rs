@@ -181,7 +181,7 @@ impl SnapshotDirectory {
     }
 
     /// Sets the highest cluster version whose snapshots are loaded.
-    pub fn supporting(self, highest_version: u16) -> SnapshotDirectory {
+    pub(crate) fn supporting(self, highest_version: u16) -> SnapshotDirectory {
         SnapshotDirectory { highest_version, ..self }
     }
 
@@ -250,13 +250,8 @@ impl SnapshotDirectory {
         self.saved.store(changes, Ordering::Relaxed);
     }
 
-    /// Returns the total size of the snapshot files.
-    pub fn bytes_on_disk(&self) -> u64 {
-        self.snapshots.lock().iter().map(|snapshot| snapshot.size.file_bytes).sum()
-    }
-
     /// Removes the older snapshots if `name` is the newest. The caller must have verified it.
-    pub fn keep_only(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
+    pub(crate) fn keep_only(&self, name: SnapshotId) -> Result<(), SnapshotFileError> {
         let mut snapshots = self.snapshots.lock();
         if snapshots.last().is_none_or(|newest| newest.name != name) {
             return Ok(());
@@ -470,7 +465,7 @@ impl SnapshotDirectory {
     /// Like [`SnapshotDirectory::load`], but fails with [`SnapshotFileError::Stopped`] once `stops`
     /// returns true. The store is then closed. After it is reopened, loading the same snapshot
     /// resumes where it stopped.
-    pub fn load_unless_stopped(
+    pub(crate) fn load_unless_stopped(
         &self,
         name: SnapshotId,
         store: &Store,

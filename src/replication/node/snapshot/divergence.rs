@@ -35,7 +35,7 @@ impl SnapshotDirectory {
     }
 
     /// Returns whether the data is a copy of another node's that not all nodes have agreed with.
-    pub fn is_unconfirmed_copy(&self) -> Result<bool, SnapshotFileError> {
+    pub(crate) fn is_unconfirmed_copy(&self) -> Result<bool, SnapshotFileError> {
         self.has_marker(COPIED)
     }
 

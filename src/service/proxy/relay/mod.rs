@@ -48,7 +48,7 @@ use crate::keyspace::Round;
 use crate::planted::{Bug, clear_if_planted, plants};
 
 /// A relay adds nothing to output that has reached this size, unless a subscriber has requests.
-pub const OUTPUT_BYTES_MAX: usize = 256 << 10;
+pub(crate) const OUTPUT_BYTES_MAX: usize = 256 << 10;
 /// The most output of a frame that a relay collects.
 const WHOLE_OUTPUT_BYTES_MAX: usize = 32 << 20;
 /// The memory for scripts. Half of it holds as much as a node's cache.
@@ -111,7 +111,7 @@ impl Context {
     }
 
     /// Limits the scripts to a quarter of what the buffers of all clients may take, and a collected frame to all of it.
-    pub fn with_memory(self, buffer_bytes_max: usize) -> Context {
+    pub(crate) fn with_memory(self, buffer_bytes_max: usize) -> Context {
         Context {
             scripts: Scripts::new(SCRIPT_BYTES_MAX.min(buffer_bytes_max / 4)),
             whole_output_bytes_max: WHOLE_OUTPUT_BYTES_MAX.min(buffer_bytes_max),
@@ -379,7 +379,7 @@ impl Relay {
     }
 
     /// Returns whether [`Relay::finish`] would drop input that has arrived.
-    pub fn has_waiting_input(&self) -> bool {
+    pub(crate) fn has_waiting_input(&self) -> bool {
         self.requests.has_input()
     }
 
@@ -422,7 +422,7 @@ impl Relay {
     }
 
     /// Returns whether the caller should read from the client.
-    pub fn wants_from_client(&self) -> bool {
+    pub(crate) fn wants_from_client(&self) -> bool {
         // A client may send a whole pipeline before it reads. A blocked client's close must be noticed.
         let reads_all = self
             .flags
@@ -431,7 +431,7 @@ impl Relay {
     }
 
     /// Returns whether the caller should read from the node.
-    pub fn wants_from_node(&self) -> bool {
+    pub(crate) fn wants_from_node(&self) -> bool {
         !self.is_output_full() && !self.awaits_frame_memory()
             || self.upstream == Upstream::Attaching && self.streaming.is_none()
     }
@@ -467,7 +467,7 @@ impl Relay {
     }
 
     /// Takes the client's login if it is new.
-    pub fn take_login(&mut self) -> Option<Login> {
+    pub(crate) fn take_login(&mut self) -> Option<Login> {
         self.new_login.take()
     }
 

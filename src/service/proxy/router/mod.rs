@@ -199,7 +199,7 @@ impl Router {
     }
 
     /// Records that a client's connection to the master has ended. Returns whether that makes a probe due.
-    pub fn suspect_master(&mut self) -> bool {
+    pub(crate) fn suspect_master(&mut self) -> bool {
         let watch = self.watches.get_mut(&self.master.address);
         watch.is_some_and(|watch| !std::mem::replace(&mut watch.is_urgent, true))
     }

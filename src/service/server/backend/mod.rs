@@ -1,6 +1,6 @@
 //! The interface through which client sessions access their node.
 
-pub mod handover;
+pub(crate) mod handover;
 pub mod refusal;
 
 use std::path::PathBuf;

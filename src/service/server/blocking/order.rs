@@ -131,7 +131,7 @@ impl OrderTicket {
     }
 
     /// Returns the number for [`Turn::new`], without letting later requests pass.
-    pub fn into_number(mut self) -> u64 {
+    pub(crate) fn into_number(mut self) -> u64 {
         self.order = None;
         self.number
     }

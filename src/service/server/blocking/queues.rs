@@ -550,7 +550,7 @@ impl Blocked {
     }
 
     /// Wakes all clients that are blocked in a read-only command, such as XREAD.
-    pub fn call_readers(&self) {
+    pub(crate) fn call_readers(&self) {
         let queues = self.queues.lock();
         queues.waiters.values().filter(|it| it.sharing == Sharing::Readers).for_each(Waiter::wake);
     }

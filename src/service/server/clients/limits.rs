@@ -10,10 +10,10 @@ use crate::config::{OutputLimit, OutputLimits};
 
 /// When this many bytes of replies are buffered, a handler lets the connection write them before it
 /// handles more requests.
-pub const OUTPUT_TURN_BYTES: usize = 1024 * 1024;
+pub(crate) const OUTPUT_TURN_BYTES: usize = 1024 * 1024;
 
 /// Replies of one connection count towards [`UNSENT_BYTES_CLOSE`] from this size on.
-pub const LARGE_REPLY_BYTES: usize = 256 << 10;
+pub(crate) const LARGE_REPLY_BYTES: usize = 256 << 10;
 /// While all clients together have this many bytes of unsent replies, large reads wait. A node replaces
 /// this default with half of `maxmemory-clients`.
 pub const UNSENT_BYTES_MAX: usize = 1 << 30;
@@ -23,7 +23,7 @@ pub const UNSENT_BYTES_CLOSE: usize = 3 << 30;
 
 /// The longest time for which a client that must end waits for the outcome of its write or pop. It applies while
 /// writes wait instead of failing, as behind a long script.
-pub const OUTCOME_WAIT_MAX: Duration = Duration::from_secs(10);
+pub(crate) const OUTCOME_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// The limits for client connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +91,7 @@ pub(in crate::server) struct OutputWatch {
 
 impl OutputWatch {
     /// Returns whether the client must be disconnected, given the size of its unsent output.
-    pub fn is_exceeded(&mut self, limit: OutputLimit, bytes: usize) -> bool {
+    pub(crate) fn is_exceeded(&mut self, limit: OutputLimit, bytes: usize) -> bool {
         let is_over = |limit_bytes: u64| limit_bytes > 0 && bytes as u64 > limit_bytes;
         self.over_soft_since =
             is_over(limit.soft_bytes).then(|| self.over_soft_since.unwrap_or_else(Instant::now));

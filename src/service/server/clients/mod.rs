@@ -7,7 +7,7 @@
 mod aliases;
 pub(super) mod announced;
 mod closes;
-pub mod cursors;
+pub(crate) mod cursors;
 pub(super) mod forwarded;
 mod late_clients;
 pub mod limits;
@@ -159,7 +159,7 @@ impl Clients {
 
     /// Closes the connections that need the master, after this node has lost its leadership.
     /// Listeners, such as subscribers, clients in READONLY mode and those of the `sentinel` port stay connected.
-    pub fn close_master_clients(&self) {
+    pub(crate) fn close_master_clients(&self) {
         self.step_down.lock().record(Instant::now());
         let Some(registry) = self.registry() else { return };
         let may_stay = |client: Arc<ClientState>| {

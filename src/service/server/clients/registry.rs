@@ -183,7 +183,7 @@ impl Client {
 
     /// Returns whether the connection uses TLS. It is `None` on a port without TLS, and until the
     /// client's first bytes have settled the question.
-    pub fn is_tls(&self) -> Option<bool> {
+    pub(crate) fn is_tls(&self) -> Option<bool> {
         self.is_tls.get().copied()
     }
 
@@ -200,7 +200,7 @@ impl Client {
     }
 
     /// Returns whether the connection is that of a member's own proxy.
-    pub fn is_from_node(&self) -> bool {
+    pub(crate) fn is_from_node(&self) -> bool {
         self.is_from_node.load(Ordering::Relaxed)
     }
 
@@ -256,7 +256,7 @@ impl Client {
     }
 
     /// Returns the number of unhandled input bytes, and the free space in the input buffer.
-    pub fn input_bytes(&self) -> (usize, usize) {
+    pub(crate) fn input_bytes(&self) -> (usize, usize) {
         (self.received_bytes.load(Ordering::Relaxed), self.room_bytes.load(Ordering::Relaxed))
     }
 
@@ -267,7 +267,7 @@ impl Client {
     }
 
     /// Returns the bytes of replies that have not been written to the socket.
-    pub fn output_bytes(&self) -> usize {
+    pub(crate) fn output_bytes(&self) -> usize {
         self.output_bytes.load(Ordering::Relaxed)
     }
 
@@ -442,7 +442,7 @@ impl ClientRegistry {
     }
 
     /// Returns whether the unsent replies of all clients leave room for another large one.
-    pub fn has_room_for_replies(&self) -> bool {
+    pub(crate) fn has_room_for_replies(&self) -> bool {
         self.unsent_bytes.load(Ordering::Relaxed) < self.budget.limit().bytes / 2
     }
 
@@ -544,7 +544,7 @@ impl ClientRegistry {
     }
 
     /// Changes the maximum number of connections. Existing connections stay open.
-    pub fn set_clients_max(&self, clients_max: usize) {
+    pub(crate) fn set_clients_max(&self, clients_max: usize) {
         self.clients_max.store(clients_max, Ordering::Relaxed);
     }
 
@@ -578,7 +578,7 @@ impl ClientRegistry {
     }
 
     /// Waits until all connections have closed.
-    pub async fn wait_until_empty(&self) {
+    pub(crate) async fn wait_until_empty(&self) {
         loop {
             let removed = self.removed.notified();
             if self.count() == 0 {
@@ -622,7 +622,7 @@ impl Registration {
 
     /// Returns the node-wide memory budget for preallocating input buffers. Such a buffer is
     /// allocated as soon as a client has sent an argument's length, before the bytes arrive.
-    pub fn announced_bytes(&self) -> &Arc<AnnouncedBytes> {
+    pub(crate) fn announced_bytes(&self) -> &Arc<AnnouncedBytes> {
         &self.registry.announced_bytes
     }
 

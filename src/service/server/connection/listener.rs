@@ -42,17 +42,6 @@ impl ClientListener {
     ///
     /// # Errors
     /// The socket cannot be registered with the runtime.
-    pub fn start<H: ConnectionHandler>(
-        listener: std::net::TcpListener,
-        limits: ConnectionLimits,
-        tls: Option<Arc<ClientPortTls>>,
-        threads: Arc<IoThreads>,
-        make_handler: impl Fn(Arc<Client>, usize) -> H + Send + Sync + 'static,
-    ) -> io::Result<ClientListener> {
-        ClientListener::start_on(vec![Socket::Tcp(listener)], limits, tls, threads, make_handler)
-    }
-
-    /// Like [`ClientListener::start`], for any number of [`Socket::Tcp`].
     pub(in crate::server) fn start_on<H: ConnectionHandler>(
         sockets: Vec<Socket>,
         limits: ConnectionLimits,

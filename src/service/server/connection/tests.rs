@@ -116,7 +116,13 @@ fn start_on(limits: ConnectionLimits, threads: IoThreads) -> Server {
     let shared = Arc::new(Shared::default());
     let handlers = Arc::clone(&shared);
     let make_handler = move |_, _| Handler { shared: Arc::clone(&handlers) };
-    let listener = ClientListener::start(listener, limits, None, Arc::new(threads), make_handler);
+    let listener = ClientListener::start_on(
+        vec![super::socket::Socket::Tcp(listener)],
+        limits,
+        None,
+        Arc::new(threads),
+        make_handler,
+    );
     Server { listener: listener.expect("the listener starts"), address, shared }
 }
 

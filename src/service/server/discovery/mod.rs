@@ -2,11 +2,11 @@
 //! Redis replicas.
 
 pub mod cluster;
-pub mod last_master;
-pub mod probe;
+pub(crate) mod last_master;
+pub(crate) mod probe;
 pub(super) mod replication;
-pub mod sentinel;
-pub mod sentinel_events;
-pub mod sentinel_port;
-pub mod topology;
+pub(crate) mod sentinel;
+pub(crate) mod sentinel_events;
+pub(crate) mod sentinel_port;
+pub(crate) mod topology;
 pub(super) mod wildcard;

@@ -81,7 +81,7 @@ impl Dumps {
     }
 
     /// Follows CONFIG SET appendonly. As in Redis, turning it on writes the append-only file.
-    pub fn set_append_only(&self, is_on: bool) {
+    pub(crate) fn set_append_only(&self, is_on: bool) {
         let was_on = std::mem::replace(&mut self.files.lock().is_append_only, is_on);
         if is_on && !was_on {
             self.request();
@@ -90,19 +90,19 @@ impl Dumps {
 
     /// Begins the exit, unless it has begun, and returns whether it writes a file. SHUTDOWN calls this before
     /// its connection closes, because a script then takes the server for stopped, and may restore a file.
-    pub fn begin_exit(&self, saves: bool) -> bool {
+    pub(crate) fn begin_exit(&self, saves: bool) -> bool {
         *self.saves_at_exit.get_or_init(|| {
             self.follow_jobs(true);
             saves
         })
     }
 
-    pub fn is_exiting(&self) -> bool {
+    pub(crate) fn is_exiting(&self) -> bool {
         self.saves_at_exit.get().is_some()
     }
 
     /// Records what backup jobs have done to the files. Only [`Dumps::begin_exit`] sets `is_last`.
-    pub fn follow_jobs(&self, is_last: bool) {
+    pub(crate) fn follow_jobs(&self, is_last: bool) {
         let followed = self.files().follow_jobs(is_last);
         if let Err(error) = &followed {
             tracing::debug!("cannot record Redis' files: {error:#}");

@@ -136,7 +136,7 @@ impl NodeBackend {
     }
 
     /// Waits until a client sends SHUTDOWN.
-    pub async fn shutdown_requested(&self) {
+    pub(crate) async fn shutdown_requested(&self) {
         self.shutdown.notified().await;
     }
 

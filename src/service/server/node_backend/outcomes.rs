@@ -42,14 +42,14 @@ impl Outcomes {
 
     /// Records that a connection on the given I/O thread has queued writes without waking the
     /// consensus loop.
-    pub fn note_submitted(&self, thread: usize) {
+    pub(crate) fn note_submitted(&self, thread: usize) {
         self.threads[thread].submitted.notify_one();
     }
 
     /// Calls `wake` whenever connections on I/O thread `thread` have queued writes, and never
     /// returns. This task must run on that thread. It is then scheduled after all ready
     /// connections, so their writes are batched into one log entry.
-    pub async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
+    pub(crate) async fn wake_driver(&self, thread: usize, wake: impl Fn()) {
         loop {
             self.threads[thread].submitted.notified().await;
             wake();

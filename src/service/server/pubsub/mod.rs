@@ -9,7 +9,7 @@
 //!
 //! `docs/internals/subscriptions.md` explains the design.
 
-pub mod broker;
+pub(crate) mod broker;
 mod census;
 mod forwarded;
 mod history;
@@ -19,7 +19,7 @@ mod links;
 mod lookup;
 pub(super) mod outgoing;
 pub(super) mod registrar;
-pub mod sequence;
+pub(crate) mod sequence;
 pub(super) mod subscriptions;
 pub(super) mod tracking;
 pub(super) mod wake_queue;

@@ -4,7 +4,7 @@
 //! view, and its pages do not depend on later writes. Ids are random, so that the cursor of another
 //! node or process is unknown here.
 
-pub mod spool;
+pub(crate) mod spool;
 
 use std::collections::HashMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A node's local, unreplicated knowledge of scripts. No stored state depends on it.
 
 mod cache;
-pub mod questions;
+pub(crate) mod questions;
 pub mod running;
 mod writers;
 

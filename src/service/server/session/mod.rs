@@ -34,7 +34,7 @@ mod data;
 mod dispatch;
 mod export;
 mod failures;
-pub mod handler;
+pub(crate) mod handler;
 mod key_use;
 mod large_reply;
 mod maxmemory;
@@ -134,7 +134,7 @@ impl Session {
     }
 
     /// Returns whether the node could check a login when this session last looked.
-    pub fn knows_users(&self) -> bool {
+    pub(crate) fn knows_users(&self) -> bool {
         self.rights.are_known()
     }
 
@@ -171,13 +171,13 @@ impl Session {
     /// Returns whether the client is waiting in a command such as BLPOP, and the pop has not been
     /// proposed to the log yet. Such a client is disconnected as soon as it closes its half of the
     /// connection.
-    pub fn is_blocked_and_unserved(&self) -> bool {
+    pub(crate) fn is_blocked_and_unserved(&self) -> bool {
         self.state.parking.blocked_status(&self.shared.blocked) == Some(Found::Nothing)
     }
 
     /// Returns whether a write or pop of the client is in flight, or has no reply yet. A proxy that has replaced
     /// the connection reads the outcome from the log.
-    pub fn awaits_outcome(&self) -> bool {
+    pub(crate) fn awaits_outcome(&self) -> bool {
         let pops = |(id, _)| self.shared.blocked.outlook(id) != Found::Nothing;
         (self.state.pipeline.is_in_flight() || self.state.parking.blocked_call().is_some_and(pops))
             && !self.client.is_replaced()
@@ -293,7 +293,7 @@ impl Session {
 
     /// Returns whether the batch in flight leaves work to this session once it is applied. The caller
     /// must then call [`Session::complete`] even if the client has gone.
-    pub fn needs_outcome(&self) -> bool {
+    pub(crate) fn needs_outcome(&self) -> bool {
         self.state.pipeline.needs_outcome()
     }
 

@@ -50,7 +50,7 @@ impl Logins {
     }
 
     /// Returns the logins of a cluster that may have further users, or may have changed these.
-    pub fn among(mut users: Vec<User>) -> Logins {
+    pub(crate) fn among(mut users: Vec<User>) -> Logins {
         // A table without `default` would be open.
         if users.iter().all(|user| user.name() != DEFAULT_USER) {
             users.push(User::new(DEFAULT_USER));

@@ -36,7 +36,7 @@ pub fn clients_allowed(wanted: usize) -> usize {
 
 /// Raises the limit for a node's own proxy, whose clients take two descriptors each besides the node's
 /// `clients`. Returns how many clients the proxy may have.
-pub fn proxy_clients_allowed(clients: usize) -> usize {
+pub(crate) fn proxy_clients_allowed(clients: usize) -> usize {
     // If descriptors are short, the two ports compete for them.
     ((clients_allowed(3 * clients).saturating_sub(clients)) / 2).max(clients / 3)
 }

@@ -3,19 +3,19 @@
 pub(super) mod acl_log;
 mod collected;
 pub(super) mod costs;
-pub mod counters;
+pub(crate) mod counters;
 pub(super) mod experience;
 pub(super) mod failing_backups;
 pub(super) mod findings;
 pub(super) mod hot_keys;
-pub mod latency;
+pub(crate) mod latency;
 pub(super) mod locked_out;
 pub(super) mod long_calls;
 pub(super) mod monitors;
 pub(super) mod profile;
 pub(super) mod proxy_reports;
 pub(super) mod rates;
-pub mod slowlog;
+pub(crate) mod slowlog;
 
 pub use self::collected::Statistics;
 pub use crate::node::timings::histogram;

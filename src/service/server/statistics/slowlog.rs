@@ -57,11 +57,6 @@ impl Slowlog {
         self.entries.lock().0.len()
     }
 
-    /// Returns whether there are no entries.
-    pub fn is_empty(&self) -> bool {
-        self.len() == 0
-    }
-
     /// Removes all entries. Entry ids keep increasing.
     pub(in crate::server) fn reset(&self) {
         self.entries.lock().0.clear();

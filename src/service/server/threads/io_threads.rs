@@ -61,6 +61,7 @@ impl IoThreads {
 
     /// Creates an instance for tests that starts no threads and runs all tasks on the caller's
     /// Tokio runtime.
+    #[cfg(test)]
     pub fn here() -> IoThreads {
         IoThreads {
             driver: Handle::current(),

@@ -1,5 +1,5 @@
 //! The threads that serve clients. The node's own threads are in
 //! [`crate::node`].
 
-pub mod io_threads;
+pub(crate) mod io_threads;
 pub mod relay;

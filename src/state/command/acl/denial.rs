@@ -65,7 +65,7 @@ impl Denial {
     }
 
     /// Returns the error for a command that a script calls.
-    pub fn script_reply(&self) -> Reply {
+    pub(crate) fn script_reply(&self) -> Reply {
         self.error("ERR ACL failure in script:")
     }
 
@@ -85,7 +85,7 @@ impl Denial {
     }
 
     /// Returns the reply of ACL DRYRUN, which is a string that names the object.
-    pub fn dry_run_reply(&self) -> Reply {
+    pub(crate) fn dry_run_reply(&self) -> Reply {
         if matches!(self.detail, Some(Detail::SortOption(_) | Detail::TooManySteps)) {
             return Reply::bulk(self.text());
         }

@@ -14,10 +14,10 @@ pub const SELECTORS_MAX: usize = 1000;
 /// a later rule for a command or category replaces the earlier one.
 pub const COMMAND_RULES_MAX: usize = 1000;
 /// The most bytes of a key or channel that a denial keeps.
-pub const DENIED_BYTES_MAX: usize = 1024;
+pub(crate) const DENIED_BYTES_MAX: usize = 1024;
 /// The most steps that one check may spend on matching patterns. A step compares about one byte, so
 /// this is a few tenths of a second. A call that needs more is denied.
-pub const MATCH_STEPS_MAX: u64 = 50_000_000;
+pub(crate) const MATCH_STEPS_MAX: u64 = 50_000_000;
 /// Matching is charged to scripts and log entries as one step of work for this many of its own
 /// steps, rounded down. So an ordinary check costs nothing.
-pub const MATCH_STEPS_PER_WORK_STEP: u64 = 256;
+pub(crate) const MATCH_STEPS_PER_WORK_STEP: u64 = 256;

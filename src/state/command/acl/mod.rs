@@ -9,7 +9,7 @@
 //! with the cluster version.
 
 mod commands;
-pub mod counterparts;
+pub(crate) mod counterparts;
 mod denial;
 mod file;
 pub mod limits;

@@ -17,7 +17,7 @@ impl PasswordHash {
     }
 
     /// Parses exactly 64 lowercase hexadecimal digits.
-    pub fn from_hex(text: &[u8]) -> Option<PasswordHash> {
+    pub(crate) fn from_hex(text: &[u8]) -> Option<PasswordHash> {
         let digit = |byte: u8| match byte {
             b'0'..=b'9' => Some(byte - b'0'),
             b'a'..=b'f' => Some(byte - b'a' + 10),

@@ -321,7 +321,7 @@ impl User {
 
     /// Returns whether one selector grants read permission on all keys with `prefix`, and write
     /// permission on `destination`.
-    pub fn may_copy_prefix(&self, prefix: &[u8], destination: &[u8]) -> bool {
+    pub(crate) fn may_copy_prefix(&self, prefix: &[u8], destination: &[u8]) -> bool {
         let (mut budget, write) = (Budget::default(), Permission { read: false, write: true });
         self.all_selectors().any(|it| {
             it.keys.allow_prefix(prefix, Permission::READ, &mut budget)
@@ -337,7 +337,7 @@ impl User {
 
     /// Returns a hash of the rules about commands, keys and channels. It is stored, so its input
     /// must not change.
-    pub fn hash_of_rights(&self) -> [u8; 32] {
+    pub(crate) fn hash_of_rights(&self) -> [u8; 32] {
         let rules: Vec<_> = self.all_selectors().map(|selector| selector.rules(true)).collect();
         blake3::hash(&postcard::to_stdvec(&rules).expect("encoding into memory cannot fail")).into()
     }

@@ -13,7 +13,7 @@ pub const OUT_OF_MEMORY: Reply =
     Reply::Error(Cow::Borrowed("OOM command not allowed when used memory > 'maxmemory'."));
 
 /// The reply to EXEC if a queued command may add data.
-pub const EXEC_OUT_OF_MEMORY: Reply = Reply::Error(Cow::Borrowed(
+pub(crate) const EXEC_OUT_OF_MEMORY: Reply = Reply::Error(Cow::Borrowed(
     "EXECABORT Transaction discarded because of: OOM command not allowed when used memory > \
      'maxmemory'.",
 ));

@@ -1,8 +1,8 @@
 //! Commands that Redis does not have: ordered key ranges, transaction assertions, writes that run
 //! once, feeds of changes, and imports.
 
-pub mod assertions;
-pub mod feeds;
+pub(crate) mod assertions;
+pub(crate) mod feeds;
 pub mod import;
 pub mod once;
-pub mod ranges;
+pub(crate) mod ranges;

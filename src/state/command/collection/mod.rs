@@ -1,7 +1,7 @@
 //! Helpers shared by the commands on hashes, lists, sets, sorted sets and streams.
 
-pub mod excluded;
-pub mod popping;
+pub(crate) mod excluded;
+pub(crate) mod popping;
 pub mod random;
 pub mod scan;
 
@@ -42,7 +42,9 @@ pub fn collection<'k, 'a>(
 }
 
 /// Returns an error if any single element exceeds the size limit.
-pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Result<(), Failure> {
+pub(crate) fn check_elements<'a>(
+    elements: impl IntoIterator<Item = &'a Bytes>,
+) -> Result<(), Failure> {
     match elements.into_iter().find(|element| element.len() >= PAIR_BYTES_LIMIT) {
         None => Ok(()),
         Some(element) => Err(Failure::Limit(Reply::error(format!(
@@ -55,14 +57,14 @@ pub fn check_elements<'a>(elements: impl IntoIterator<Item = &'a Bytes>) -> Resu
 /// Returns the read view through which a command such as SINTERSTORE reads its source keys. Before
 /// cluster version 2, the view has its own read quota. From version 2 on, only the quota of the
 /// whole command or transaction applies.
-pub fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
+pub(crate) fn source_view<'k>(keyspace: &'k Keyspace) -> View<'k> {
     let view = keyspace.view();
     if keyspace.rules().has_budgets { view } else { view.with_quota(Quota::VERSION_1_WRITE) }
 }
 
 /// Returns whether none of the keys exists, in which case a command that only removes data has
 /// nothing to do.
-pub fn all_absent<'k>(
+pub(crate) fn all_absent<'k>(
     view: &View,
     keys: impl IntoIterator<Item = &'k Bytes>,
 ) -> Result<bool, Failure> {
@@ -105,7 +107,7 @@ pub(super) fn holds_for_all<T>(
 
 /// Converts an index, which counts from the end if negative, to a rank among `count` elements.
 /// Returns `None` if it is out of range.
-pub fn rank_of(index: i64, count: u64) -> Option<u64> {
+pub(crate) fn rank_of(index: i64, count: u64) -> Option<u64> {
     let rank = match index < 0 {
         true => count.checked_add_signed(index),
         false => Some(index as u64),

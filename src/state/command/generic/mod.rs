@@ -1,9 +1,9 @@
 //! Commands on keys of any type.
 
-pub mod dump;
+pub(crate) mod dump;
 pub mod expiry;
 pub mod keys;
 pub mod object;
 pub mod rename_copy;
 pub mod scan;
-pub mod sort;
+pub(crate) mod sort;

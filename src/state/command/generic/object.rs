@@ -243,7 +243,7 @@ pub fn encoding(view: &View, stored: &Stored) -> Result<&'static str, ReadError>
 
 /// Runs MEMORY USAGE, which returns the size of a key and its value in bytes. The result is the
 /// same on every node, so scripts may call it.
-pub fn memory_usage(view: &View, args: &[Bytes]) -> Outcome {
+pub(crate) fn memory_usage(view: &View, args: &[Bytes]) -> Outcome {
     let (key, options) = (&args[2], &args[3..]);
     match options {
         [] => (),

@@ -74,7 +74,7 @@ impl Point {
 
     /// Returns the centre of the geohash cell with this score. Every score decodes to some
     /// position, even a score that is not a valid geohash.
-    pub fn of_score(score: f64) -> Point {
+    pub(crate) fn of_score(score: f64) -> Point {
         let cell = Cell::numbered(truncated(score), STEP_MAX);
         Point {
             longitude: LONGITUDES.middle(cell.longitude, STEP_MAX),
@@ -83,7 +83,7 @@ impl Point {
     }
 
     /// Returns the standard geohash string: 50 bits as ten characters, followed by `0`.
-    pub fn geohash(self) -> String {
+    pub(crate) fn geohash(self) -> String {
         const CHARACTERS: &[u8; 32] = b"0123456789bcdefghjkmnpqrstuvwxyz";
         let latitude = STANDARD_LATITUDES.interval(self.latitude, STEP_MAX);
         let number = Cell { latitude, ..Cell::of(self, STEP_MAX) }.number();
@@ -98,7 +98,7 @@ impl Point {
 
     /// Like [`Point::distance`], but rounding can make the result NaN for points on opposite sides
     /// of the earth. Cluster version 1 uses this function.
-    pub fn distance_or_nan(self, other: Point) -> f64 {
+    pub(crate) fn distance_or_nan(self, other: Point) -> f64 {
         let [longitude, other_longitude] = [self.longitude, other.longitude].map(radians);
         let [latitude, other_latitude] = [self.latitude, other.latitude].map(radians);
         let east = libm::sin((other_longitude - longitude) / 2.0);

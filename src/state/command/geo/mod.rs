@@ -1,6 +1,6 @@
 //! Geospatial commands, which store positions as the scores of a sorted set.
 
-pub mod geohash;
+pub(crate) mod geohash;
 pub mod members;
 pub mod search;
 

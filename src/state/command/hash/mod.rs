@@ -2,8 +2,8 @@
 
 pub mod expiry;
 mod field_time;
-pub mod fields;
-pub mod get_set_ex;
+pub(crate) mod fields;
+pub(crate) mod get_set_ex;
 pub(super) mod late_options;
 mod random;
 

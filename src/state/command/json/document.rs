@@ -34,7 +34,7 @@ impl<'a> Target<'a> {
         Ok(Target::of(args))
     }
 
-    pub fn is_legacy(self) -> bool {
+    pub(crate) fn is_legacy(self) -> bool {
         Path::is_legacy(self.path)
     }
 

@@ -4,13 +4,13 @@
 //! A write computes the whole new text before it stores anything, so an error changes nothing. It
 //! parses its values and paths only when it is applied, where that work is metered and done once.
 
-pub mod arrays;
-pub mod delete;
+pub(crate) mod arrays;
+pub(crate) mod delete;
 mod document;
 mod errors;
 pub mod get;
-pub mod inspect;
-pub mod metering;
+pub(crate) mod inspect;
+pub(crate) mod metering;
 mod replies;
-pub mod scalars;
+pub(crate) mod scalars;
 pub mod set;

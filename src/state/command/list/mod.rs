@@ -1,8 +1,8 @@
 //! Commands on lists.
 
 pub mod elements;
-pub mod multi_key;
-pub mod push_pop;
+pub(crate) mod multi_key;
+pub(crate) mod push_pop;
 
 use std::ops::Range;
 

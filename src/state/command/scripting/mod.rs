@@ -7,7 +7,7 @@
 
 mod credit;
 mod eval;
-pub mod functions;
+pub(crate) mod functions;
 mod host;
 pub mod questions;
 mod run;

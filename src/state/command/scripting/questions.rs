@@ -39,7 +39,7 @@ const UNANSWERED_BYTES_MAX: usize = 1 << 20;
 pub type Question = Vec<Bytes>;
 
 /// The name of the question about all channels with a prefix.
-pub const RECEIVERS: &str = "RECEIVERS";
+pub(crate) const RECEIVERS: &str = "RECEIVERS";
 
 /// Returns the question about the receivers of one channel.
 pub fn of_count(is_sharded: bool, channel: Bytes) -> Question {

@@ -1,7 +1,7 @@
 //! The specs of the commands that the client's connection handles itself, without the keyspace.
 //! Their handlers are in `server::session`.
 
-pub mod administration;
+pub(crate) mod administration;
 pub mod arakoon;
 pub mod cluster_settings;
 pub mod connection;
@@ -10,7 +10,7 @@ pub mod discovery;
 pub mod export;
 pub mod pubsub;
 pub mod server;
-pub mod transactions;
+pub(crate) mod transactions;
 
 use crate::command::connection::Connection;
 use crate::command::spec::{Category, Flag, Group, Spec};

@@ -1,6 +1,6 @@
 //! Commands on sets.
 
-pub mod algebra;
+pub(crate) mod algebra;
 pub mod members;
 
 use super::spec::{More, Tip};

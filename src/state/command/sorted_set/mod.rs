@@ -1,9 +1,9 @@
 //! Commands on sorted sets, whose members are ordered by score and then by their bytes.
 
-pub mod algebra;
+pub(crate) mod algebra;
 pub mod members;
-pub mod pops;
-pub mod ranges;
+pub(crate) mod pops;
+pub(crate) mod ranges;
 
 use bytes::Bytes;
 use resp::Reply;

@@ -43,7 +43,7 @@ impl Group {
     }
 
     /// Returns the cluster version that has introduced the group's module, or 0 if it has none.
-    pub fn module_version(self) -> u16 {
+    pub(crate) fn module_version(self) -> u16 {
         self.category().map_or(0, Category::module_version)
     }
 
@@ -105,11 +105,11 @@ named! {
 
 impl Category {
     /// The categories of the modules that cluster version 3 has introduced.
-    pub const OF_MODULES: [Category; 2] = [Category::Json, Category::Search];
+    pub(crate) const OF_MODULES: [Category; 2] = [Category::Json, Category::Search];
 
     /// Returns the cluster version that has introduced the category, if its commands come from a module
     /// in Redis, and otherwise 0.
-    pub fn module_version(self) -> u16 {
+    pub(crate) fn module_version(self) -> u16 {
         match self {
             Category::Bloom => V5,
             _ if Category::OF_MODULES.contains(&self) => V3,

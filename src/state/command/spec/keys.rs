@@ -157,7 +157,7 @@ impl KeySpec {
     }
 
     /// Adapts the key spec to arguments that alternate between keys and values, as in MSET.
-    pub const fn with_values(self) -> KeySpec {
+    pub(crate) const fn with_values(self) -> KeySpec {
         let find = match self.find {
             Find::Range { last, limit, .. } => Find::Range { last, step: 2, limit },
             Find::Counted { .. } => Find::Counted { step: 2 },

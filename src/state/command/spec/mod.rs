@@ -233,22 +233,22 @@ impl Spec {
     }
 
     /// Replaces the complexity.
-    pub const fn complexity(self, complexity: &'static str) -> Spec {
+    pub(crate) const fn complexity(self, complexity: &'static str) -> Spec {
         Spec { complexity, ..self }
     }
 
     /// Sets [`More::subcommands`].
-    pub const fn with_subcommands(self, subcommands: &'static [Spec]) -> Spec {
+    pub(crate) const fn with_subcommands(self, subcommands: &'static [Spec]) -> Spec {
         Spec { more: More { subcommands, ..self.more }, ..self }
     }
 
     /// Sets [`More::categories`].
-    pub const fn in_categories(self, categories: &'static [Category]) -> Spec {
+    pub(crate) const fn in_categories(self, categories: &'static [Category]) -> Spec {
         Spec { more: More { categories, ..self.more }, ..self }
     }
 
     /// Sets [`More::tips`].
-    pub const fn tips(self, tips: &'static [Tip]) -> Spec {
+    pub(crate) const fn tips(self, tips: &'static [Tip]) -> Spec {
         Spec { more: More { tips, ..self.more }, ..self }
     }
 
@@ -417,7 +417,7 @@ impl Spec {
     }
 
     /// Returns the name without the parent command: `get` for `config|get`.
-    pub fn short_name(&self) -> &'static str {
+    pub(crate) fn short_name(&self) -> &'static str {
         self.name.split_once('|').map_or(self.name, |(_, name)| name)
     }
 

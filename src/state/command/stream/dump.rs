@@ -112,12 +112,7 @@ fn consumer_of(
     Ok(rdb::Consumer { name, seen_ms, active_ms, pending: all })
 }
 
-/// Stores a stream at a key, replacing any existing value.
-pub fn put(keyspace: &mut Keyspace, key: &[u8], value: &rdb::Stream) -> Result<(), Failure> {
-    put_with_producers(keyspace, key, value, None)
-}
-
-/// Like [`put`], for a stream that may have a state for idempotent XADD.
+/// Stores a stream at a key, replacing any existing value. It may have a state for idempotent XADD.
 pub(in crate::command) fn put_with_producers(
     keyspace: &mut Keyspace,
     key: &[u8],

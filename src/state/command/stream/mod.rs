@@ -1,10 +1,10 @@
 //! Commands on streams: append-only sequences of entries, with consumer groups that distribute the
 //! entries among their consumers.
 
-pub mod claims;
-pub mod deletion;
+pub(crate) mod claims;
+pub(crate) mod deletion;
 mod delivery;
-pub mod dump;
+pub(crate) mod dump;
 pub mod entries;
 pub mod groups;
 pub(super) mod idempotence;
@@ -13,7 +13,7 @@ pub mod reading;
 mod reclaiming;
 pub(super) mod references;
 pub(super) mod releasing;
-pub mod trimming;
+pub(crate) mod trimming;
 
 use bytes::Bytes;
 use resp::Reply;

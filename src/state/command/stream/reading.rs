@@ -243,7 +243,7 @@ fn waits(args: &[Bytes]) -> Option<Waits<'_>> {
 
 /// Returns whether the call is a blocking stream read that cluster version 1 rejects inside a
 /// script. Later versions run such a call without blocking.
-pub fn blocks_in_v1(spec: &Spec, args: &[Bytes]) -> bool {
+pub(crate) fn blocks_in_v1(spec: &Spec, args: &[Bytes]) -> bool {
     spec.group == Group::Stream
         && spec.waits(args).is_some()
         && (spec.is_write() || Call::parse_as(args, Syntax::ReadInV1).is_ok())

@@ -1,13 +1,13 @@
 //! Commands on strings, including counters, bitmaps and HyperLogLogs.
 
-pub mod bitfield;
+pub(crate) mod bitfield;
 pub mod bits;
 pub(super) mod bounded_counter;
-pub mod compare;
+pub(crate) mod compare;
 pub mod counters;
 pub mod hyperloglog;
-pub mod lcs;
-pub mod long_double;
-pub mod mset;
+pub(crate) mod lcs;
+pub(crate) mod long_double;
+pub(crate) mod mset;
 pub mod set;
 pub mod values;

@@ -50,7 +50,7 @@ pub enum Last<'p> {
 
 impl Path {
     /// The work of parsing one byte of a path, for [`Budget::scan`].
-    pub const BYTE_WORK: usize = 32;
+    pub(crate) const BYTE_WORK: usize = 32;
 
     /// Parses a JSONPath such as `$.a[0]`, or a legacy path such as `.a[0]` or `a[0]`.
     pub fn parse(text: &[u8]) -> Result<Path, PathError> {
@@ -59,7 +59,7 @@ impl Path {
 
     /// Returns whether `text` is a legacy path. Commands reply with one value for such a path, and
     /// with a list of all matches for a JSONPath.
-    pub fn is_legacy(text: &[u8]) -> bool {
+    pub(crate) fn is_legacy(text: &[u8]) -> bool {
         !matches!(text, [b'$'] | [b'$', b'.' | b'[', ..])
     }
 
@@ -80,7 +80,7 @@ impl Path {
 
     /// Returns whether the path consists of single keys and indexes, so that it has at most one
     /// match.
-    pub fn is_static(&self) -> bool {
+    pub(crate) fn is_static(&self) -> bool {
         self.segments.iter().all(|segment| segment.single().is_some())
     }
 
@@ -106,7 +106,7 @@ impl Path {
     }
 
     /// Like [`Path::select`], without the last segment.
-    pub fn select_parents<'a>(
+    pub(crate) fn select_parents<'a>(
         &self,
         root: Value<'a>,
         budget: &mut Budget,

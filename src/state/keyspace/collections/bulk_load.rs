@@ -56,7 +56,7 @@ impl Collection<'_, '_> {
     }
 
     /// Fills an empty list.
-    pub fn load_list(&mut self, elements: &[Bytes]) -> Result<(), StoreError> {
+    pub(crate) fn load_list(&mut self, elements: &[Bytes]) -> Result<(), StoreError> {
         if !self.loads_in_bulk(elements.len()) {
             return elements.iter().try_for_each(|element| self.insert(self.count, element));
         }
@@ -65,7 +65,7 @@ impl Collection<'_, '_> {
     }
 
     /// Fills an empty set.
-    pub fn load_set(&mut self, members: &[Bytes]) -> Result<(), StoreError> {
+    pub(crate) fn load_set(&mut self, members: &[Bytes]) -> Result<(), StoreError> {
         if !self.loads_in_bulk(members.len()) {
             return members.iter().try_for_each(|member| self.set(member, &[]).map(drop));
         }
@@ -77,7 +77,7 @@ impl Collection<'_, '_> {
     }
 
     /// Fills an empty hash with `count` fields. Fields that have already expired are left out.
-    pub fn load_hash<'f>(
+    pub(crate) fn load_hash<'f>(
         &mut self,
         count: usize,
         field: impl Fn(usize) -> HashField<'f>,
@@ -113,7 +113,7 @@ impl Collection<'_, '_> {
     }
 
     /// Fills an empty sorted set. No score may be NaN.
-    pub fn load_sorted_set(&mut self, members: &[(Bytes, f64)]) -> Result<(), StoreError> {
+    pub(crate) fn load_sorted_set(&mut self, members: &[(Bytes, f64)]) -> Result<(), StoreError> {
         if !self.loads_in_bulk(members.len()) {
             return members
                 .iter()

@@ -38,7 +38,7 @@ const EAGER_BYTES_MAX: u64 = 1 << 20;
 impl Collection<'_, '_> {
     /// Returns whether this many adjacent elements should be removed with [`Collection::cut_list`]
     /// or [`Collection::cut_sorted_set`] rather than one by one.
-    pub fn removes_in_bulk(&self, elements: u64) -> bool {
+    pub(crate) fn removes_in_bulk(&self, elements: u64) -> bool {
         self.rules().edits_in_bulk && elements > ONE_BY_ONE_MAX
     }
 
@@ -113,13 +113,17 @@ impl Collection<'_, '_> {
     }
 
     /// Removes the elements at these ranks of a list.
-    pub fn cut_list(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+    pub(crate) fn cut_list(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         self.remove_range(0, SEQUENCE, ranks)
     }
 
     /// Removes the list elements that equal `element` and whose positions are in `ranks`. Returns
     /// how many were removed.
-    pub fn remove_equal(&mut self, ranks: Range<u64>, element: &[u8]) -> Result<u64, StoreError> {
+    pub(crate) fn remove_equal(
+        &mut self,
+        ranks: Range<u64>,
+        element: &[u8],
+    ) -> Result<u64, StoreError> {
         let (rows, cache) = (&self.keyspace.rows, &mut self.cache);
         let (filter, bytes_max) = (LeafFilter::new(rows, element), rows.meter.left().bytes);
         let keep = &mut |found: &[u8], _: &[u8]| found != element;
@@ -147,7 +151,7 @@ impl Collection<'_, '_> {
     ///
     /// Removing many members leaves stale entries in the member-to-score index
     /// (`stale_members.rs`), unless so few members remain that the index is rebuilt.
-    pub fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+    pub(crate) fn cut_sorted_set(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let (count, removed, bytes) = (self.count, ranks.end - ranks.start, self.bytes);
         let (remaining, member_bytes) = (count - removed, bytes / count);
         // The estimate from the mean member size is checked first, because it needs no scan. The
@@ -210,7 +214,7 @@ impl Collection<'_, '_> {
 
     /// Removes the members at these ranks of a sorted set one by one. There must be too few for
     /// [`Collection::removes_in_bulk`].
-    pub fn remove_members_at(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
+    pub(crate) fn remove_members_at(&mut self, ranks: Range<u64>) -> Result<(), StoreError> {
         let members = self.members_at(ranks)?;
         members.iter().try_for_each(|(member, _)| self.remove_member(member).map(drop))
     }

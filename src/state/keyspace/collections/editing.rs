@@ -314,7 +314,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     }
 
     /// Removes and returns the element at this rank. Must not be used on a sorted set.
-    pub fn remove_at(&mut self, rank: u64) -> Result<Candidate<Found>, StoreError> {
+    pub(crate) fn remove_at(&mut self, rank: u64) -> Result<Candidate<Found>, StoreError> {
         assert!(rank < self.count, "rank {rank} is outside a collection of size {}", self.count);
         assert_ne!(self.kind, Type::SortedSet, "a sorted set must also update its member index");
         let named = match self.order()? {
@@ -342,7 +342,11 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Sets the score of a member of a sorted set, adding the member if needed. Returns the old
     /// score.
-    pub fn set_score(&mut self, member: &[u8], score: f64) -> Result<Option<f64>, StoreError> {
+    pub(crate) fn set_score(
+        &mut self,
+        member: &[u8],
+        score: f64,
+    ) -> Result<Option<f64>, StoreError> {
         if !self.sets_scores_in_one_search() {
             let old = self.score(member)?;
             return self.replace_score(member, old, score).map(|()| old);
@@ -357,7 +361,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     }
 
     /// Returns whether [`Collection::set_score`] is faster than reading the score and updating it.
-    pub fn sets_scores_in_one_search(&self) -> bool {
+    pub(crate) fn sets_scores_in_one_search(&self) -> bool {
         if plants(Bug::ScoreInOneTree) {
             return false;
         }
@@ -381,7 +385,7 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Works like [`Collection::set_score`] for a member whose current score, `old`, the caller has
     /// just read.
-    pub fn update_score(
+    pub(crate) fn update_score(
         &mut self,
         member: &[u8],
         old: Option<f64>,
@@ -426,7 +430,7 @@ impl<'k, 'a> Collection<'k, 'a> {
     }
 
     /// Removes a member of a sorted set, and returns its score if it existed.
-    pub fn remove_member(&mut self, member: &[u8]) -> Result<Option<f64>, StoreError> {
+    pub(crate) fn remove_member(&mut self, member: &[u8]) -> Result<Option<f64>, StoreError> {
         let Some(old) = self.score(member)? else { return Ok(None) };
         self.change_first(Seek::Name(&scored(old, member)), Action::Remove)?;
         if self.trees.len() > 1 {
@@ -502,7 +506,7 @@ impl<'k, 'a> Collection<'k, 'a> {
 
     /// Writes the changes like [`Collection::finish`], after adding the keyspace notification
     /// `event` with [`Collection::note`].
-    pub fn finish_as(mut self, event: &'static str) -> Result<(), StoreError> {
+    pub(crate) fn finish_as(mut self, event: &'static str) -> Result<(), StoreError> {
         self.note(event);
         self.finish()
     }

@@ -116,7 +116,7 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the earliest expiry time among the fields that have not expired.
-    pub fn next_deadline_ms(&self) -> Result<Option<u64>, ReadError> {
+    pub(crate) fn next_deadline_ms(&self) -> Result<Option<u64>, ReadError> {
         let mut next_ms = None;
         if self.has_deadlines() {
             self.tree(BY_DEADLINE, SORTED_NAMES).scan(self.gone(), false, &mut |found| {
@@ -138,7 +138,7 @@ impl Elements<'_, '_> {
     }
 
     /// Returns the stored hash field whose rank is `place`, or `None` if it has expired.
-    pub fn stored_at(&self, place: u64) -> Result<Option<Candidate<Found>>, ReadError> {
+    pub(crate) fn stored_at(&self, place: u64) -> Result<Option<Candidate<Found>>, ReadError> {
         self.view().spend(1)?;
         match self.nth(place)? {
             Some(found) if self.is_live(&found.name)? => Ok(Some(found.into())),
@@ -192,7 +192,11 @@ impl Collection<'_, '_> {
 
     /// Sets the expiry time of an existing field. 0 clears it, and a time in the past deletes the
     /// field.
-    pub fn set_deadline(&mut self, field: &[u8], deadline_ms: u64) -> Result<(), StoreError> {
+    pub(crate) fn set_deadline(
+        &mut self,
+        field: &[u8],
+        deadline_ms: u64,
+    ) -> Result<(), StoreError> {
         if is_past(deadline_ms, self.keyspace.expired_until_ms()) {
             self.remove(field)?;
         } else if self.put_deadline(field, deadline_ms)? {

@@ -182,7 +182,7 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     /// Returns whether this is a sorted set whose member-to-score index still has entries of
     /// removed members.
-    pub fn has_stale_entries(&self) -> bool {
+    pub(crate) fn has_stale_entries(&self) -> bool {
         self.content.stale.is_some()
     }
 
@@ -360,7 +360,7 @@ impl<'v, 'a> Elements<'v, 'a> {
     }
 
     /// Like [`Elements::search`], for the members and scores of a sorted set.
-    pub fn search_scored(
+    pub(crate) fn search_scored(
         &self,
         skip: u64,
         reverse: bool,

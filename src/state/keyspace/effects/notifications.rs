@@ -24,7 +24,7 @@ impl Keyspace<'_> {
 
     /// Stores `classes` as the replicated `notify-keyspace-events` setting, which applies to all
     /// nodes.
-    pub fn store_event_classes(&mut self, classes: EventClasses) {
+    pub(crate) fn store_event_classes(&mut self, classes: EventClasses) {
         self.rows.put(&ROW, classes.to_string().into());
         self.effects.event_classes = classes;
     }
@@ -38,7 +38,7 @@ impl Keyspace<'_> {
     /// Records the events for the destination key of a command such as RENAME or COPY. If the key
     /// already existed (`was_there`), Redis still reports it as new, because it deletes the key
     /// first.
-    pub fn notify_copied(&mut self, event: &'static str, key: &[u8], was_there: bool) {
+    pub(crate) fn notify_copied(&mut self, event: &'static str, key: &[u8], was_there: bool) {
         if was_there {
             self.notify(New, "new", key);
         }
@@ -47,7 +47,7 @@ impl Keyspace<'_> {
 
     /// Records the events for a string that was set. `deadline_ms` is the expiry time that the
     /// command gave it, if any.
-    pub fn notify_set(&mut self, key: &[u8], deadline_ms: Option<u64>) {
+    pub(crate) fn notify_set(&mut self, key: &[u8], deadline_ms: Option<u64>) {
         self.notify(Strings, "set", key);
         let Some(deadline_ms) = deadline_ms else { return };
         self.notify(Generic, "expire", key);
@@ -58,7 +58,7 @@ impl Keyspace<'_> {
 
     /// Records the event for a key's new expiry time, where 0 means none. Nothing is recorded for a
     /// time in the past, because deleting the key has already emitted an event.
-    pub fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
+    pub(crate) fn notify_deadline(&mut self, key: &[u8], deadline_ms: u64) {
         if !is_past(deadline_ms, self.expired_until_ms()) {
             self.notify(Generic, if deadline_ms == 0 { "persist" } else { "expire" }, key);
         }

@@ -21,7 +21,7 @@ use crate::store::StoreError;
 impl FeedWriter<'_, '_> {
     /// Appends all recorded changes to their streams. No change may have been waiting when an open
     /// savepoint began, because a rollback would lose it.
-    pub fn append_events(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn append_events(&mut self) -> Result<(), StoreError> {
         if !self.keyspace.has_feed_events() {
             return Ok(());
         }

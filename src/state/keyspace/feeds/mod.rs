@@ -167,13 +167,13 @@ impl<'a> Keyspace<'a> {
     }
 
     /// Returns whether any change waits for [`FeedWriter::append_events`].
-    pub fn has_feed_events(&self) -> bool {
+    pub(crate) fn has_feed_events(&self) -> bool {
         !self.feeds.events.is_empty()
     }
 
     /// Returns write access to the feeds.
     #[inline]
-    pub fn feed_writer(&mut self) -> FeedWriter<'_, 'a> {
+    pub(crate) fn feed_writer(&mut self) -> FeedWriter<'_, 'a> {
         FeedWriter { keyspace: self }
     }
 }
@@ -181,7 +181,7 @@ impl<'a> Keyspace<'a> {
 impl FeedWriter<'_, '_> {
     /// Adds a feed, or replaces the one with the same database and stream. The stream's key must be
     /// missing, in which case the stream is created, or hold a stream.
-    pub fn put_feed(&mut self, feed: Feed) -> Result<(), StoreError> {
+    pub(crate) fn put_feed(&mut self, feed: Feed) -> Result<(), StoreError> {
         self.append_events()?;
         let mut all = self.keyspace.feeds().to_vec();
         match all.iter_mut().find(|old| (old.db, &old.stream) == (feed.db, &feed.stream)) {
@@ -215,7 +215,7 @@ impl FeedWriter<'_, '_> {
     }
 
     /// Removes the feeds for which `ends` is true, and returns their number. Each gets a last entry.
-    pub fn drop_feeds(&mut self, ends: impl Fn(&Feed) -> bool) -> Result<usize, StoreError> {
+    pub(crate) fn drop_feeds(&mut self, ends: impl Fn(&Feed) -> bool) -> Result<usize, StoreError> {
         let (mut kept, mut dropped) = (Vec::new(), Vec::new());
         for (number, feed) in self.keyspace.feeds().iter().enumerate() {
             match ends(feed) {

@@ -73,14 +73,14 @@ impl Candidate {
     }
 
     /// Like [`Candidate::load`], with the texts.
-    pub fn load_whole(&mut self, documents: &Documents) -> Result<&Match, ReadError> {
+    pub(crate) fn load_whole(&mut self, documents: &Documents) -> Result<&Match, ReadError> {
         self.load(documents)?;
         let found = self.found.as_mut().ok_or_else(damaged)?;
         documents.view.load_texts(documents.index, found).map(|()| &*found)
     }
 
     /// Returns the postings of the document's words that match a pattern. Their norms mean nothing.
-    pub fn matching_words(
+    pub(crate) fn matching_words(
         &mut self,
         documents: &Documents,
         pattern: &Pattern,
@@ -99,7 +99,7 @@ impl Candidate {
     }
 
     /// Returns the postings of the document's own values that include a family.
-    pub fn postings(
+    pub(crate) fn postings(
         &mut self,
         documents: &Documents,
         family: Family,
@@ -128,7 +128,7 @@ impl Candidate {
     }
 
     /// Visits the postings of the document's own values that a leaf wants, in whatever fields.
-    pub fn visit_postings(
+    pub(crate) fn visit_postings(
         &mut self,
         documents: &Documents,
         leaf: &Leaf,

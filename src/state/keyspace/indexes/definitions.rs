@@ -110,7 +110,7 @@ impl Indexer<'_, '_> {
     }
 
     /// Adds fields to an index, which is then filled again.
-    pub fn alter_index(&mut self, name: &[u8], fields: Vec<Field>) -> Changed {
+    pub(crate) fn alter_index(&mut self, name: &[u8], fields: Vec<Field>) -> Changed {
         let Some(position) = self.position_of_index(name) else {
             return Ok(Err(IndexError::Unknown));
         };
@@ -222,7 +222,12 @@ impl Indexer<'_, '_> {
     }
 
     /// Gives an index another name. With `may_replace`, the alias may belong to another index.
-    pub fn set_alias(&mut self, alias: &[u8], index_name: &[u8], may_replace: bool) -> Changed {
+    pub(crate) fn set_alias(
+        &mut self,
+        alias: &[u8],
+        index_name: &[u8],
+        may_replace: bool,
+    ) -> Changed {
         let Some(position) = self.position_of_index(index_name) else {
             return Ok(Err(IndexError::Unknown));
         };
@@ -241,7 +246,7 @@ impl Indexer<'_, '_> {
     }
 
     /// Deletes an alias.
-    pub fn delete_alias(&mut self, alias: &[u8]) -> Changed {
+    pub(crate) fn delete_alias(&mut self, alias: &[u8]) -> Changed {
         let mut all = self.listed_indexes();
         let Some(holder) = self.position_of_index(alias).filter(|at| all[*at].name != alias) else {
             return Ok(Err(IndexError::UnknownAlias));
@@ -255,7 +260,7 @@ impl Indexer<'_, '_> {
 
 impl Keyspace<'_> {
     /// Drops an index with its aliases, and optionally deletes its documents.
-    pub fn drop_index(&mut self, name: &[u8], deletes_documents: bool) -> Changed {
+    pub(crate) fn drop_index(&mut self, name: &[u8], deletes_documents: bool) -> Changed {
         let Some(position) = self.indexer().position_of_index(name) else {
             return Ok(Err(IndexError::Unknown));
         };

@@ -334,7 +334,7 @@ impl View<'_> {
     }
 
     /// Returns whether the database has an index that has not been converted to posting lists yet.
-    pub fn has_old_indexes(&self) -> Result<bool, ReadError> {
+    pub(crate) fn has_old_indexes(&self) -> Result<bool, ReadError> {
         Ok(self.listed_indexes()?.iter().any(|listed| !listed.layout.has_lists()))
     }
 

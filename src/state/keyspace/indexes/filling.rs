@@ -21,7 +21,7 @@ const STEPS_MAX: u64 = 10_000;
 impl Indexer<'_, '_> {
     /// Does one step of filling the oldest incomplete index. If there is none, it starts to convert
     /// the oldest one of an earlier layout, so only one index at a time takes twice its space.
-    pub fn continue_filling(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn continue_filling(&mut self) -> Result<(), StoreError> {
         let all = self.indexes.directory.all();
         if let Some(position) = all.iter().position(|listed| listed.is_filling) {
             // Finishing an earlier layout would take far more time and space than starting again.

@@ -53,7 +53,7 @@ impl Layout {
         }
     }
 
-    pub fn has_lists(self) -> bool {
+    pub(crate) fn has_lists(self) -> bool {
         self >= Layout::Lists
     }
 }

@@ -140,7 +140,7 @@ impl<'e> Evaluation<'e> {
     }
 
     /// Returns the matches among some distinct keys in byte order.
-    pub fn matches_among(&self, mut keys: Vec<Bytes>) -> Result<Matches<'_>, ReadError> {
+    pub(crate) fn matches_among(&self, mut keys: Vec<Bytes>) -> Result<Matches<'_>, ReadError> {
         self.documents.view.spend(keys.len() as u64 / 16)?;
         keys.retain(|key| self.documents.index.covers(key));
         self.begin(Walk::Listed(keys.into_iter()), None)

@@ -70,7 +70,7 @@ pub struct Indexer<'k, 'a> {
 impl<'a> Keyspace<'a> {
     /// Returns write access to the indexes. Their names refer to the selected database.
     #[inline]
-    pub fn indexer(&mut self) -> Indexer<'_, 'a> {
+    pub(crate) fn indexer(&mut self) -> Indexer<'_, 'a> {
         Indexer {
             selected: self.database,
             rules: self.rules(),

@@ -94,7 +94,7 @@ impl Evaluation<'_> {
     /// Returns matches that include the first `wanted` when all are sorted by a field and then by key.
     /// The flag says whether the field descends. If those may not be all matches, it also returns the
     /// number of all. The caller must load each match for its value.
-    pub fn matches_for_order(
+    pub(crate) fn matches_for_order(
         &self,
         (field, is_descending): (usize, bool),
         wanted: usize,

@@ -61,7 +61,7 @@ impl View<'_> {
     }
 
     /// Returns the statistics of an index.
-    pub fn index_statistics(&self, index: &Index) -> Result<IndexStatistics, ReadError> {
+    pub(crate) fn index_statistics(&self, index: &Index) -> Result<IndexStatistics, ReadError> {
         self.spend(3)?;
         let Counts { documents, failures, words, terms, .. } =
             Counts::read(self.rows, index.serving().space)?;

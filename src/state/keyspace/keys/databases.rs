@@ -133,7 +133,7 @@ impl Keyspace<'_> {
     }
 
     /// Returns the last database that has a key, an index or a feed.
-    pub fn last_used_database(&self) -> Option<usize> {
+    pub(crate) fn last_used_database(&self) -> Option<usize> {
         let with_keys = (0..self.databases()).rfind(|db| {
             let database = &self.meta.databases[*db];
             database.keys > 0 || self.indexes.directory.uses(database.space)
@@ -142,7 +142,7 @@ impl Keyspace<'_> {
     }
 
     /// Sets the number of databases, and selects database 0. Those that are removed must be unused.
-    pub fn set_databases(&mut self, count: usize) {
+    pub(crate) fn set_databases(&mut self, count: usize) {
         assert!((DATABASES_MIN..=DATABASES_MAX).contains(&count), "cannot have {count} databases");
         assert!(self.last_used_database() < Some(count), "a removed database is in use");
         self.save_all_databases();

@@ -51,7 +51,7 @@ impl Keyspace<'_> {
     /// does at most as much work as deleting `limit` keys would take, and stops early if the keys
     /// cause too much work in feeds or indexes, or have long names.
     /// Returns the number of deleted keys.
-    pub fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
+    pub(crate) fn delete_expired(&mut self, limit: usize) -> Result<usize, StoreError> {
         let clock_ms = self.expired_until_ms();
         let (mut deleted, mut left) = (0, limit);
         let mut name_bytes =

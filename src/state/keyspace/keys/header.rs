@@ -348,7 +348,7 @@ impl Stored {
     }
 
     /// Works like [`Stored::content`], without the allocation that sharing the row may need.
-    pub fn into_content(self) -> Bytes {
+    pub(crate) fn into_content(self) -> Bytes {
         self.expect_content();
         self.into_raw_content()
     }

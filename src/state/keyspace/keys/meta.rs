@@ -95,7 +95,7 @@ pub struct ReplicatedClock {
 impl ReplicatedClock {
     /// Converts real time to the replicated clock, by which keys expire. A result before the epoch
     /// becomes 0.
-    pub fn at_real_ms(self, real_ms: u64) -> u64 {
+    pub(crate) fn at_real_ms(self, real_ms: u64) -> u64 {
         real_ms.saturating_add_signed(self.ahead_ms)
     }
 

@@ -67,7 +67,7 @@ impl Keyspace<'_> {
     /// Deletes all keys in a range of the selected database. A range of at most `at_once_max` rows
     /// is deleted at once, unless its keys have many rows in indexes. Any other is deleted gradually
     /// by later log entries.
-    pub fn remove_range(
+    pub(crate) fn remove_range(
         &mut self,
         range: KeyRange,
         at_once_max: usize,
@@ -119,11 +119,8 @@ impl Keyspace<'_> {
 
     /// Deletes at most `limit` rows for the oldest unfinished range deletion, and drops the records
     /// of deletions that finished long ago. Returns whether this call finished the deletion.
-    pub fn continue_range_deletions(&mut self, limit: usize) -> Result<bool, StoreError> {
-        self.step_range_deletions(limit, false)
-    }
-
-    /// Like [`Keyspace::continue_range_deletions`]. If it `hurries`, a deletion that has begun makes no
+    ///
+    /// If it `hurries`, a deletion that has begun makes no
     /// pause between its steps.
     pub(in crate::keyspace) fn step_range_deletions(
         &mut self,

@@ -53,7 +53,7 @@ pub struct Quota {
 
 impl Quota {
     /// No limit.
-    pub const UNLIMITED: Quota = Quota { steps: u64::MAX, bytes: u64::MAX };
+    pub(crate) const UNLIMITED: Quota = Quota { steps: u64::MAX, bytes: u64::MAX };
     /// What one command or transaction of a log entry may use.
     pub const ITEM: Quota = Quota { steps: 20_000_000, bytes: 512 << 20 };
     /// What one write command may examine, and change or return, in cluster version 1.
@@ -181,7 +181,7 @@ impl Meter<'_> {
     }
 
     /// Allows `bytes` of memory from now on, and leaves the remaining work as it is.
-    pub fn allow_bytes(&self, bytes: u64) {
+    pub(crate) fn allow_bytes(&self, bytes: u64) {
         self.quota.set(Quota { bytes, ..self.quota() });
         self.bytes.set(0);
     }
@@ -288,7 +288,7 @@ impl Meter<'_> {
 
     /// Returns whether a limit applies. In a log entry, none does below cluster version 2, or to
     /// background work that the master proposes itself.
-    pub fn is_enforced(&self) -> bool {
+    pub(crate) fn is_enforced(&self) -> bool {
         self.quota() != Quota::UNLIMITED
     }
 
@@ -303,13 +303,13 @@ impl Meter<'_> {
     }
 
     /// Returns the work of the search queries in this log entry.
-    pub fn query_steps(&self) -> u64 {
+    pub(crate) fn query_steps(&self) -> u64 {
         self.query_steps.get()
     }
 
     /// Runs a search query on a view of a log entry. All queries of the item may take `steps_max`
     /// together. Returns `None` if they would take more.
-    pub fn run_query<T>(&self, steps_max: u64, query: impl FnOnce() -> T) -> Option<T> {
+    pub(crate) fn run_query<T>(&self, steps_max: u64, query: impl FnOnce() -> T) -> Option<T> {
         let Some(item) = self.outer else { return Some(query()) };
         Tally::Limits.add(steps_max);
         let allowed = steps_max.saturating_sub(item.query_steps() - item.first_query_step.get());
@@ -344,7 +344,7 @@ impl Meter<'_> {
 
     /// Charges work that a read is about to do, or fails.
     #[inline]
-    pub fn try_spend(&self, steps: u64) -> Result<(), ReadError> {
+    pub(crate) fn try_spend(&self, steps: u64) -> Result<(), ReadError> {
         if steps > self.left().steps
             || self.stop.is_some_and(|stop| stop.load(Ordering::Relaxed))
             || self.pace.is_some_and(|pace| !pace.may_spend(steps))
@@ -362,7 +362,7 @@ impl Meter<'_> {
     /// Fails if a brief read is not going to finish, by an estimate of its remaining work. It is then
     /// repeated as a long read without first using up its quota. Long reads and writes cannot be
     /// repeated, so no estimate stops them.
-    pub fn try_expect(&self, steps: u64) -> Result<(), ReadError> {
+    pub(crate) fn try_expect(&self, steps: u64) -> Result<(), ReadError> {
         match self.outer.is_none() && self.pace.is_none() && steps > self.left().steps {
             true => Err(self.refuse(Limit::Steps)),
             false => Ok(()),
@@ -379,7 +379,7 @@ impl Meter<'_> {
 
     /// Fails unless there is room for `bytes` that a read needs only while it runs.
     #[inline]
-    pub fn try_reserve(&self, bytes: u64) -> Result<(), ReadError> {
+    pub(crate) fn try_reserve(&self, bytes: u64) -> Result<(), ReadError> {
         Tally::Reserved.add(bytes);
         match self.left().bytes.checked_sub(bytes) {
             None => Err(self.refuse(Limit::Bytes)),

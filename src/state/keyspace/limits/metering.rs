@@ -54,7 +54,7 @@ impl From<Found> for Candidate<Found> {
 
 impl Candidate<Found> {
     /// Returns the element's name, and drops its value.
-    pub fn into_name(self) -> Candidate<Bytes> {
+    pub(crate) fn into_name(self) -> Candidate<Bytes> {
         self.element.name.into()
     }
 }

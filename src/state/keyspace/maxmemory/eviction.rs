@@ -56,14 +56,14 @@ enum Goal {
 
 impl Eviction<'_, '_> {
     /// Sets the victims that the log entry names.
-    pub fn set_victims(&mut self, victims: Victims) {
+    pub(crate) fn set_victims(&mut self, victims: Victims) {
         self.keyspace.evicting.victims = victims;
     }
 
     /// Evicts keys after an item, which began with a size of `before_bytes`. It evicts no more than
     /// the item has added, so that a lowered limit does not hold up one write for long.
     #[inline]
-    pub fn evict_after_item(&mut self, before_bytes: u64) -> Result<(), StoreError> {
+    pub(crate) fn evict_after_item(&mut self, before_bytes: u64) -> Result<(), StoreError> {
         if self.keyspace.meta.maxmemory.is_on() {
             if self.keyspace.feeds.are_full() {
                 self.keyspace.feed_writer().append_events()?;
@@ -78,12 +78,12 @@ impl Eviction<'_, '_> {
     }
 
     /// Evicts up to `keys_max` keys while the data exceeds the limit.
-    pub fn evict_excess(&mut self, keys_max: usize) -> Result<(), StoreError> {
+    pub(crate) fn evict_excess(&mut self, keys_max: usize) -> Result<(), StoreError> {
         self.make_room(Goal::Excess, keys_max)
     }
 
     /// Evicts the victims that the items have not needed, while the data exceeds the limit.
-    pub fn evict_remaining_victims(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn evict_remaining_victims(&mut self) -> Result<(), StoreError> {
         match self.keyspace.evicting.victims.keys.len() {
             keys @ 1.. if self.keyspace.rules().evicts_only_by_policy => self.evict_excess(keys),
             _ => Ok(()),
@@ -93,7 +93,7 @@ impl Eviction<'_, '_> {
     /// Returns whether the entry must end, because its items have added more than it can evict. It
     /// began with a size of `before_bytes`.
     #[inline]
-    pub fn has_outgrown_victims(&self, before_bytes: u64) -> bool {
+    pub(crate) fn has_outgrown_victims(&self, before_bytes: u64) -> bool {
         let maxmemory = &self.keyspace.meta.maxmemory;
         let tolerated = maxmemory.limit_bytes.saturating_add(maxmemory.tolerance_bytes());
         self.keyspace.meta.awaits_evictions()

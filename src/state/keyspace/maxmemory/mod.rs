@@ -85,7 +85,7 @@ impl EvictionPolicy {
     }
 
     /// Returns whether only keys with a TTL are evicted.
-    pub fn is_volatile(self) -> bool {
+    pub(crate) fn is_volatile(self) -> bool {
         self.name().starts_with("volatile")
     }
 }

@@ -38,7 +38,7 @@ impl Sizes<'_, '_> {
     }
 
     /// Runs one step of the pass, if it is not complete.
-    pub fn continue_remeasuring(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn continue_remeasuring(&mut self) -> Result<(), StoreError> {
         if !self.keyspace.meta.maxmemory.is_measuring {
             return Ok(());
         }

@@ -36,7 +36,7 @@ pub(super) fn measure(key: &[u8], row: &Portion) -> Result<(Header, u64), StoreE
 
 impl Sizes<'_, '_> {
     /// Sets `maxmemory` and its policy. If there was no limit, it starts to count the existing keys.
-    pub fn set_maxmemory(
+    pub(crate) fn set_maxmemory(
         &mut self,
         limit_bytes: u64,
         policy: EvictionPolicy,
@@ -112,7 +112,7 @@ impl Sizes<'_, '_> {
     }
 
     /// Counts some of the keys that existed when the limit was set, if any are left.
-    pub fn continue_counting(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn continue_counting(&mut self) -> Result<(), StoreError> {
         let Some(from) = self.keyspace.meta.maxmemory.uncounted_from.clone() else { return Ok(()) };
         let (mut sizes, mut keys, mut bytes) = (vec![0; self.keyspace.databases()], 0, 0);
         let Keyspace { rows, meta, .. } = &*self.keyspace;

@@ -88,7 +88,7 @@ pub struct OnceIds<'k, 'a> {
 impl<'a> Keyspace<'a> {
     /// Returns the ids of AK.ONCE.
     #[inline]
-    pub fn once_ids(&mut self) -> OnceIds<'_, 'a> {
+    pub(crate) fn once_ids(&mut self) -> OnceIds<'_, 'a> {
         OnceIds {
             clock_ms: self.meta.clock_ms,
             has_savepoint: self.has_savepoint(),
@@ -126,7 +126,7 @@ impl OnceIds<'_, '_> {
     }
 
     /// Stores the record of an unused id. The record must not be empty, and no savepoint may be open.
-    pub fn put_record(&mut self, id: OnceId, record: Vec<u8>) {
+    pub(crate) fn put_record(&mut self, id: OnceId, record: Vec<u8>) {
         assert!(!self.has_savepoint, "a rollback would leave the id in the queue");
         let OnceChanges { new_rows, new_ids, .. } = &mut *self.changes;
         if new_rows.last().is_none_or(QueueRow::is_full) {
@@ -143,12 +143,12 @@ impl OnceIds<'_, '_> {
     }
 
     /// Sets how long ids are kept.
-    pub fn set_ttl(&mut self, seconds: u64) {
+    pub(crate) fn set_ttl(&mut self, seconds: u64) {
         self.queue.ttl_seconds = seconds;
     }
 
     /// Allows the current log entry to delete about `more` further expired ids, and deletes them.
-    pub fn delete_expired(&mut self, more: u16) -> Result<(), StoreError> {
+    pub(crate) fn delete_expired(&mut self, more: u16) -> Result<(), StoreError> {
         self.changes.deletions_left += i64::from(more);
         let (queue, clock_ms) = (&mut *self.queue, self.clock_ms);
         while self.changes.deletions_left > 0 && queue.expiry_ms().is_some_and(|ms| ms <= clock_ms)

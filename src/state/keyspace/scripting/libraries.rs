@@ -41,7 +41,7 @@ fn function_row(name: &[u8]) -> Vec<u8> {
 
 impl Function {
     /// Returns whether the function has the flag `atomic`, which Redis does not know.
-    pub fn is_atomic(&self) -> bool {
+    pub(crate) fn is_atomic(&self) -> bool {
         self.flags & ATOMIC != 0
     }
 
@@ -128,7 +128,7 @@ impl View<'_> {
 
 impl Keyspace<'_> {
     /// Adds a library. Neither the library nor any of its functions may exist yet.
-    pub fn put_library(&mut self, name: &[u8], code: &Bytes, functions: &[Function]) {
+    pub(crate) fn put_library(&mut self, name: &[u8], code: &Bytes, functions: &[Function]) {
         self.rows.put(&row(LIBRARY, name), code.clone());
         for function in functions {
             self.rows.put(&function_row(&function.name), function.encode(name));
@@ -136,7 +136,7 @@ impl Keyspace<'_> {
     }
 
     /// Removes a library and its functions, if it exists.
-    pub fn delete_library(&mut self, name: &[u8]) -> Result<(), StoreError> {
+    pub(crate) fn delete_library(&mut self, name: &[u8]) -> Result<(), StoreError> {
         let functions = self.view().functions().map_err(ReadError::into_store_error)?;
         for (_, function) in functions.iter().filter(|(library, _)| library == name) {
             self.rows.delete(&function_row(&function.name));
@@ -146,7 +146,7 @@ impl Keyspace<'_> {
     }
 
     /// Removes all libraries.
-    pub fn delete_libraries(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn delete_libraries(&mut self) -> Result<(), StoreError> {
         self.replicate(|| words!["FUNCTION", "FLUSH"]);
         for tag in [LIBRARY, FUNCTION] {
             let names = self.view().all_of(tag, |_| Bytes::new());

@@ -46,7 +46,7 @@ impl ScriptLimits {
     pub const MEMORY_BYTES: RangeInclusive<u64> = 64 * MIB..=4096 * MIB;
     /// The valid range of the limit on written bytes. All changes of a log entry have to fit in
     /// memory.
-    pub const WRITTEN_BYTES: RangeInclusive<u64> = MIB..=512 * MIB;
+    pub(crate) const WRITTEN_BYTES: RangeInclusive<u64> = MIB..=512 * MIB;
 
     /// Reads the current limits, or returns the defaults if none were set.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<ScriptLimits, StoreError> {
@@ -92,7 +92,7 @@ impl Keyspace<'_> {
     }
 
     /// Sets the script limits on all nodes, and lets scripts call all commands.
-    pub fn set_script_limits(&mut self, limits: ScriptLimits) {
+    pub(crate) fn set_script_limits(&mut self, limits: ScriptLimits) {
         self.set_script_settings(limits, b"");
     }
 

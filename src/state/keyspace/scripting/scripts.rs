@@ -38,7 +38,7 @@ fn slot_row(slot: u8) -> [u8; 6] {
 impl View<'_> {
     /// Calls `run` on behalf of a script. `command` numbers the script's commands from 1, and gives
     /// each of them a different [`View::seed`].
-    pub fn for_script<T>(&self, command: u64, run: impl FnOnce() -> T) -> T {
+    pub(crate) fn for_script<T>(&self, command: u64, run: impl FnOnce() -> T) -> T {
         self.script_call.set(command);
         let result = run();
         self.script_call.set(0);
@@ -46,7 +46,7 @@ impl View<'_> {
     }
 
     /// Returns whether the running command was called by a script.
-    pub fn is_for_script(&self) -> bool {
+    pub(crate) fn is_for_script(&self) -> bool {
         self.script_call.get() > 0
     }
 
@@ -84,12 +84,12 @@ impl Keyspace<'_> {
     }
 
     /// Returns the rows that the running script has written, or `None` outside of a script.
-    pub fn script_rows(&self) -> Option<&ScriptRows> {
+    pub(crate) fn script_rows(&self) -> Option<&ScriptRows> {
         self.rows.script_rows.as_ref()
     }
 
     /// Stores a script under its SHA-1, unless it is already stored.
-    pub fn store_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
+    pub(crate) fn store_script(&mut self, name: &[u8], script: &Bytes) -> Result<(), StoreError> {
         let row = row(name);
         if self.rows.get(&row)?.is_none() {
             let count = script_count(&self.rows)? + 1;
@@ -101,7 +101,7 @@ impl Keyspace<'_> {
 
     /// Stores a script in a slot, or empties the slot if the script is empty. That is free, because no
     /// item does it.
-    pub fn put_script_slot(&mut self, slot: u8, name: &[u8], script: &[u8]) {
+    pub(crate) fn put_script_slot(&mut self, slot: u8, name: &[u8], script: &[u8]) {
         match script {
             [] => self.rows.unmetered.delete(&slot_row(slot)),
             _ => self.rows.unmetered.put(&slot_row(slot), [name, script].concat().into()),
@@ -110,14 +110,14 @@ impl Keyspace<'_> {
 
     /// Returns the script in a slot, which must have this SHA-1. That is free, so an item has the
     /// same charges with and without a slot.
-    pub fn script_in_slot(&self, slot: u8, name: &[u8]) -> Result<Bytes, StoreError> {
+    pub(crate) fn script_in_slot(&self, slot: u8, name: &[u8]) -> Result<Bytes, StoreError> {
         let row = self.rows.unmetered.get(&slot_row(slot))?.filter(|row| row.starts_with(name));
         let lacks = || format!("slot {slot} lacks the script {}", name.escape_ascii());
         row.map(|row| row.slice(name.len()..)).ok_or_else(|| StoreError::Damaged(lacks()))
     }
 
     /// Deletes all stored scripts.
-    pub fn delete_scripts(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn delete_scripts(&mut self) -> Result<(), StoreError> {
         let mut names = Vec::new();
         self.rows.scan(&PREFIX, Some(&PREFIX_END), false, &mut |row, _| {
             names.push(row.to_vec());

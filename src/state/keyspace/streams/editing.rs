@@ -107,7 +107,10 @@ impl Collection<'_, '_> {
 
     /// Fills a stream that has no entries. The ids are given as [`StreamId::number`], and must be
     /// in ascending order.
-    pub fn load_entries(&mut self, entries: &[(u128, Vec<Bytes>)]) -> Result<(), StoreError> {
+    pub(crate) fn load_entries(
+        &mut self,
+        entries: &[(u128, Vec<Bytes>)],
+    ) -> Result<(), StoreError> {
         let mut all = entries.iter().map(|(id, fields)| (StreamId::of_number(*id), fields));
         if !self.loads_in_bulk(entries.len()) {
             return all.try_for_each(|(id, fields)| self.append(id, fields));
@@ -120,7 +123,7 @@ impl Collection<'_, '_> {
     }
 
     /// Deletes an entry, and returns whether it existed.
-    pub fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
+    pub(crate) fn delete_entry(&mut self, id: StreamId) -> Result<bool, StoreError> {
         let existed = self.change(0, SORTED_PAIRS, Seek::Name(&id.bytes()), Action::Remove)?;
         if existed {
             self.replicate_deletion(id);
@@ -135,12 +138,16 @@ impl Collection<'_, '_> {
     }
 
     /// Creates or updates a consumer group.
-    pub fn put_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
+    pub(crate) fn put_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
         self.put_element(GROUPS, &[&[GROUP], name].concat(), &group.encode()).map(drop)
     }
 
     /// Deletes a group with its consumers and pending entries.
-    pub fn delete_group(&mut self, name: &[u8], group: StreamGroup) -> Result<(), StoreError> {
+    pub(crate) fn delete_group(
+        &mut self,
+        name: &[u8],
+        group: StreamGroup,
+    ) -> Result<(), StoreError> {
         self.remove_element(&[&[GROUP], name].concat())?;
         for tag in [CONSUMER, PENDING, PENDING_OF] {
             self.remove_all(&group.prefix(tag))?;
@@ -218,12 +225,12 @@ impl Collection<'_, '_> {
     }
 
     /// Wakes all clients that are blocked on this stream, even if it has no new entries.
-    pub fn wake_all_readers(&mut self) {
+    pub(crate) fn wake_all_readers(&mut self) {
         self.appended = u64::MAX;
     }
 
     /// Creates or updates a consumer.
-    pub fn put_consumer(
+    pub(crate) fn put_consumer(
         &mut self,
         group: StreamGroup,
         name: &[u8],
@@ -236,12 +243,16 @@ impl Collection<'_, '_> {
     }
 
     /// Deletes a consumer. Its pending entries must have been deleted before.
-    pub fn delete_consumer(&mut self, group: StreamGroup, name: &[u8]) -> Result<(), StoreError> {
+    pub(crate) fn delete_consumer(
+        &mut self,
+        group: StreamGroup,
+        name: &[u8],
+    ) -> Result<(), StoreError> {
         self.remove_element(&group.consumer_name(name)).map(drop)
     }
 
     /// Deletes all pending entries of a consumer and returns their number.
-    pub fn delete_all_pending(
+    pub(crate) fn delete_all_pending(
         &mut self,
         group: StreamGroup,
         name: &[u8],
@@ -273,7 +284,7 @@ impl Collection<'_, '_> {
 
     /// Creates or updates a pending entry. `before` is its previous record, which may belong to
     /// another consumer.
-    pub fn put_pending(
+    pub(crate) fn put_pending(
         &mut self,
         group: StreamGroup,
         pending: &Pending,
@@ -300,13 +311,13 @@ impl Collection<'_, '_> {
     /// Returns whether a batch of `entries` pending entries should be added with
     /// [`Collection::add_all_pending`]. That requires cluster version 2, and a batch large enough
     /// for this to be faster than adding entries one by one.
-    pub fn adds_pending_in_bulk(&self, entries: usize) -> bool {
+    pub(crate) fn adds_pending_in_bulk(&self, entries: usize) -> bool {
         self.rules().edits_in_bulk && entries > ONE_BY_ONE_MAX
     }
 
     /// Adds entries to the pending entries list of `group`, which must exist. The entries must not
     /// be pending yet, and must all belong to the same consumer.
-    pub fn add_all_pending(
+    pub(crate) fn add_all_pending(
         &mut self,
         group: StreamGroup,
         all: impl IntoIterator<Item = Pending>,
@@ -337,7 +348,7 @@ impl Collection<'_, '_> {
     }
 
     /// Deletes a pending entry.
-    pub fn delete_pending(
+    pub(crate) fn delete_pending(
         &mut self,
         group: StreamGroup,
         pending: &Pending,

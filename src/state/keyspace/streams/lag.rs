@@ -26,7 +26,7 @@ impl Counters {
     }
 
     /// Returns the group's `entries-read` after the next entry, `id`, is delivered to it.
-    pub fn read_with(&self, group: StreamGroup, id: StreamId) -> Option<u64> {
+    pub(crate) fn read_with(&self, group: StreamGroup, id: StreamId) -> Option<u64> {
         // If the group's last delivered id is before the first entry, trimming may have removed
         // entries that it never read, so its stored count cannot be used.
         let read = self.trusted_read(group).filter(|_| self.first <= Some(group.last));

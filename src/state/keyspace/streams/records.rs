@@ -42,7 +42,7 @@ impl StreamId {
     }
 
     /// Converts a number returned by [`StreamId::number`] back to a stream id.
-    pub fn of_number(number: u128) -> StreamId {
+    pub(crate) fn of_number(number: u128) -> StreamId {
         StreamId { ms: (number >> 64) as u64, sequence: number as u64 }
     }
 

@@ -24,7 +24,7 @@ impl Collection<'_, '_> {
     /// in Redis, it removes only entries that would fill whole listpack nodes. `added` counts all
     /// entries that the stream ever had. Only the entries of a few nodes are read, however long the
     /// stream is.
-    pub fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
+    pub(crate) fn whole_nodes(&self, most: u64, added: u64) -> Result<u64, StoreError> {
         let trimmed = added.saturating_sub(self.entries()) % NODE_ENTRIES_MAX;
         let Some(mut end) = self.node_length(0, most, trimmed)? else { return Ok(0) };
         // Redis stores a stream in nodes of many entries. Assume that all later nodes have as many

@@ -87,7 +87,7 @@ impl Collection<'_, '_> {
     }
 
     /// Removes the stream's first `count` entries from the pending entries of all groups.
-    pub fn release_first(&mut self, count: u64) -> Result<(), StoreError> {
+    pub(crate) fn release_first(&mut self, count: u64) -> Result<(), StoreError> {
         if count == 0 {
             return Ok(());
         }
@@ -144,7 +144,7 @@ impl Collection<'_, '_> {
     /// has received and acknowledged, and returns their number.
     ///
     /// The search ends once it has skipped `passed_over_max` unacknowledged entries.
-    pub fn trim_unneeded(
+    pub(crate) fn trim_unneeded(
         &mut self,
         before: StreamId,
         most: u64,

@@ -36,7 +36,7 @@ impl View<'_> {
     }
 
     /// Like [`View::string`] for a string with pages, but does not copy them into one buffer.
-    pub fn string_in_pieces(&self, stored: &Stored) -> Result<Vec<Bytes>, ReadError> {
+    pub(crate) fn string_in_pieces(&self, stored: &Stored) -> Result<Vec<Bytes>, ReadError> {
         let (length, mut pieces, mut end) = (stored.header.size as usize, Vec::new(), 0);
         let zeros = |gap: Range<usize>| {
             let piece = move |at| Bytes::from_static(&ZEROS[..ZEROS.len().min(gap.end - at)]);
@@ -54,7 +54,11 @@ impl View<'_> {
     }
 
     /// Loads a range of a string, which must lie within it.
-    pub fn string_part(&self, stored: &Stored, range: Range<usize>) -> Result<Bytes, ReadError> {
+    pub(crate) fn string_part(
+        &self,
+        stored: &Stored,
+        range: Range<usize>,
+    ) -> Result<Bytes, ReadError> {
         match stored.header.is_paged {
             true => self.load_pages(&stored.raw_content(), range),
             false => Ok(part_of(&stored.content(), range)),
@@ -62,7 +66,7 @@ impl View<'_> {
     }
 
     /// Copies the bytes of a string from `offset` on into `out`. Bytes past its end are zeros.
-    pub fn read_string(
+    pub(crate) fn read_string(
         &self,
         stored: &Stored,
         offset: usize,
@@ -79,7 +83,7 @@ impl View<'_> {
 
     /// Lends the pieces of a range of a string in ascending order. The range must lie within the
     /// string. No piece is empty, and the bytes that no piece covers are zeros.
-    pub fn visit_string(
+    pub(crate) fn visit_string(
         &self,
         stored: &Stored,
         range: Range<usize>,
@@ -166,7 +170,7 @@ impl Keyspace<'_> {
     }
 
     /// Like [`Keyspace::string`] for a string with pages, but does not copy them into one buffer.
-    pub fn string_in_pieces(&self, stored: &Stored) -> Result<Vec<Bytes>, StoreError> {
+    pub(crate) fn string_in_pieces(&self, stored: &Stored) -> Result<Vec<Bytes>, StoreError> {
         self.charge_load(stored.header.size as usize)?;
         self.view().string_in_pieces(stored).map_err(ReadError::into_store_error)
     }

@@ -425,7 +425,7 @@ fn finish(rows: &mut Map, index: u64, clock_ms: u64, deleted_at_once: usize) {
     for round in 0..3000 {
         let meta = change(rows, index + round, clock_ms + 10 * round, |keyspace| {
             keyspace.delete_expired(deleted_at_once).unwrap();
-            keyspace.continue_range_deletions(100).unwrap();
+            keyspace.step_range_deletions(100, false).unwrap();
             keyspace.collect_garbage().unwrap();
         });
         if meta.earliest_deadline_ms().is_none() {

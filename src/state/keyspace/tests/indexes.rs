@@ -319,7 +319,7 @@ fn queries_equal_a_scan_after_every_kind_of_change() {
                 keyspace.end_item(rng.u8(..5) > 0);
                 if rng.u8(..4) == 0 {
                     keyspace.delete_expired(4).unwrap();
-                    keyspace.continue_range_deletions(2).unwrap();
+                    keyspace.step_range_deletions(2, false).unwrap();
                     keyspace.eviction().evict_excess(2).unwrap();
                     keyspace.indexer().continue_filling().unwrap();
                 }
@@ -502,7 +502,7 @@ fn background_deletion_changes_a_bounded_number_of_index_rows() {
         let left = [(); 2].map(|()| {
             let meta = log.apply(|keyspace| {
                 keyspace.delete_expired(1000).unwrap();
-                keyspace.continue_range_deletions(1000).unwrap();
+                keyspace.step_range_deletions(1000, false).unwrap();
             });
             assert!(log.search(&tag("w1")).0.is_empty());
             meta.databases[0].keys

@@ -54,7 +54,7 @@ fn a_small_range_is_deleted_at_once_and_a_large_one_in_steps() {
     let mut entries = 0;
     while RangeDeletion::finished(&rows, version).unwrap() == Some(None) {
         change(&mut rows, 4 + entries, 20 + 10 * entries, |keyspace| {
-            keyspace.continue_range_deletions(700).unwrap();
+            keyspace.step_range_deletions(700, false).unwrap();
         });
         entries += 1;
     }
@@ -65,7 +65,7 @@ fn a_small_range_is_deleted_at_once_and_a_large_one_in_steps() {
     assert_eq!(meta.earliest_deadline_ms(), Some(60_050), "the count is kept for a minute");
 
     let meta = change(&mut rows, 9, 60_050, |keyspace| {
-        keyspace.continue_range_deletions(700).unwrap();
+        keyspace.step_range_deletions(700, false).unwrap();
     });
     assert_eq!(meta.deletions, 0);
     assert_eq!(RangeDeletion::finished(&rows, version).unwrap(), None);
@@ -104,7 +104,7 @@ fn a_step_is_bounded_in_bytes() {
     });
     for index in 3..9 {
         change(&mut rows, index, index * 10, |keyspace| {
-            keyspace.continue_range_deletions(250).unwrap();
+            keyspace.step_range_deletions(250, false).unwrap();
         });
         keys.push(Meta::read(&rows).unwrap().databases[0].keys);
     }
@@ -126,7 +126,7 @@ fn a_deletion_ends_while_newer_keys_keep_coming() {
                 set(keyspace, format!("{key:02}{index:04}").as_bytes(), b"new", 0);
                 set(keyspace, format!("9{index:04}{key:02}").as_bytes(), b"new", 0);
             }
-            keyspace.continue_range_deletions(10).unwrap();
+            keyspace.step_range_deletions(10, false).unwrap();
         });
         entries += 1;
         assert!(entries < 100, "the deletion does not finish");
@@ -144,7 +144,7 @@ fn finished_deletions_do_not_slow_reads_and_their_number_is_bounded() {
         versions.push(remove_all(&mut rows, 3 * round + 2, 10 + 20 * round));
         let clock_ms = 20 + 20 * round;
         let meta = change(&mut rows, 3 * round + 3, clock_ms, |keyspace| {
-            keyspace.continue_range_deletions(250).unwrap();
+            keyspace.step_range_deletions(250, false).unwrap();
         });
         assert_eq!((meta.deletions, meta.earliest_deadline_ms()), (0, None));
         assert_eq!(
@@ -204,7 +204,7 @@ fn two_deletions_in_a_flushed_database_count_each_key_once() {
     change(&mut rows, 4, 10, |keyspace| keyspace.flush_all().unwrap());
     for index in 5..20 {
         change(&mut rows, index, index * 10, |keyspace| {
-            keyspace.continue_range_deletions(2).unwrap();
+            keyspace.step_range_deletions(2, false).unwrap();
         });
     }
     let counts = versions.iter().map(|version| RangeDeletion::finished(&rows, *version).unwrap());
@@ -310,7 +310,7 @@ fn act(keyspace: &mut Keyspace, model: &mut Model, action: &Action) -> Option<(V
         }
         Action::Clock { .. } => {
             keyspace.delete_expired(2).unwrap();
-            keyspace.continue_range_deletions(2).unwrap();
+            keyspace.step_range_deletions(2, false).unwrap();
         }
     }
     None

@@ -146,12 +146,8 @@ impl Content {
         }
     }
 
-    /// Returns [`Content::bytes`] of an encoded content, or 0 if it is malformed.
-    pub fn bytes_in(content: &[u8]) -> u64 {
-        Content::bytes_in_prefix(content, content.len())
-    }
-
-    /// Like [`Content::bytes_in`], for the prefix that a scan returns of a content with `length`.
+    /// Returns [`Content::bytes`] from the prefix that a scan returns of an encoded content with `length`,
+    /// or 0 if it is malformed.
     pub(in crate::keyspace) fn bytes_in_prefix(content: &[u8], length: usize) -> u64 {
         match content {
             [SMALL, ..] => length as u64 - 1,
@@ -221,14 +217,14 @@ pub struct NodeList(pub Vec<(u8, u64)>);
 
 impl NodeList {
     /// Appends the children of the encoded branch node `branch`, which is at `level` in the tree.
-    pub fn add_children(&mut self, level: u8, branch: &[u8]) -> Result<(), StoreError> {
+    pub(crate) fn add_children(&mut self, level: u8, branch: &[u8]) -> Result<(), StoreError> {
         let children = children(branch)?;
         self.0.extend(children.iter().map(|child| (level - 1, child.node)));
         Ok(())
     }
 
     /// Visits the leaves of all listed subtrees, in no particular order.
-    pub fn visit_leaves(
+    pub(crate) fn visit_leaves(
         mut self,
         nodes: &impl Nodes<Error = StoreError>,
         visit: &mut VisitEntries,
@@ -283,7 +279,7 @@ impl Content {
     }
 
     /// Returns the children of all roots, and the row with the insertion order as a further leaf.
-    pub fn root_children(&self) -> Result<NodeList, StoreError> {
+    pub(crate) fn root_children(&self) -> Result<NodeList, StoreError> {
         let mut nodes = NodeList::default();
         for root in &self.trees {
             nodes.0.append(&mut root.children()?.0);
@@ -293,7 +289,7 @@ impl Content {
     }
 
     /// Calls `visit` for each node that is stored outside the key's row.
-    pub fn all_nodes(
+    pub(crate) fn all_nodes(
         &self,
         rows: &dyn Rows,
         location: Location,

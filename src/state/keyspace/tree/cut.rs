@@ -19,7 +19,7 @@ impl Root {
     /// height. Detached subtrees are added to `gone`, and the caller must delete them. `removed`
     /// gets the entries that are cut out of other leaves. The tree's node cache must not hold
     /// modified nodes.
-    pub fn remove_range(
+    pub(crate) fn remove_range(
         &mut self,
         layout: Layout,
         ranks: Range<u64>,

@@ -47,8 +47,6 @@ pub enum Action<'a> {
 /// The effect of an edit on a tree.
 #[derive(Debug, Default)]
 pub struct Delta {
-    /// The element before the edit, if it existed.
-    pub old: Option<Found>,
     /// The change in the number of elements.
     pub elements: i64,
     /// The change in the size of all elements, in bytes.
@@ -91,14 +89,11 @@ impl Root {
         rows: &dyn Rows,
         cache: &mut Cache,
     ) -> Result<Delta, StoreError> {
-        let mut old = None;
-        let look = &mut |element: OldElement| old = Some(element.found());
-        let delta = self.edit(layout, (seek, action), None, rows, cache, look)?;
-        Ok(Delta { old, ..delta })
+        self.edit(layout, (seek, action), None, rows, cache, &mut |_| ())
     }
 
-    /// Like [`Root::change`], but passes an element that exists to `look` instead of copying it into
-    /// [`Delta::old`]. `count` is the number of elements in the tree, if that is known.
+    /// Like [`Root::change`], and passes an element that exists to `look`.
+    /// `count` is the number of elements in the tree, if that is known.
     pub(in crate::keyspace) fn edit(
         &mut self,
         layout: Layout,

@@ -76,13 +76,8 @@ impl Data {
         }
     }
 
-    /// Returns a range of the bytes.
-    pub fn slice(&self, range: Range<usize>) -> Bytes {
-        self.as_node().slice(range)
-    }
-
     /// Borrows the bytes for reading.
-    pub fn as_node(&self) -> Node<'_> {
+    pub(crate) fn as_node(&self) -> Node<'_> {
         match self {
             Data::Shared(bytes) => Node::Shared(bytes.clone()),
             Data::Owned(bytes) => Node::Owned(bytes),

@@ -70,11 +70,14 @@ impl Tree {
         let mut cache = self.cache();
         let mut results = Vec::new();
         for (seek, action) in changes {
-            let delta = self.root.change(self.layout, seek, action, &self.rows, &mut cache);
+            let mut old = None;
+            let look = &mut |element: super::edit::OldElement| old = Some(element.found());
+            let delta =
+                self.root.edit(self.layout, (seek, action), None, &self.rows, &mut cache, look);
             let delta = delta.expect("the tree is consistent");
             self.count += delta.elements;
             self.bytes += delta.bytes;
-            results.push(delta.old);
+            results.push(old);
         }
         self.write(cache);
         results

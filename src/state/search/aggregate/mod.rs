@@ -113,7 +113,7 @@ impl<'s> Pipeline<'s> {
     }
 
     /// Takes the rows that have passed all steps so far.
-    pub fn take_results(&mut self, budget: &mut Budget) -> Vec<Row> {
+    pub(crate) fn take_results(&mut self, budget: &mut Budget) -> Vec<Row> {
         budget.release(self.results.iter().map(|row| row_bytes(row)).sum());
         std::mem::take(&mut self.results)
     }

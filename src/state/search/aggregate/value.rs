@@ -36,7 +36,7 @@ impl Value {
     }
 
     /// Returns the number, or the number that the string spells.
-    pub fn to_number(&self) -> Option<f64> {
+    pub(crate) fn to_number(&self) -> Option<f64> {
         match self {
             Value::Number(number) => Some(*number),
             Value::Text(text) => parse_number(text),
@@ -64,7 +64,7 @@ impl Value {
     }
 
     /// Compares two values as SORTBY does: those that do not exist come last in both directions.
-    pub fn sort_order(&self, other: &Value, is_descending: bool) -> Ordering {
+    pub(crate) fn sort_order(&self, other: &Value, is_descending: bool) -> Ordering {
         match is_descending && self.exists() && other.exists() {
             true => other.cmp(self),
             false => self.cmp(other),

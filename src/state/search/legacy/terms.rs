@@ -34,7 +34,7 @@ fn push_text(out: &mut Vec<u8>, text: &[u8]) {
 impl Terms {
     /// Like [`Terms::of`], for an index without posting lists. Also returns the number of words in
     /// the text fields, with repetitions and without stop words.
-    pub fn of_version_3(
+    pub(crate) fn of_version_3(
         schema: &Schema,
         document: &Document,
         is_wanted: impl Fn(usize) -> bool,
@@ -68,17 +68,17 @@ impl Terms {
 
 impl TermRange {
     /// Returns the term of a tag or word.
-    pub fn of_text(field: usize, text: &[u8]) -> TermRange {
+    pub(crate) fn of_text(field: usize, text: &[u8]) -> TermRange {
         TermRange::starting(field, EXACT, |out| push_text(out, text))
     }
 
     /// Returns the term of the words that have this stem and differ from it.
-    pub fn of_stem(field: usize, stem: &[u8]) -> TermRange {
+    pub(crate) fn of_stem(field: usize, stem: &[u8]) -> TermRange {
         TermRange::starting(field, STEM, |out| push_text(out, stem))
     }
 
     /// Returns the terms of all tags or words that match. Returns `None` if any term may match.
-    pub fn of_pattern(field: usize, pattern: &Pattern) -> Option<Vec<TermRange>> {
+    pub(crate) fn of_pattern(field: usize, pattern: &Pattern) -> Option<Vec<TermRange>> {
         let starting = |text| vec![TermRange::starting(field, EXACT, |out| push_prefix(out, text))];
         match pattern {
             Pattern::Exact(text) => Some(vec![TermRange::of_text(field, text)]),

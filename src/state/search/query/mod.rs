@@ -19,7 +19,7 @@ use crate::json;
 /// The most levels of parentheses and operators. Redis' parser has room for about as many.
 pub const DEPTH_MAX: usize = 128;
 /// The most words and operators of a query or an expression.
-pub const TOKENS_MAX: usize = 250_000;
+pub(crate) const TOKENS_MAX: usize = 250_000;
 /// The most memory of a query whose parameters and fields have been filled in.
 const RESOLVED_BYTES_MAX: usize = 64 << 20;
 
@@ -174,7 +174,7 @@ pub fn parse(
 
 /// Like [`parse`], as cluster version 3 does it: weights and optional parts are not in the filter but
 /// in [`Query::terms`], short words have no stems, and `<>` means `<`.
-pub fn parse_version_3(
+pub(crate) fn parse_version_3(
     text: &[u8],
     schema: &Schema,
     options: &Options,

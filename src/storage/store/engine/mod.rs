@@ -149,12 +149,6 @@ pub trait Engine: EngineRows {
         Ok(false)
     }
 
-    /// Begins to compact away the markers of deleted rows in the background, if that is worthwhile and
-    /// takes at most `spare_bytes` of the disk. This call is cheap.
-    fn compact_tombstones(&self, _spare_bytes: u64) -> Result<(), StoreError> {
-        Ok(())
-    }
-
     /// Returns the interface for replacing the engine's files with a copy. No engine has one.
     fn rewrite(&self) -> Option<&dyn Rewrite> {
         None

@@ -97,7 +97,7 @@ pub fn ensure_certificates(config: &Config) -> anyhow::Result<()> {
 }
 
 /// Creates the authorities and certificates of a new cluster, and returns one table row for each.
-pub fn create_first_certificates(config: &Config) -> anyhow::Result<Vec<Vec<String>>> {
+pub(crate) fn create_first_certificates(config: &Config) -> anyhow::Result<Vec<Vec<String>>> {
     let dir = &config.tls.dir.0;
     if std::fs::read_dir(dir).is_ok_and(|mut entries| entries.next().is_some()) {
         bail!(

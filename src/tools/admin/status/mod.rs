@@ -55,7 +55,7 @@ impl Cluster {
 
 impl ClusterStatus {
     /// Queries the members that `contact` lists.
-    pub fn of_contact(connector: &Connector, contact: Contact) -> ClusterStatus {
+    pub(crate) fn of_contact(connector: &Connector, contact: Contact) -> ClusterStatus {
         let Contact { address, mut status } = contact;
         // A standalone node in a container knows only its address inside.
         if let [only] = &mut status.members[..]

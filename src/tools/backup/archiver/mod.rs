@@ -145,17 +145,17 @@ impl Archiver {
     }
 
     /// Returns whether a commit would add files or entries, and not merely extend the covered time.
-    pub fn has_news(&self) -> bool {
+    pub(crate) fn has_news(&self) -> bool {
         self.has_news
     }
 
     /// Returns whether a node has shown that this is a backup of its cluster.
-    pub fn knows_cluster(&self) -> bool {
+    pub(crate) fn knows_cluster(&self) -> bool {
         self.knows_cluster
     }
 
     /// Returns why the storage has refused to remove a file, if it has since the last call.
-    pub fn take_refusal(&mut self) -> Option<BackupError> {
+    pub(crate) fn take_refusal(&mut self) -> Option<BackupError> {
         self.files.refusal.take()
     }
 
@@ -177,7 +177,7 @@ impl Archiver {
     }
 
     /// Stops or resumes the requests for snapshots. Entries are fetched in either case.
-    pub fn pause_snapshots(&mut self, pauses: bool) {
+    pub(crate) fn pause_snapshots(&mut self, pauses: bool) {
         self.pauses_snapshots = pauses;
         self.fetching.awaited = self.fetching.awaited.filter(|_| !pauses);
     }
@@ -214,7 +214,7 @@ impl Archiver {
 
     /// Extends the covered time to the `complete_ms` of `status`, once the backup has the entries
     /// that belong to it. `status` must come from a node of this backup's cluster.
-    pub fn note_complete(&mut self, status: &SourceStatus) {
+    pub(crate) fn note_complete(&mut self, status: &SourceStatus) {
         if status.complete_ms != 0 {
             self.fetching.complete = Some((status.available, status.complete_ms));
         }

@@ -76,7 +76,7 @@ fn sync_salvaged(storage: &dyn Storage, manifest: &Manifest) -> Result<(), Backu
 
 impl Archiver {
     /// Fails unless `storage` is empty, or holds a backup or the remains of one.
-    pub fn check_storage(storage: &dyn Storage) -> Result<(), BackupError> {
+    pub(crate) fn check_storage(storage: &dyn Storage) -> Result<(), BackupError> {
         read_contents(storage).map(drop)
     }
 
@@ -100,7 +100,7 @@ impl Archiver {
     }
 
     /// Makes a closed archiver encrypt its files. It then refuses a backup with other recipients.
-    pub fn encrypting_to(mut self, recipients: Recipients) -> Archiver {
+    pub(crate) fn encrypting_to(mut self, recipients: Recipients) -> Archiver {
         self.files.recipients = recipients;
         self
     }
@@ -225,7 +225,7 @@ impl Archiver {
     /// Fails with [`BackupError::Changed`] if the manifest, the snapshot that the last moment needs,
     /// or one of a few other new files is lost. It needs no listing, which an object store bills
     /// like a write.
-    pub fn check_some(&mut self) -> Result<(), BackupError> {
+    pub(crate) fn check_some(&mut self) -> Result<(), BackupError> {
         self.check_manifest()?;
         let files = self.watched_files();
         let newest = &files[..files.len().min(NEWEST_FILES)];

@@ -26,7 +26,7 @@ pub(super) struct Refetch {
 
 impl Archiver {
     /// Returns whether a lost segment can still be fetched again.
-    pub fn is_refetching(&self) -> bool {
+    pub(crate) fn is_refetching(&self) -> bool {
         self.next_lost_segment().is_some()
     }
 

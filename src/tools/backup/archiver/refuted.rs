@@ -47,7 +47,7 @@ fn is_covered(storage: &dyn Storage, chain: &Chain, position: usize, refuted: &R
 
 impl Archiver {
     /// Returns what has been found out about wrong snapshots since the last call.
-    pub fn take_warnings(&mut self) -> Vec<String> {
+    pub(crate) fn take_warnings(&mut self) -> Vec<String> {
         std::mem::take(&mut self.refuted.warnings)
     }
 

@@ -19,7 +19,7 @@ impl Archiver {
     }
 
     /// Removes all files that [`Archiver::commit`] has left for later. Call it only after a commit.
-    pub fn finish_removal(&mut self, now_ms: u64) -> Result<(), BackupError> {
+    pub(crate) fn finish_removal(&mut self, now_ms: u64) -> Result<(), BackupError> {
         self.release_strays(now_ms, usize::MAX)?;
         self.remove_unlisted(usize::MAX)
     }

@@ -7,14 +7,14 @@ mod auth;
 mod causes;
 mod client;
 pub mod cluster;
-pub mod debug;
+pub(crate) mod debug;
 mod failover;
 mod help;
 pub mod member;
 mod memory;
-pub mod sentinel_port;
-pub mod subscribe;
-pub mod user_changes;
+pub(crate) mod sentinel_port;
+pub(crate) mod subscribe;
+pub(crate) mod user_changes;
 
 use bytes::Bytes;
 use resp::{Protocol, Reply};

@@ -5,20 +5,20 @@
 //! pipelined writes is batched with them ([`tentative`]).
 
 mod ahead;
-pub mod dry_run;
-pub mod long_read;
-pub mod missed_deletions;
+pub(crate) mod dry_run;
+pub(crate) mod long_read;
+pub(crate) mod missed_deletions;
 mod paging;
-pub mod questions;
+pub(crate) mod questions;
 pub mod read;
 pub mod reader;
 mod replica_read;
-pub mod scan;
+pub(crate) mod scan;
 pub mod scripts;
-pub mod tentative;
-pub mod tracking;
+pub(crate) mod tentative;
+pub(crate) mod tracking;
 pub mod write;
-pub mod write_streaks;
+pub(crate) mod write_streaks;
 
 pub use self::reader::Reader;
 pub use self::tracking::ClientTracking;

@@ -195,17 +195,17 @@ impl Reader {
     }
 
     /// Prepares for the first of `queued` requests.
-    pub fn begin_request(&mut self, queued: usize) {
+    pub(crate) fn begin_request(&mut self, queued: usize) {
         self.replica.begin_request(queued);
         self.ahead.advance();
     }
 
-    pub fn end_request(&mut self) {
+    pub(crate) fn end_request(&mut self) {
         self.replica.end_request();
         self.attempt = Attempt::default();
     }
 
-    pub fn end_turn(&mut self, counters: &Counters) {
+    pub(crate) fn end_turn(&mut self, counters: &Counters) {
         self.ahead.clear();
         let (hits, misses) = std::mem::take(&mut self.lookups);
         counters.looked_up(hits, misses);
@@ -213,22 +213,22 @@ impl Reader {
 
     /// Returns whether later requests in the pipeline have already been executed, so that their
     /// replies are waiting.
-    pub fn has_replies_ahead(&self) -> bool {
+    pub(crate) fn has_replies_ahead(&self) -> bool {
         !self.ahead.is_empty()
     }
 
     /// Returns whether another request is queued behind the current one.
-    pub fn is_followed(&self) -> bool {
+    pub(crate) fn is_followed(&self) -> bool {
         self.replica.queued > 1
     }
 
     /// Returns whether the current read is being retried because it found an expired key.
-    pub fn is_retrying(&self) -> bool {
+    pub(crate) fn is_retrying(&self) -> bool {
         self.attempt.retry.is_some()
     }
 
     /// Records that the current read's request to advance the replicated clock was refused.
-    pub fn clock_refused(&mut self, refusal: ClientRefusal) {
+    pub(crate) fn clock_refused(&mut self, refusal: ClientRefusal) {
         if let Some(retry) = &mut self.attempt.retry {
             retry.refusal = Some(refusal);
         }
@@ -240,11 +240,11 @@ impl Reader {
     }
 
     /// Sets the random seed of the next request, which has been handled before.
-    pub fn repeat_request(&mut self, seed: Option<u64>) {
+    pub(crate) fn repeat_request(&mut self, seed: Option<u64>) {
         (self.attempt.retry, self.attempt.seed) = (None, seed);
     }
 
-    pub fn take_script_calls(&mut self) -> trace::Calls {
+    pub(crate) fn take_script_calls(&mut self) -> trace::Calls {
         std::mem::take(&mut self.script_calls)
     }
 
@@ -281,12 +281,12 @@ impl Reader {
     }
 
     /// Returns whether the current read waits for memory.
-    pub fn needs_room(&self) -> bool {
+    pub(crate) fn needs_room(&self) -> bool {
         self.attempt.needs_room
     }
 
     /// Ends the current read's reservation. `output_bytes` is the size of the encoded replies.
-    pub fn release_room(&mut self, cx: Context, output_bytes: usize) {
+    pub(crate) fn release_room(&mut self, cx: Context, output_bytes: usize) {
         self.spooled.drop_unsent();
         if std::mem::take(&mut self.reply_bytes) > 0
             && let Some(connection) = cx.client.connection()
@@ -329,7 +329,7 @@ impl Reader {
     }
 
     /// Makes TIME on a consistent replica wait for the master's time. Without a master, it gets the node's own.
-    pub fn await_masters_time(&mut self, cx: Context) -> Result<(), Wait> {
+    pub(crate) fn await_masters_time(&mut self, cx: Context) -> Result<(), Wait> {
         let is_consistent = cx.backend.offers_replica_reads() && !cx.is_read_only();
         match is_consistent.then(|| self.replica.index(cx)) {
             Some(Err(NoResult::Retry(wait))) => Err(wait),

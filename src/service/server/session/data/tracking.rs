@@ -202,7 +202,7 @@ impl ClientTracking {
     }
 
     /// Implements CLIENT CACHING.
-    pub fn set_caching(&mut self, answer: &Bytes) -> Result<Reply, Reply> {
+    pub(crate) fn set_caching(&mut self, answer: &Bytes) -> Result<Reply, Reply> {
         let yes = is(answer, "YES");
         if !yes && !is(answer, "NO") && self.0.is_some() {
             return Err(SYNTAX);
@@ -246,7 +246,7 @@ impl ClientTracking {
     /// Enables CLIENT TRACKING for the item at `position` in the batch: the keys that it reads
     /// are tracked when its entry is applied. Also ends the effect of CLIENT CACHING.
     #[inline]
-    pub fn track_in_log(&mut self, position: u32) {
+    pub(crate) fn track_in_log(&mut self, position: u32) {
         let tracks = self.tracks_reads();
         if let Some(mode) = &mut self.0 {
             if tracks == mode.reads_in_log.len().is_multiple_of(2) {
@@ -258,13 +258,13 @@ impl ClientTracking {
 
     /// Returns the tracker for a script, whose keys are known only after it has run; `None` if
     /// reads are not tracked.
-    pub fn script_reads<'a>(&self, cx: Context<'a>) -> Option<ScriptReads<'a>> {
+    pub(crate) fn script_reads<'a>(&self, cx: Context<'a>) -> Option<ScriptReads<'a>> {
         self.tracks_reads()
             .then(|| ScriptReads { tracking: &cx.shared.tracking, client: cx.client.id() })
     }
 
     /// Returns the tracking settings to attach to this client's writes; `None` if tracking is off.
-    pub fn tracking_client(&self, client: &ClientState) -> Option<TrackingClient> {
+    pub(crate) fn tracking_client(&self, client: &ClientState) -> Option<TrackingClient> {
         let mode = self.0.as_ref()?;
         Some(TrackingClient { client: client.id(), reads: false, no_loop: mode.no_loop })
     }
@@ -289,19 +289,19 @@ impl ClientTracking {
     }
 
     /// Restores the argument of CLIENT CACHING for a request that the log has returned.
-    pub fn repeat_request(&mut self, caching: Option<bool>) {
+    pub(crate) fn repeat_request(&mut self, caching: Option<bool>) {
         self.0.iter_mut().for_each(|mode| mode.caching = caching);
     }
 
     /// Ends the effect of CLIENT CACHING, which applies to one command.
-    pub fn end_command(&mut self) {
+    pub(crate) fn end_command(&mut self) {
         if let Some(mode) = &mut self.0 {
             mode.caching = None;
         }
     }
 
     /// Returns whether the invalidations go to another connection.
-    pub fn is_redirected(&self) -> bool {
+    pub(crate) fn is_redirected(&self) -> bool {
         self.0.as_ref().is_some_and(|mode| mode.redirect.is_some())
     }
 

@@ -63,7 +63,7 @@ impl QueuedSubmission {
     }
 
     /// Returns the scripts that the items name.
-    pub fn named_scripts(&self) -> &NamedScripts {
+    pub(crate) fn named_scripts(&self) -> &NamedScripts {
         &self.named
     }
 

@@ -5,14 +5,14 @@
 //! connection sleeps until it is woken (`server/blocking`) or a timeout passes, and the command
 //! checks again. A session waits for one thing at a time.
 
-pub mod blocked;
-pub mod counted;
-pub mod deletion_slots;
+pub(crate) mod blocked;
+pub(crate) mod counted;
+pub(crate) mod deletion_slots;
 mod patience;
 pub mod publish;
-pub mod save;
-pub mod unblock;
-pub mod wait;
+pub(crate) mod save;
+pub(crate) mod unblock;
+pub(crate) mod wait;
 
 use std::borrow::Cow;
 

@@ -5,7 +5,7 @@
 //! to restore the connection, and `resumption` where a subscriber continues.
 
 mod control;
-pub mod frames;
+pub(crate) mod frames;
 mod messages;
 mod mirror;
 mod resumption;

@@ -11,7 +11,7 @@
 //! command gets an error as its reply and the others run, as in Redis. If a right is lost even
 //! later, while the transaction is in the log, the whole transaction is rolled back.
 
-pub mod exec;
+pub(crate) mod exec;
 pub mod layout;
 mod on_view;
 

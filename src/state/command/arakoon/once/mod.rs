@@ -4,7 +4,7 @@
 //! and either repeats the stored reply or runs the write and stores its reply (`apply/once.rs`). In
 //! a transaction, `AK.ONCE id` is the first command, and only replies OK.
 
-pub mod needs;
+pub(crate) mod needs;
 pub mod record;
 
 use bytes::Bytes;
@@ -47,7 +47,7 @@ pub fn wrapped<'a>(spec: &Spec, args: &'a [Bytes]) -> &'a [Bytes] {
 }
 
 /// Checks a call of AK.ONCE outside of a transaction, before its command is looked up.
-pub fn check_wrapper(args: &[Bytes]) -> Result<(), Reply> {
+pub(crate) fn check_wrapper(args: &[Bytes]) -> Result<(), Reply> {
     match args {
         [_, id, ..] if id.is_empty() => Err(Reply::error(EMPTY_ID)),
         [_, _] => {
@@ -58,7 +58,7 @@ pub fn check_wrapper(args: &[Bytes]) -> Result<(), Reply> {
 }
 
 /// Checks that a command can be wrapped by AK.ONCE.
-pub fn check_wrapped(spec: &Spec, args: &[Bytes]) -> Result<(), Reply> {
+pub(crate) fn check_wrapped(spec: &Spec, args: &[Bytes]) -> Result<(), Reply> {
     let cause = match spec.kind {
         _ if spec.has(Flag::Admin) || spec.does(Behaviour::RunsOnce) => "it is not a write of data",
         Kind::Write { .. } if spec.waits(args).is_none() => return Ok(()),

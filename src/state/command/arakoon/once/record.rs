@@ -51,7 +51,10 @@ pub fn encode(mark: &OnceMark, reply: Option<&Reply>, needs: &Needs) -> Vec<u8> 
 }
 
 /// Returns the reply to a request whose id already has `record`, and the rights that it needs.
-pub fn reply_to_repeat(mark: &OnceMark, record: &Bytes) -> Result<(Reply, Needs), StoreError> {
+pub(crate) fn reply_to_repeat(
+    mark: &OnceMark,
+    record: &Bytes,
+) -> Result<(Reply, Needs), StoreError> {
     match record.strip_prefix(&mark.request) {
         None => Ok((Reply::error(OTHER_REQUEST), Needs::NOTHING)),
         Some([]) => Ok((Reply::error(NOT_KEPT), Needs::NOTHING)),

@@ -193,7 +193,7 @@ impl View<'_> {
     }
 
     /// Returns how often the index lists a word in these fields, but at most `count_max`.
-    pub fn count_word(
+    pub(crate) fn count_word(
         &self,
         index: &Index,
         fields: &[usize],

@@ -190,7 +190,7 @@ impl Numbers {
     }
 
     /// Returns the rarities of the tags that the current number has.
-    pub fn rarities(&self) -> impl Iterator<Item = f64> {
+    pub(crate) fn rarities(&self) -> impl Iterator<Item = f64> {
         let rest = &self.all[self.at..];
         rest.iter().take_while(|(number, _)| *number == rest[0].0).map(|(_, rarity)| *rarity)
     }

@@ -124,13 +124,13 @@ impl Node {
     }
 
     /// Returns the size of all rows below the node.
-    pub fn bytes_below(&self) -> u64 {
+    pub(crate) fn bytes_below(&self) -> u64 {
         let Node::Inner(_, children) = self else { return 0 };
         children.iter().map(|child| child.bytes).fold(0, u64::wrapping_add)
     }
 
     /// Returns the number of postings once all buffers in and below the node are applied.
-    pub fn postings(&self) -> Result<i64, Malformed> {
+    pub(crate) fn postings(&self) -> Result<i64, Malformed> {
         match self {
             Node::Leaf(block) => block::added_postings(block),
             Node::Inner(_, children) => {

@@ -144,7 +144,7 @@ impl Survivors {
     }
 
     /// Objects if another node with data has a later log.
-    pub fn better_survivor(&self) -> Option<String> {
+    pub(crate) fn better_survivor(&self) -> Option<String> {
         let better = self.others.iter().filter(|it| !it.is_witness && self.is_ahead(it));
         let node = better.max_by_key(|it| it.log().map(|log| log.rank))?;
         let (best, name) = (&node.name, &self.own.name);

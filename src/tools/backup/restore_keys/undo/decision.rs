@@ -90,7 +90,7 @@ pub enum Reason {
 
 impl Reason {
     /// Returns whether the key lacks its old value, or still shows the selected writes.
-    pub fn is_incomplete(self) -> bool {
+    pub(crate) fn is_incomplete(self) -> bool {
         self >= Reason::Deleted
     }
 

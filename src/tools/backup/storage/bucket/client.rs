@@ -50,11 +50,11 @@ pub struct Patience {
 }
 
 impl Patience {
-    pub fn of_reader() -> Patience {
+    pub(crate) fn of_reader() -> Patience {
         Patience { is_unlimited: false, signals: None, stopped_at: Mutex::default() }
     }
 
-    pub fn of_writer(follows: bool) -> anyhow::Result<Patience> {
+    pub(crate) fn of_writer(follows: bool) -> anyhow::Result<Patience> {
         let signals = Some(Mutex::new(stop_signals::watch()?));
         Ok(Patience { is_unlimited: follows, signals, stopped_at: Mutex::default() })
     }
@@ -133,7 +133,7 @@ impl Client {
     }
 
     /// Makes one attempt to read a small object. Returns `None` if it does not exist.
-    pub fn get_once(&self, name: &str) -> Result<Option<(Bytes, Revision)>, Failure> {
+    pub(crate) fn get_once(&self, name: &str) -> Result<Option<(Bytes, Revision)>, Failure> {
         let got = self.once(async |s3| {
             let object = s3.get(&self.key(name)).await?;
             let revision = revision_of(object.meta.e_tag.as_deref());
@@ -146,7 +146,12 @@ impl Client {
     }
 
     /// Makes one attempt to write a small object.
-    pub fn put_once(&self, name: &str, bytes: Bytes, mode: PutMode) -> Result<Revision, Failure> {
+    pub(crate) fn put_once(
+        &self,
+        name: &str,
+        bytes: Bytes,
+        mode: PutMode,
+    ) -> Result<Revision, Failure> {
         let (key, began) = (self.key(name), Instant::now());
         let put = self.once(async |s3| s3.put_opts(&key, bytes.into(), mode.into()).await);
         let put = put.map_err(Failure::of_bucket)?;
@@ -163,7 +168,7 @@ impl Client {
     }
 
     /// Like [`Client::request`], for a request that needs no existing object.
-    pub fn request_to_bucket<T>(
+    pub(crate) fn request_to_bucket<T>(
         &self,
         request: impl AsyncFn(&AmazonS3) -> object_store::Result<T>,
     ) -> io::Result<T> {
@@ -230,7 +235,7 @@ impl Client {
     }
 
     /// Fails if a stop signal has been waiting for a while. Long reads call it between requests.
-    pub fn check_stop(&self) -> io::Result<()> {
+    pub(crate) fn check_stop(&self) -> io::Result<()> {
         match self.patience.pause(Duration::ZERO) {
             Some(waited) if waited > STOP_PATIENCE => {
                 Err(self.error("interrupted while checking the files; run the command again"))

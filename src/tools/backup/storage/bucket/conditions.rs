@@ -35,7 +35,7 @@ pub fn wrongly_rejected() -> Failure {
 
 impl Client {
     /// Makes one attempt to write a small object that has the revision `old`, or does not exist.
-    pub fn put_if(
+    pub(crate) fn put_if(
         &self,
         name: &str,
         bytes: Bytes,
@@ -59,7 +59,7 @@ impl Client {
 
     /// Writes `content` to the lock, and finds out with it how the store takes conditions. Fails
     /// unless a right condition lets a write pass, and a wrong one does not.
-    pub fn probe_conditions(&self, content: &Bytes) -> anyhow::Result<()> {
+    pub(crate) fn probe_conditions(&self, content: &Bytes) -> anyhow::Result<()> {
         let overwrite = || self.put_once(LOCK, content.clone(), PutMode::Overwrite);
         if *self.conditions.lock() == Conditions::Unsupported {
             return Ok(self.retry(overwrite).map(drop)?);

@@ -39,6 +39,7 @@ impl Failure {
         *self == Failure::Missing
     }
 
+    #[cfg(test)]
     pub fn is_refusal(&self) -> bool {
         matches!(self, Failure::Refused(_))
     }

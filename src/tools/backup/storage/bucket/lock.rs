@@ -34,7 +34,7 @@ pub struct Lock {
 }
 
 impl Lock {
-    pub fn acquire(client: Arc<Client>, holder: String) -> anyhow::Result<Lock> {
+    pub(crate) fn acquire(client: Arc<Client>, holder: String) -> anyhow::Result<Lock> {
         wait_until_free(&client)?;
         let content = move |count: u64| Bytes::from(format!("{holder} {count}\n"));
         if let Err(error) = client.probe_conditions(&content(0)) {
