@@ -30,7 +30,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Gives a key a TTL in seconds.",
         complexity: "O(1)",
         more: More {
-            purpose: purpose,
+            purpose,
             dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_expire(args)?)),
             ..More::NONE
         },
@@ -48,7 +48,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Gives a key a TTL in milliseconds.",
         complexity: "O(1)",
         more: More {
-            purpose: purpose,
+            purpose,
             dry_run: Some(|view, args| keeps_deadline(view, ExpireCall::parse_pexpire(args)?)),
             ..More::NONE
         },
