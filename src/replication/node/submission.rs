@@ -18,14 +18,11 @@ pub struct SubmissionReplies {
     /// The outcome of each item. The node proposes those with `NotRun::EntryFull` again, unless that is
     /// the first of a submission with a guard.
     pub outcomes: Vec<ItemOutcome>,
-    /// The timestamp of the commands' log entry, converted from the replicated clock to real time,
-    /// in ms since the epoch.
-    pub time_ms: u64,
 }
 
 impl<T: Into<ItemOutcome>> FromIterator<T> for SubmissionReplies {
     fn from_iter<I: IntoIterator<Item = T>>(outcomes: I) -> SubmissionReplies {
-        SubmissionReplies { outcomes: outcomes.into_iter().map(Into::into).collect(), time_ms: 0 }
+        SubmissionReplies { outcomes: outcomes.into_iter().map(Into::into).collect() }
     }
 }
 

@@ -423,6 +423,6 @@ impl OneNode {
         if let Some(listed) = listed {
             (listed.respond)(Ok(effects.outcomes.drain(submission.count as usize..).collect()));
         }
-        Ok(SubmissionReplies { outcomes: effects.outcomes, time_ms: effects.stamp_ms })
+        Ok(SubmissionReplies { outcomes: effects.outcomes })
     }
 }

@@ -461,7 +461,6 @@ impl Applier {
         waiters: Vec<Waiter>,
     ) -> Vec<Answered> {
         let mut debts = debts.into_iter();
-        let time_ms = effects.stamp_ms.saturating_add_signed(-effects.ahead_ms);
         let mut outcomes = effects.outcomes;
         if plants(Bug::RepliesSwapped) {
             outcomes.reverse();
@@ -472,7 +471,7 @@ impl Applier {
             let outcomes = outcomes.by_ref().take(waiter.count as usize).collect();
             let earlier = waiter.remainder.as_ref().map(|it| it.debts).unwrap_or_default();
             let debts = debts.by_ref().take(waiter.count as usize).fold(earlier, Debts::plus);
-            match deferred::settle(waiter, SubmissionReplies { outcomes, time_ms }) {
+            match deferred::settle(waiter, SubmissionReplies { outcomes }) {
                 Settled::Complete(waiter, replies) => {
                     complete.push(Answered { waiter, replies, debts })
                 }

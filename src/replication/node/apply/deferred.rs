@@ -137,7 +137,6 @@ fn after(items: &Bytes, count: u32, skipped: u32) -> Bytes {
 
 fn append(answers: &mut SubmissionReplies, more: SubmissionReplies) {
     answers.outcomes.extend(more.outcomes);
-    answers.time_ms = answers.time_ms.max(more.time_ms);
 }
 
 /// Returns the callback for the last part of a client's batch that is split across log entries. The

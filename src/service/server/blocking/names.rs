@@ -166,7 +166,7 @@ impl Names {
                     if spec.runs_lua() { ELEMENTS_OF_SCRIPT } else { may_fill(spec, keys).into() };
                 let type_bit = type_bit(spec, keys);
                 let may_end_groups = !keys.flags.contains(&KeyFlag::ReadOnly)
-                    && (spec.group != Group::Stream || spec.name == "xgroup|destroy");
+                    && (spec.group != Group::Stream || spec.does(Behaviour::RemovesGroup));
                 let name = |at: usize| {
                     let hash = order_hash(&args[at]);
                     KeyName { hash, databases, elements, type_bit, may_end_groups }
@@ -182,7 +182,6 @@ impl Names {
             }
             self.has_script |= spec.runs_lua();
             if spec.keys.is_empty() && is_flush(spec) {
-                // FLUSHDB and FLUSHALL have the same behaviours, and that released type cannot grow.
                 let is_wide = !is(&args[0], "FLUSHDB") || plants(Bug::FlushHoldsOtherDatabases);
                 self.flushes.push(if is_wide { Databases::All } else { databases });
             }

@@ -42,6 +42,7 @@ use crate::node::{Callback, ReplySlot, SubmissionReplies, TrackingClient, Tracki
 use crate::planted::{Bug, clear_if_planted, plants, skip_if_planted};
 use crate::proxy::resumption::Place;
 use crate::server::clients::registry::Client;
+pub(in crate::server) use crate::server::clients::state::WaiterId;
 use crate::server::clients::state::{ClientState, Unblock, UnblockSignal};
 use crate::server::{ClientRefusal, ClientSubmission};
 
@@ -56,15 +57,6 @@ type Key = (u8, Bytes);
 /// A blocked client whose command is being proposed: the client's id, and the key (if any) from
 /// which it is expected to pop a new element.
 type Served = (WaiterId, Option<Key>);
-
-/// Identifies a blocked command. The lowest id has waited longest.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::server) struct WaiterId {
-    /// When it began to wait. A proxy's client keeps that on its next connection.
-    pub place: Place,
-    /// No two commands of a process have the same.
-    serial: u64,
-}
 
 /// The status of a blocked command.
 #[derive(Clone, Debug, PartialEq)]

@@ -261,7 +261,8 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
             self.follow(Follower { rank: turn.number, awaited, waiting: Waiting::Write(write) });
             return None;
         }
-        let is_flush = turn.names.has_flush() && !plants(Bug::FlushOvertakesWaiter);
+        let mut is_flush = turn.names.has_flush();
+        clear_if_planted(Bug::FlushOvertakesWaiter, &mut is_flush);
         if is_flush {
             self.hold(turn);
             if self.counted.first().is_some_and(|first| *first < turn.number) {

@@ -19,8 +19,8 @@ use super::mailbox::Mailbox;
 use super::registry::Client;
 use super::tally::Event;
 use crate::proxy::control::Origin;
+use crate::proxy::resumption::Place;
 use crate::server::ClientRefusal;
-use crate::server::blocking::queues::WaiterId;
 use crate::server::clients::listing::{Shown, Traffic};
 
 /// A setting of a connection that is on or off. RESET turns all of them off.
@@ -39,6 +39,15 @@ pub(in crate::server) enum ClientFlag {
     ArrivedLate,
     /// Another client's CLIENT TRACKING names this one in REDIRECT.
     RedirectTarget,
+}
+
+/// Identifies a blocked command. The lowest id has waited longest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::server) struct WaiterId {
+    /// When it began to wait. A proxy's client keeps that on its next connection.
+    pub place: Place,
+    /// No two commands of a process have the same.
+    pub serial: u64,
 }
 
 /// How CLIENT UNBLOCK ends a blocking command.

@@ -3,7 +3,6 @@
 //! The node never drops a popped element by its own act. Before it closes a connection, it waits for the write
 //! or pop that is in flight, and sends the outcome. Only a client that is evicted counts as gone.
 
-use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
@@ -55,7 +54,7 @@ impl<H: ConnectionHandler> Connection<H> {
                 stream.write_all(bytes).await?;
                 backlog.advance(count);
             }
-            io::Result::Ok(stream.flush().await?)
+            stream.flush().await
         };
         if let Ok(Ok(())) = timeout(LINGER, send).await {
             registration.client().memory().close();

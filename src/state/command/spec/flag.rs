@@ -77,6 +77,8 @@ pub enum Behaviour {
     LoadsScript,
     /// The command only deletes data, although its key specs do not say so.
     Deletes,
+    /// The command removes a consumer group, whose blocked readers then get an error.
+    RemovesGroup,
     /// The command empties the script cache.
     FlushesScripts,
     /// The command needs cluster version 1 or later, unlike the other commands in its command

@@ -18,7 +18,9 @@ use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{SYNTAX, all_arguments, integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{DROP, INSERT, READ, UPDATE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::command::spec::{
+    Behaviour, Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind,
+};
 use crate::keyspace::{
     Collection, Consumer, Elements, Keyspace, Pending, ReadStream, StreamGroup, StreamId,
     StreamState, Type, View,
@@ -125,7 +127,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "key group",
         summary: "Deletes a consumer group and its consumers.",
         complexity: "O(N) for N pending entries",
-        more: More { dry_run: Some(trial), ..More::NONE },
+        more: More { behaviours: &[Behaviour::RemovesGroup], dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "xgroup|help",
