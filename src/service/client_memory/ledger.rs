@@ -12,9 +12,14 @@ use super::{BUFFERS, Buffer, Holder, INPUT_COPIES, Limit, PIECE_BYTES, Signal, U
 pub const STALL_MAX: Duration = Duration::from_secs(10);
 /// How long a client may stall while the limit is exceeded.
 pub const STALL_OVER_LIMIT_MAX: Duration = Duration::from_secs(3);
-/// How long an idle or stalled client may hold up others. It is closed if replies have waited so long for the
-/// memory of its own unread ones.
+/// How long an idle or stalled client may hold up others.
 pub const HOLD_UP_MAX: Duration = Duration::from_millis(500);
+/// Once replies have waited so long, clients are closed that have not read theirs for as long. With the time to
+/// the next search, that stays below a second.
+const REPLY_WAIT_MAX: Duration = Duration::from_millis(700);
+/// The same for a client that has twice gone on reading after a pause. TCP shows the progress of a slow reader only
+/// in large steps.
+const SLOW_READER_STALL_MAX: Duration = Duration::from_secs(2);
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -26,6 +31,8 @@ struct Entry {
     /// The last time that [`Ledger::evict_stalled`] saw the client make progress or wait for the server,
     /// and the client's `moved_bytes` at that time. A stall is measured from this time.
     progress: Option<(Instant, usize)>,
+    /// How often the client has made progress after a search had seen none.
+    resumptions: u32,
     /// Its part of [`Ledger::stalled`].
     stalled: Stalled,
     is_evicted: bool,
@@ -83,6 +90,8 @@ pub struct Ledger {
     next_place: u64,
     overdraft: Option<Overdraft>,
     searched_at: Option<Instant>,
+    /// The time of the last call of [`Ledger::find_stalled`].
+    found_at: Option<Instant>,
     /// Whether the queue has advanced since the last search.
     has_advanced: bool,
     /// Since when every search has found a reply in the queue.
@@ -106,6 +115,7 @@ impl Ledger {
             overdraft,
             searched_at,
             has_advanced,
+            found_at: None,
             replies_wait_since: None,
             prefers_latest: false,
         }
@@ -133,6 +143,10 @@ impl Ledger {
         self.bytes - self.overdraft.as_ref().map_or(0, drawn)
     }
 
+    fn has_overdue_replies(&self) -> bool {
+        self.replies_wait_since.is_some_and(|since| Some(since + REPLY_WAIT_MAX) <= self.found_at)
+    }
+
     fn has_overdraft(&self, holder: &Holder) -> bool {
         self.overdraft.as_ref().is_some_and(|it| it.holder.id == holder.id)
     }
@@ -157,7 +171,13 @@ impl Ledger {
         // Most clients in the queue have probably stalled too. They must not use up this memory, also
         // not by passing the overdraft on.
         if !self.has_overdraft(holder) {
-            let eighths = if holder.is_waiting[buffer as usize].load(Relaxed) { 1 } else { 2 };
+            let is_waiting = holder.is_waiting[buffer as usize].load(Relaxed);
+            let eighths = match () {
+                () if holder.has_stalled.load(Relaxed) => 0,
+                // New replies would take all the memory that evictions free for the overdue ones.
+                () if is_waiting || self.has_overdue_replies() => 1,
+                () => 2,
+            };
             share_bytes += self.stalled.output_bytes.min(self.eighths(eighths));
         }
         if buffer == Buffer::Input {
@@ -176,6 +196,7 @@ impl Ledger {
             holder: holder.clone(),
             place,
             progress: None,
+            resumptions: 0,
             stalled: Stalled::default(),
             is_evicted: false,
         };
@@ -333,9 +354,12 @@ impl Ledger {
 
     /// Keeps the memory of stalled clients from counting against the others. Returns those clients.
     pub fn find_stalled(&mut self, now: Instant) -> Vec<Arc<Holder>> {
-        for Entry { holder, progress, .. } in self.entries.values_mut() {
+        let found_at = self.found_at.replace(now);
+        for Entry { holder, progress, resumptions, .. } in self.entries.values_mut() {
             let moved_bytes = holder.moved_bytes.load(Relaxed);
             let has_moved = |(_, bytes): (_, usize)| moved_bytes.wrapping_sub(bytes) >= PIECE_BYTES;
+            *resumptions +=
+                u32::from(progress.is_some_and(|it| has_moved(it) && Some(it.0) < found_at));
             // A client may read only after it has sent its whole pipeline.
             let cannot_send = holder.is_waiting[Buffer::Input as usize].load(Relaxed);
             if cannot_send || !holder.awaits_client.load(Relaxed) || progress.is_none_or(has_moved)
@@ -343,6 +367,7 @@ impl Ledger {
                 *progress = Some((now, moved_bytes));
             }
         }
+        self.replies_wait_since.take_if(|_| self.queue.is_empty());
         let stalled = self.motionless(now, HOLD_UP_MAX, false);
         let stalled_bytes = self.stalled.output_bytes;
         self.discount(&stalled);
@@ -435,7 +460,7 @@ impl Ledger {
         let sizes = replies().map(|it| it.bytes).filter(|bytes| *bytes <= self.eighths(3));
         let (sum, largest) = sizes.fold((0, 0), |(sum, most), it| (sum + it, it.max(most)));
         self.replies_wait_since = since;
-        if since.is_none_or(|since| now < since + HOLD_UP_MAX) {
+        if !self.has_overdue_replies() {
             return;
         }
         let output_bytes = |it: &Holder| it.bytes() - it.bytes_of(Buffer::Input);
@@ -446,9 +471,14 @@ impl Ledger {
             0 => 0,
             _ => (held_bytes + sum + largest.min(self.eighths(1))).saturating_sub(self.eighths(4)),
         };
-        let mut stalled = self.motionless(now, HOLD_UP_MAX, false);
-        stalled.retain(|it| it.bytes_of(Buffer::Output) > 0);
-        stalled.sort_by_key(|it| self.entries[&it.id].progress.map(|(at, _)| at));
+        let progress_at = |it: &Holder| self.entries[&it.id].progress.map(|(at, _)| at);
+        let may_be_slow = |it: &Holder| {
+            self.entries[&it.id].resumptions >= 2
+                && progress_at(it).is_some_and(|at| now < at + SLOW_READER_STALL_MAX)
+        };
+        let mut stalled = self.motionless(now, REPLY_WAIT_MAX, false);
+        stalled.retain(|it| it.bytes_of(Buffer::Output) > 0 && !may_be_slow(it));
+        stalled.sort_by_key(|it| progress_at(it));
         for holder in stalled {
             if self.has_overdraft(&holder) {
                 self.evict(&holder);

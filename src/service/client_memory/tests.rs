@@ -45,8 +45,6 @@ fn only_stalled_clients_are_closed_and_only_if_others_wait() {
     assert!(!waiting.reserve(NextOutput, 20 * MIB, Urgency::Ordinary));
     reading.record_progress(PIECE_BYTES);
     stalled.record_progress(1);
-    budget.evict_stalled(start + STALL_MAX + HOLD_UP_MAX / 2);
-    reading.record_progress(PIECE_BYTES);
     budget.evict_stalled(start + 2 * STALL_MAX);
     stalled.close();
     let expected = [(3, Signal::Evicted), (4, Signal::Granted)];
@@ -174,7 +172,7 @@ fn stalled_uploads_of_any_size_hold_up_another_only_briefly() {
 
 #[test]
 fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
-    let (budget, [readers @ .., healthy], _signals) = open::<31>();
+    let (budget, [readers @ .., healthy], signals) = open::<31>();
     for reader in
         readers.iter().filter(|reader| reader.reserve(NextOutput, 4 * MIB, Urgency::Ordinary))
     {
@@ -182,8 +180,9 @@ fn a_new_reply_passes_stalled_readers_and_those_that_wait_behind_them() {
         reader.set_awaits_client(true);
     }
     let start = Instant::now();
-    (0..3).for_each(|round| budget.evict_stalled(start + round * HOLD_UP_MAX));
+    (0..2).for_each(|round| budget.evict_stalled(start + round * HOLD_UP_MAX));
     assert!(healthy.reserve(NextOutput, 4 * MIB, Urgency::Ordinary));
+    assert!(signals.try_iter().all(|(_, signal)| signal == Signal::Granted));
 }
 
 #[test]
@@ -198,7 +197,7 @@ fn no_reader_waits_for_a_second_beside_any_number_of_stalled_ones() {
     let [healthy, readers @ ..] = &accounts;
     readers.iter().filter(|it| ask(it)).for_each(stall);
     let (start, mut waited, mut evicted) = (Instant::now(), Duration::ZERO, Vec::new());
-    for round in 0..100 {
+    for round in 0..200 {
         let has_memory = ask(healthy);
         waited = if has_memory { Duration::ZERO } else { waited + PROGRESS_INTERVAL };
         assert!(waited < Duration::from_secs(1) && budget.bytes() <= LIMIT.bytes, "round {round}");
@@ -219,6 +218,23 @@ fn no_reader_waits_for_a_second_beside_any_number_of_stalled_ones() {
     }
     assert!(budget.waiting() == 0 && budget.bytes() > 0, "only as many as needed are closed");
     assert!(evicted[0] == 1 && !evicted.contains(&0), "the longest stall goes first");
+}
+
+#[test]
+fn a_slow_reader_may_pause_for_longer_than_one_that_has_never_read() {
+    let (budget, [slow, waiting], signals) = open();
+    assert!(slow.reserve(Output, LIMIT.bytes, Urgency::Ordinary));
+    assert!(!waiting.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary));
+    slow.set_awaits_client(true);
+    let start = Instant::now();
+    for round in 0..=40 {
+        assert!(signals.try_recv().is_err(), "round {round}");
+        if [3, 6, 20].contains(&round) {
+            slow.record_progress(PIECE_BYTES);
+        }
+        budget.evict_stalled(start + round * PROGRESS_INTERVAL);
+    }
+    assert_eq!(signals.try_recv(), Ok((0, Signal::Evicted)));
 }
 
 #[test]
