@@ -21,14 +21,16 @@ use crate::paxos::{Incarnation, Membership, NodeId};
 /// A member that has not answered within this time counts as stopped.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Returns the reason not to start, if members answer and all of those run too old a release. One that
-/// supports [`SERVING_VERSION`] may need this node for a quorum.
+/// Returns the reason not to start, if members with data answer and all of those run too old a release. One that
+/// supports [`SERVING_VERSION`] may need this node for a quorum. A witness is not asked, because it starts
+/// beside any release, and so its own says nothing about the cluster's.
 pub async fn reason_not_to_start(
     membership: &Arc<Membership>,
     tls: Option<&Arc<PeerTls>>,
 ) -> Option<String> {
     let mut questions = JoinSet::new();
-    for to in membership.other_ids() {
+    let has_data = |id: &NodeId| membership.get(*id).is_some_and(|it| !it.is_witness());
+    for to in membership.other_ids().filter(has_data) {
         let (membership, tls) = (membership.clone(), tls.cloned());
         questions.spawn(async move {
             let answer = timeout(ANSWER_TIMEOUT, ask(&membership, tls.as_deref(), to)).await;

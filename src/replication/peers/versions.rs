@@ -93,7 +93,7 @@ impl PeerVersions {
 pub(super) fn runs_older_release(name: &str, version: u16) -> String {
     format!(
         "{name} runs a release before 0.9.0 (cluster version {version}), which cannot work with this one; \
-         upgrade all nodes to 0.9.0 first, or stop them all and start them with the new program"
+         upgrade all nodes to 0.9.0 first, or stop every older node before you start the new program"
     )
 }
 

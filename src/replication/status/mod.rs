@@ -26,7 +26,7 @@ use self::exposure::UnauthenticatedPorts;
 use self::redis_replicas::ReplicaStream;
 use self::tls::TlsInfo;
 use self::user_warnings::UserWarnings;
-use crate::keyspace::{ClusterOrigin, DataLimits, EventClasses};
+use crate::keyspace::{ClusterOrigin, DataLimits, EventClasses, SERVING_VERSION};
 use crate::paxos::{MemberRole, MemberState, Membership, Rank};
 
 /// The status of a node at one moment. A number that the node does not know is 0.
@@ -438,6 +438,13 @@ pub struct Versions {
     /// Describes when the next cluster version upgrade begins, or what blocks it. It is `None` if
     /// the cluster already has the highest version that this node supports.
     pub upgrade: Option<String>,
+}
+
+impl Versions {
+    /// Returns whether the node serves nothing until the cluster version is raised.
+    pub fn is_below_serving(&self) -> bool {
+        self.supported > SERVING_VERSION && self.current.is_some_and(|it| it < SERVING_VERSION)
+    }
 }
 
 /// The progress of a snapshot that a node is fetching.

@@ -86,7 +86,10 @@ pub fn trouble(
     let raise = || format!("OLD DATA: it serves nothing below cluster version {SERVING_VERSION}");
     // Only a master of the last release serves at that version.
     if status.has_old_data() && status.master.is_some() && status.has_caught_up {
-        return Some(format!("{}; send AK.UPGRADE to the master", raise()));
+        return Some(format!(
+            "{}; send AK.UPGRADE to the master, or fail over to this node",
+            raise()
+        ));
     }
     is_leaderless(status, now_us, lease_us).then(|| {
         let silent: Vec<NodeId> = membership.other_ids().filter(|it| !is_connected(*it)).collect();

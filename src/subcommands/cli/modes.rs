@@ -16,7 +16,7 @@ const CREDENTIALS: &str = "user pass pass_file tls cacert cert key sni insecure"
 type Rule = (&'static str, &'static str, fn(&ArgMatches) -> bool, &'static str);
 
 /// Ignoring one of these options would leave a server less protected than its operator has asked
-/// for. No other rule may refuse, because scripts for earlier releases must keep working.
+/// for. No other rule may refuse, because the other options do no harm if they are ignored.
 const REFUSED: &[Rule] = &[
     (
         "serve",

@@ -40,6 +40,7 @@ fn old_data_is_not_served_until_a_quorum_has_raised_it() {
     cluster.start_node(0);
     assert_unserved(&cluster, 0, "the raise needs a master");
     assert!(cluster.redis_cli(0, &["SET", "a", "1"]).contains("LOADING"));
+    wait_for_status(&cluster, "clients get LOADING until a majority");
     cluster.start_node(1);
     for node in 0..2 {
         wait_for(&cluster, node, "/readyz", 200, "");

@@ -188,6 +188,24 @@ fn queues_lose_no_job_and_see_no_error_during_an_upgrade_a_rollback_and_the_rais
 }
 
 #[test]
+fn an_upgraded_witness_lets_no_node_start_beside_an_older_release() {
+    let Some(older) = released(false) else { return };
+    let mut cluster = Cluster::stopped_in(TempDir::new().expect("create a directory"), 3, "");
+    cluster.set_each_node_settings(&["", "", "role = \"witness\""]);
+    for member_id in 0..3 {
+        cluster.set_program(member_id, &older);
+        cluster.start_node(member_id);
+    }
+    let replica = 1 - cluster.master();
+    super::recover::set(&cluster, "key");
+    cluster.switch_program(2, &program());
+    cluster.stop(replica);
+    cluster.set_program(replica, &program());
+    let (exit, output) = cluster.refuses_to_start(replica);
+    assert!(!exit.success() && output.contains("upgrade all nodes to 0.9.0 first"), "{output}");
+}
+
+#[test]
 fn an_older_release_is_refused_and_needs_a_stop_of_all_nodes() {
     let Some(older) = released(false) else { return };
     let dir = TempDir::new().expect("create a directory");

@@ -424,7 +424,7 @@ fn keyspace(facts: &Facts, add: Add) {
     for (number, (database, mean_ms)) in databases.filter(|(_, (database, _))| database.keys > 0) {
         let (keys, expires) = (database.keys, database.keys_with_deadline);
         let mut value = format!("keys={keys},expires={expires},avg_ttl={mean_ms}");
-        // Programs for earlier releases may expect the line to end here.
+        // As before Redis 7.4, the line ends here unless fields expire.
         if database.expiring_hashes > 0 {
             value += &format!(",subexpiry={}", database.expiring_hashes);
         }

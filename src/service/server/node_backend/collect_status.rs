@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::NodeBackend;
 use crate::config::Config;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta};
+use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta, SERVING_VERSION};
 use crate::node::backup::BackupReport;
 use crate::node::timings::{PeerTimings, Timings};
 use crate::node::{self, Role, Status};
@@ -354,6 +354,9 @@ impl NodeBackend {
     }
 
     fn describe_upgrade(&self, status: &Status) -> String {
+        if status.has_old_data() {
+            return format!("version {SERVING_VERSION} begins once a node of this release leads");
+        }
         let obstacles = self.upgrade_obstacles(status, CLUSTER_VERSION);
         let state = match (obstacles, status.versions.raise_in_us) {
             (Some(obstacles), _) => format!("is blocked because {obstacles}"),

@@ -134,6 +134,10 @@ fn summary(cluster: &ClusterStatus) -> String {
              others\nwith the directories that they have, which hold its later writes.\n"
                 .to_owned()
         }
+        None if cluster.reachable().any(|(_, it)| it.versions.is_below_serving()) => {
+            "\nNo master: clients get LOADING until a majority of the nodes has raised the cluster version.\n"
+                .to_owned()
+        }
         None => "\nNo master: clients get CLUSTERDOWN until a majority of the nodes elects one.\n"
             .to_owned(),
         Some((MemberInfo { name, client, .. }, status)) if !status.has_quorum => {

@@ -98,7 +98,12 @@ pub(super) fn with_key(table: &str, key: &str, value: Option<String>) -> anyhow:
     let node = document["node"][0].as_table_mut().expect("the text is a table [[node]]");
     match value {
         Some(value) => node[key] = Item::Value(value.parse::<Value>()?),
-        None => drop(node.remove(key)),
+        None => {
+            // The comments above the key move to the end of the table.
+            let removed = node.remove_entry(key);
+            let above = removed.as_ref().and_then(|(key, _)| key.leaf_decor().prefix()?.as_str());
+            return Ok(format!("{document}{}", above.unwrap_or("").trim_end_matches([' ', '\t'])));
+        }
     }
     Ok(document.to_string())
 }
@@ -118,6 +123,12 @@ fn a_table_is_edited_or_dropped_with_its_own_comments_only() {
     cut.replace_in_auth("password_file", "y").expect("tables");
     let edited = "[[ node ]] # new\nname = 'b'\npeer = 'b:2'\ndir = 'b'\nzone = 'z'\n";
     assert_eq!(cut.to_string(), format!("{head}{edited}{}", tail.replace("'/x'", "\"y\"")));
+}
+
+#[test]
+fn a_removed_key_leaves_the_comments_above_it() {
+    let table = with_key("[[node]]\n#memory = '1GiB'\n  tls_name = 'a'\n", "tls_name", None);
+    assert_eq!(table.expect("a table"), "[[node]]\n#memory = '1GiB'\n");
 }
 
 #[test]
