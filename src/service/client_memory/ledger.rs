@@ -478,6 +478,7 @@ impl Ledger {
         };
         let mut stalled = self.motionless(now, REPLY_WAIT_MAX, false);
         stalled.retain(|it| it.bytes_of(Buffer::Output) > 0 && !may_be_slow(it));
+        stalled.retain(|it| !it.has_outcome.load(Relaxed));
         stalled.sort_by_key(|it| progress_at(it));
         for holder in stalled {
             if self.has_overdraft(&holder) {

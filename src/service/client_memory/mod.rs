@@ -134,6 +134,7 @@ impl Budget {
             moved_bytes: AtomicUsize::new(0),
             is_exempt: AtomicBool::new(false),
             has_stalled: AtomicBool::new(false),
+            has_outcome: AtomicBool::new(false),
             signal: Box::new(signal),
         };
         Account { budget: self.clone(), holder: Arc::new(holder) }
@@ -198,6 +199,8 @@ struct Holder {
     is_exempt: AtomicBool,
     /// See [`Account::note_earlier_stall`].
     has_stalled: AtomicBool,
+    /// See [`Account::set_has_outcome`].
+    has_outcome: AtomicBool,
     signal: Box<dyn Fn(Signal) + Send + Sync>,
 }
 
@@ -221,6 +224,19 @@ impl Account {
     /// Returns whether connections should work in [small pieces](PIECE_BYTES).
     pub fn is_short(&self) -> bool {
         self.budget.is_short.load(Relaxed)
+    }
+
+    /// Returns whether a connection with unsent output must try to write it every [`PROGRESS_INTERVAL`]. The kernel
+    /// reports free space only in large steps, so a steady reader would otherwise count as stalled. A connection
+    /// with counted output cannot wait until memory is short, because nothing would wake it then.
+    pub fn is_watched(&self) -> bool {
+        self.is_short() || self.holder.bytes_of(Buffer::Output) > 0
+    }
+
+    /// Records whether the unsent output may have the reply to a write, such as a popped element. Closing the
+    /// client would lose that, so the replies of others do not shorten the time for which it may stall.
+    pub fn set_has_outcome(&self, has_outcome: bool) {
+        self.holder.has_outcome.store(has_outcome, Relaxed);
     }
 
     /// Records the size of a buffer. That ends its reservation, and the wait for one.

@@ -238,6 +238,21 @@ fn a_slow_reader_may_pause_for_longer_than_one_that_has_never_read() {
 }
 
 #[test]
+fn a_reader_of_a_popped_element_is_not_closed_early_for_the_replies_of_others() {
+    let (budget, [worker, waiting], signals) = open();
+    assert!(worker.reserve(Output, LIMIT.bytes, Urgency::Ordinary));
+    assert!(!waiting.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary));
+    worker.set_awaits_client(true);
+    worker.set_has_outcome(true);
+    let start = Instant::now();
+    for round in 0..=100 {
+        assert!(signals.try_recv().is_err(), "round {round}");
+        budget.evict_stalled(start + round * PROGRESS_INTERVAL);
+    }
+    assert_eq!(signals.try_recv(), Ok((0, Signal::Evicted)));
+}
+
+#[test]
 fn a_client_that_has_stalled_before_waits_behind_the_others() {
     let (_, [holders @ .., returned, other], signals) = open::<6>();
     assert!(holders.iter().all(|it| it.reserve(NextOutput, 8 * MIB, Urgency::Ordinary)));

@@ -215,7 +215,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
         self.relay.record_wait(&self.registration.memory, self.awaits_memory);
         if self.awaits_memory || !self.relay.to_client().is_empty() {
             let is_watched =
-                self.registration.memory.is_short() && !self.relay.to_client().is_empty();
+                self.registration.memory.is_watched() && !self.relay.to_client().is_empty();
             let pause_us = if is_watched { PROGRESS_INTERVAL.as_micros() as u64 } else { RETRY_US };
             let poll_us = self.services.now_us() + pause_us;
             wake_us = Some(wake_us.map_or(poll_us, |us| us.min(poll_us)));

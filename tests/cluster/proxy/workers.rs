@@ -24,7 +24,12 @@ struct Site {
 
 impl Site {
     fn start() -> Site {
-        let (mut cluster, first) = (Cluster::stopped(3, "lease = '5s'"), free_ports(3));
+        Site::with_lease("5s")
+    }
+
+    fn with_lease(lease: &str) -> Site {
+        let (mut cluster, first) =
+            (Cluster::stopped(3, &format!("lease = '{lease}'")), free_ports(3));
         let own: Vec<String> = (first..first + 3).map(|it| format!("127.0.0.1:{it}")).collect();
         let line = |proxy| format!("proxy = '{proxy}'\nproxy_timeout = '1m'");
         let lines: Vec<String> = own.iter().map(line).collect();
@@ -123,6 +128,22 @@ fn a_killed_or_unblocked_worker_loses_no_job() {
             }
         }
     }
+}
+
+#[test]
+fn a_killed_worker_stays_closed_if_its_pop_outlasts_the_master() {
+    let mut site = Site::with_lease("1s");
+    let (mut worker, id) = site.worker(&site.separate.address.clone());
+    let mut producer = connect(site.cluster.address(site.master));
+    site.replicas().into_iter().for_each(|node| site.cluster.stall(node));
+    producer.send(&["RPUSH", "jobs", "job"]).expect("send");
+    sleep(SETTLE / 3);
+    assert_eq!(ask(&mut site.admin, &format!("CLIENT KILL ID {id}")), ":1");
+    assert!(text::of(&producer.receive().expect("a reply")).starts_with('-'));
+    site.replicas().into_iter().for_each(|node| site.cluster.resume(node));
+    let reply = worker.receive().map(|it| text::of(&it));
+    assert!(reply.iter().all(|it| it.starts_with("-UNCERTAIN")), "{reply:?}");
+    assert!(worker.call(&["PING"]).is_err());
 }
 
 #[test]

@@ -68,6 +68,7 @@ impl Relay {
     pub(in crate::proxy) fn record_wait(&self, memory: &Account, awaits_memory: bool) {
         let awaits_request = self.requests.is_empty() && !awaits_memory;
         let is_passive = (awaits_request || self.is_blocked()) && self.is_frame_reserved.is_none();
+        memory.set_has_outcome(self.has_outcome);
         memory.set_awaits_client(is_passive || !self.to_client.is_empty());
         let owes_input = self.requests.held_bytes() > 0 && !self.is_blocked();
         memory.set_idle(self.to_client.is_empty() && !owes_input);

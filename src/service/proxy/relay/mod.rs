@@ -296,6 +296,8 @@ pub struct Relay {
     output_bytes_max: usize,
     to_node: BytesMut,
     to_client: BytesMut,
+    /// Whether `to_client` may have the reply to a write.
+    has_outcome: bool,
 }
 
 impl Relay {
@@ -350,6 +352,7 @@ impl Relay {
             output_bytes_max: OUTPUT_BYTES_MAX,
             to_node: BytesMut::new(),
             to_client: BytesMut::new(),
+            has_outcome: false,
         }
     }
 
@@ -608,7 +611,12 @@ impl Relay {
         let since_us = match route.master {
             None => {
                 self.forget_wait_if_served_until(route.changed_at_us);
-                let began_us = route.changed_at_us.max(self.unanswered_since_us);
+                // A master whose disks hang steps down only after two leases. That wait counts too, but
+                // leaves most of the timeout for the failover.
+                let waited_us =
+                    if self.blocked.is_some() { 0 } else { self.context.timeout_us() / 3 };
+                let began_us =
+                    route.changed_at_us.saturating_sub(waited_us).max(self.unanswered_since_us);
                 route.changed_at_us.min(*self.waiting_since_us.get_or_insert(began_us))
             }
             Some(_) if is_ready => return None,

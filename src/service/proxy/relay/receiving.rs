@@ -43,6 +43,7 @@ impl Relay {
         let arrived = header.output_bytes.min(self.from_node.len() as u64);
         let output = self.from_node.split_to(arrived as usize);
         let output_start = self.to_client.len();
+        self.has_outcome = self.round.is_some() || self.has_outcome && output_start > 0;
         self.to_client.unsplit(output);
         header.output_bytes -= arrived;
         let notes_bytes = header.notes_bytes as usize;

@@ -336,7 +336,8 @@ impl<W: AsMut<Turn>, R> Scheduler<W, R> {
     pub fn earlier(&self, names: &Names, rank: u64, drained: Option<&mut usize>) -> Earlier {
         let is_uncertain =
             |it: &Uncertain| it.has_flush || names.slots().any(|s| it.slots.contains(&s));
-        if self.flushes > 0 || self.uncertain.as_ref().is_some_and(is_uncertain) {
+        let has_flush = self.flushes > 0 || !self.waiting_flushes.is_empty();
+        if has_flush || self.uncertain.as_ref().is_some_and(is_uncertain) {
             return Earlier::Unsettled;
         }
         let has_earlier = self.waiting_marks > 0 && self.has_earlier(&names.awaited_writes(), rank);

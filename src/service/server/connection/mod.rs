@@ -528,9 +528,10 @@ impl<H: ConnectionHandler> Connection<H> {
         state.check_output()?;
         state.memory().set_awaits_client(state.has_unsent_output() || state.handler.is_blocked());
         state.memory().set_idle(!state.has_unsent_output());
+        state.memory().set_has_outcome(state.has_outcome);
         let (deadline, login_deadline) = (state.output_deadline(), state.login_deadline);
         let mut retry_after = state.limits.flush_timeout / WRITE_RETRIES;
-        if state.memory().is_short() {
+        if state.memory().is_watched() {
             retry_after = retry_after.min(PROGRESS_INTERVAL);
         }
         let retry_at = deadline.map(|_| Instant::now() + retry_after);
