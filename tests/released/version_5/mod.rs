@@ -58,6 +58,8 @@ fn every_document_can_be_deleted() {
         contents.delete_articles(&cluster, |number| number % 3 == remainder);
         contents.check(&cluster);
     }
-    let info = ask(&cluster, "FT.INFO articles");
-    assert!(info.contains("\nnum_docs\n0\nnum_records\n0\n"), "{info}");
+    // After the raise, background work removes the words of deleted texts.
+    test_support::eventually("the index is empty", || {
+        ask(&cluster, "FT.INFO articles").find("\nnum_docs\n0\nnum_records\n0\n")
+    });
 }
