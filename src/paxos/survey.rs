@@ -141,10 +141,12 @@ impl Replica {
 
     /// Sends this node's probes for a round, if it could lead and has not sent them yet.
     pub(super) fn on_survey(&mut self, ballot: Ballot, round_us: u64) {
+        if self.is_witness() {
+            return self.pass_on_survey(ballot, round_us);
+        }
         let own = self.members.list.get(self.settings.node);
         let could_lead = own.is_some_and(Member::is_data_voter)
             && self.may_vote()
-            && !self.is_witness()
             && self.store_wait_us <= self.settings.stall_us();
         if !could_lead || self.is_leader() || (ballot, round_us) <= self.probing.round {
             return;
@@ -156,6 +158,18 @@ impl Replica {
         let voters = self.members.list.voters();
         for to in self.probed_peers.iter().filter(|node| voters.contains(*node)) {
             self.send_after_sync(to, padded_probe(ballot, round_us));
+        }
+    }
+
+    /// A voter that cannot hear the leader learns of a round from the probes of others. A witness sends none,
+    /// but may be the only node that reaches both.
+    fn pass_on_survey(&mut self, ballot: Ballot, round_us: u64) {
+        if (ballot, round_us) <= self.probing.round {
+            return;
+        }
+        self.probing.round = (ballot, round_us);
+        for to in self.probed_peers.iter().filter(|node| *node != ballot.node) {
+            self.send(to, Message::Survey { ballot, round_us });
         }
     }
 
