@@ -144,3 +144,22 @@ fn a_waiter_gets_uncertain_if_the_outcome_does_not_come() {
         scene.release();
     }
 }
+
+#[test]
+fn requests_behind_a_waiting_flush_are_refused_when_the_master_steps_down() {
+    let mut scene = Scene::start();
+    let (mut writer, mut flusher) = (scene.connect("PING").0, scene.connect("PING").0);
+    let mut waiting = ["BLPOP jobs 0", "LPOP jobs"].map(|it| (it, scene.connect("PING").0));
+    scene.hold(&mut writer, "INCR count");
+    flusher.send("FLUSHALL");
+    // Nothing shows that a request waits behind another.
+    std::thread::sleep(std::time::Duration::from_millis(200));
+    waiting.iter_mut().for_each(|(command, wire)| wire.send(command));
+    for (command, wire) in &mut waiting {
+        let reply = wire.client().receive();
+        let is_refusal =
+            |it: &Reply| matches!(it, Reply::Error(text) if !text.contains("UNCERTAIN"));
+        assert!(reply.as_ref().is_ok_and(is_refusal), "{command}: {reply:?}");
+    }
+    scene.release();
+}

@@ -611,21 +611,26 @@ impl Relay {
         let since_us = match route.master {
             None => {
                 self.forget_wait_if_served_until(route.changed_at_us);
-                // A master whose disks hang steps down only after two leases. That wait counts too, but
-                // leaves most of the timeout for the failover.
-                let waited_us =
-                    if self.blocked.is_some() { 0 } else { self.context.timeout_us() / 3 };
-                let began_us =
-                    route.changed_at_us.saturating_sub(waited_us).max(self.unanswered_since_us);
+                let began_us = self.wait_began_us(route.changed_at_us);
                 route.changed_at_us.min(*self.waiting_since_us.get_or_insert(began_us))
             }
             Some(_) if is_ready => return None,
-            Some(_) => match (*self.waiting_since_us.get_or_insert(now_us), self.blocked) {
-                (since_us, Some(_)) => self.context.crowded_since_us(since_us),
-                (since_us, None) => since_us,
-            },
+            Some(_) => {
+                let began_us = if awaits_first_frame { now_us } else { self.wait_began_us(now_us) };
+                match (*self.waiting_since_us.get_or_insert(began_us), self.blocked) {
+                    (since_us, Some(_)) => self.context.crowded_since_us(since_us),
+                    (since_us, None) => since_us,
+                }
+            }
         };
         Some(since_us.saturating_add(self.context.timeout_us()))
+    }
+
+    /// Returns when the timeout begins if the master was lost at `lost_us`. One whose disk hangs steps down only
+    /// after two leases. That wait counts too, but leaves most of the timeout for the failover.
+    fn wait_began_us(&self, lost_us: u64) -> u64 {
+        let waited_us = if self.blocked.is_some() { 0 } else { self.context.timeout_us() / 3 };
+        lost_us.saturating_sub(waited_us).max(self.unanswered_since_us)
     }
 
     /// Gives a request that has been waiting for another reason than a master the whole timeout again.

@@ -239,6 +239,19 @@ impl Responder<'_> {
         self.send(&reply);
     }
 
+    /// Sends the last reply to a client whose request was waiting behind another client's, and has not run.
+    pub fn refuse_held(&mut self) {
+        let is_cut = self.client.connection().is_some_and(|it| it.is_killed() || it.has_closed());
+        if is_cut || self.client.is_killed() || !self.state.pipeline.is_empty() {
+            return;
+        }
+        let refusal = ClientRefusal::ClusterDown("the master has stepped down".into());
+        match &mut self.state.attachment {
+            Some(attachment) => attachment.refuse(refusal),
+            None => self.send(&refusal.reply(None)),
+        }
+    }
+
     /// Sends the replies to an applied batch once its WAIT commands are satisfied.
     pub fn resume_waits(&mut self, cx: Context) -> Result<(), Wait> {
         let SessionState { pipeline, parking, attachment, .. } = &mut *self.state;

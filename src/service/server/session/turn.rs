@@ -7,7 +7,7 @@ use std::time::Duration;
 use resp::Request;
 
 use super::attachment::Phase;
-use super::context::{Context, Response, Wait};
+use super::context::{Context, Reason, Response, Wait};
 use super::dispatch::dispatch;
 use super::parked::blocked;
 use super::proxied::{self, Before, Next};
@@ -51,7 +51,11 @@ pub enum Step {
 }
 
 pub fn run(cx: Context, mut responder: Responder, requests: &mut VecDeque<Request>) -> Step {
-    responder.state.waits_for = None;
+    let was_held = responder.state.waits_for.take() == Some(Reason::EarlierRequest);
+    // A connection that closes has dropped the request that was waiting.
+    if was_held && requests.is_empty() && cx.is_closing() {
+        responder.refuse_held();
+    }
     while responder.state.pipeline.holds_outcome() {
         if let Err(wait) = responder.resume_waits(cx)
             && let Some(step) = begin_wait(cx, &mut responder, wait)
