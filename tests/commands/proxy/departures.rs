@@ -71,3 +71,18 @@ fn a_master_that_returns_briefly_does_not_start_the_timeout_again() {
     cluster.lose_master(10_000_000);
     assert!(cluster.take(client).starts_with("-CLUSTERDOWN"));
 }
+
+#[test]
+fn the_wait_for_a_master_that_hangs_takes_up_to_a_third_of_the_timeout() {
+    let mut cluster = Cluster::new();
+    let client = cluster.connect("PING");
+    cluster.mute = Some(client);
+    assert_eq!(cluster.ask(client, "INCR n"), "");
+    cluster.pass_time(30_000_000);
+    cluster.lose_master(0);
+    cluster.cut();
+    cluster.pass_time(39_000_000);
+    assert_eq!(cluster.take(client), "");
+    cluster.pass_time(2_000_000);
+    assert!(cluster.take(client).starts_with("-UNCERTAIN"));
+}
