@@ -81,7 +81,7 @@ fn the_wait_for_a_master_that_hangs_takes_up_to_a_third_of_the_timeout() {
     cluster.pass_time(30_000_000);
     cluster.lose_master(0);
     cluster.cut();
-    cluster.pass_time(39_000_000);
+    cluster.pass_time(37_000_000);
     assert_eq!(cluster.take(client), "");
     cluster.pass_time(2_000_000);
     assert!(cluster.take(client).starts_with("-UNCERTAIN"));
