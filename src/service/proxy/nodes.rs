@@ -25,8 +25,9 @@ use super::symptoms::{TIMER_INTERVAL_MS, Troubles, Watch};
 use super::transport::Transport;
 use crate::net::{AnyStream, GrowingTimeout, is_closed};
 
-/// The least time that a connection to the master gets to open.
-const CONNECT_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// How much longer than a request waits a connection to the master may take to open. A slow handshake then still
+/// serves the later requests.
+const CONNECT_GRACE: Duration = Duration::from_secs(2);
 /// How long the master's answer to a probe is awaited before a new connection is tried as well.
 const SECOND_PROBE_AFTER: Duration = Duration::from_secs(1);
 /// How long a proxy that stops tries to tell the master.
@@ -88,7 +89,7 @@ impl Nodes {
             probes: Mutex::new(Probes::new(started)),
             is_far: AtomicBool::new(false),
             timeout: options.timeout,
-            connect_timeout: CONNECT_TIMEOUT_MIN.max(options.timeout),
+            connect_timeout: options.timeout + CONNECT_GRACE,
             started,
             master,
             since,
