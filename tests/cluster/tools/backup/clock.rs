@@ -225,10 +225,11 @@ fn the_time_that_a_replica_of_an_older_release_guesses_is_not_covered() {
         let mut reply = scene.node.reply(command);
         if let ("STATUS", Reply::Array(fields)) = (command[1].as_str(), &mut reply) {
             fields[6] = Reply::bulk("master:4000");
+            fields.truncate(8);
         }
         Ok(reply)
     };
-    scene.archiver.step(&mut as_replica).expect("fetches");
+    assert!(scene.archiver.step(&mut as_replica).is_err(), "the node is refused");
     scene.archiver.commit(scene.now_ms).expect("commits");
     assert_eq!(scene.coverage().to.time_ms, scene.now_ms);
 }

@@ -67,6 +67,8 @@ impl ScriptedNode {
                 number(self.time_ms()),
                 Reply::Null,
                 Reply::Array(Vec::new()),
+                number(1),
+                Reply::Array(Vec::new()),
             ],
             ("SNAPSHOT", Some("0")) if self.compacted_index == 0 => {
                 vec![number(0), Reply::bulk(BALLOT), number(0), number(0), Reply::bulk("")]
