@@ -153,6 +153,31 @@ fn stalled_readers_are_closed_instead_of_holding_up_another() {
 }
 
 #[test]
+fn a_worker_that_pauses_keeps_its_popped_job_while_stalled_readers_are_closed() {
+    let (setup, job) = (Setup::start(), "x".repeat(7 * MIB));
+    let mut producer = setup.connect(0);
+    assert_eq!(call(&mut producer, &["SET", "k", &"x".repeat(MIB)]), Reply::OK);
+    for pop in [&["LPOP", "jobs"][..], &["BRPOPLPUSH", "jobs", "taken", "0"]] {
+        assert_eq!(call(&mut producer, &["RPUSH", "jobs", &job]), Reply::Integer(1));
+        let mut worker = setup.connect(1);
+        worker.send(pop).expect("send the pop");
+        eventually("the job is popped", || {
+            (call(&mut producer, &["LLEN", "jobs"]) == Reply::Integer(0)).then_some(())
+        });
+        let before = info(&setup.cluster, "evicted_clients");
+        let mut stalled: Vec<Client> = (0..60).map(|it| setup.connect(it)).collect();
+        for client in &mut stalled {
+            client.send_bytes("GET k\r\n".repeat(20).as_bytes()).expect("send the requests");
+        }
+        eventually("a stalled client is closed", || {
+            (info(&setup.cluster, "evicted_clients") > before).then_some(())
+        });
+        drop(stalled);
+        assert!(worker.receive().is_ok_and(|it| it == Reply::bulk(job.clone())), "{pop:?}");
+    }
+}
+
+#[test]
 fn dumps_of_a_filter_that_is_larger_than_memory_stay_within_it() {
     let setup = Setup::start();
     let reserve = ["BF.RESERVE", "k", "0.001", "150000000"];

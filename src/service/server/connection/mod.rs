@@ -435,6 +435,7 @@ impl<H: ConnectionHandler> Connection<H> {
                     let outcome = outcome.inspect_err(|_| self.state.unfinished = Some(ticket))?;
                     let state = &mut *self.state;
                     thread_buffers::borrow(&mut state.out);
+                    state.has_outcome |= state.handler.awaits_outcome();
                     state.handler.resume(outcome, &mut state.out);
                     if state.registration.client().take_call() {
                         state.handler.deliver(&mut state.out);

@@ -215,6 +215,7 @@ impl Responder<'_> {
         if let Some(attachment) = &mut self.state.attachment {
             match &found {
                 Found::Answer(_) => self.state.pipeline.round.handled += 1,
+                Found::Refused(ClientRefusal::Moved { .. }) if self.client.is_killed() => return,
                 // After a refusal, the proxy would take a killed client to the next master.
                 _ if self.client.is_killed() => self.state.pipeline.round.handled += 1,
                 Found::Refused(refusal) => return attachment.refuse(refusal.clone()),
