@@ -198,7 +198,10 @@ fn an_upgraded_witness_lets_no_node_start_beside_an_older_release() {
     }
     let replica = 1 - cluster.master();
     super::recover::set(&cluster, "key");
-    cluster.switch_program(2, &program());
+    cluster.stop(2);
+    cluster.set_program(2, &program());
+    cluster.start_node(2);
+    cluster.wait_for_log(2, "runs a release before 0.9.0");
     cluster.stop(replica);
     cluster.set_program(replica, &program());
     let (exit, output) = cluster.refuses_to_start(replica);

@@ -140,8 +140,8 @@ fn a_killed_worker_stays_closed_if_its_pop_outlasts_the_master() {
     sleep(SETTLE / 3);
     assert_eq!(ask(&mut site.admin, &format!("CLIENT KILL ID {id}")), ":1");
     assert!(text::of(&producer.receive().expect("a reply")).starts_with('-'));
-    site.replicas().into_iter().for_each(|node| site.cluster.resume(node));
     let reply = worker.receive().map(|it| text::of(&it));
+    site.replicas().into_iter().for_each(|node| site.cluster.resume(node));
     assert!(reply.iter().all(|it| it.starts_with("-UNCERTAIN")), "{reply:?}");
     assert!(worker.call(&["PING"]).is_err());
 }

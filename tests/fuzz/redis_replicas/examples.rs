@@ -16,16 +16,7 @@ fn source(target: Target) -> Source {
 
 /// Returns an entry with one item, whose calls are separated by semicolons.
 fn entry(source: &Source, item: &str) -> Bytes {
-    let call = |line: &str| {
-        (
-            0,
-            resp::split_words(line.as_bytes())
-                .expect("balanced quotes")
-                .into_iter()
-                .map(Bytes::from)
-                .collect(),
-        )
-    };
+    let call = |line: &str| (0, resp::split_words(line.as_bytes()).expect("balanced quotes"));
     source.entry(&[item.split(';').map(call).collect()])
 }
 

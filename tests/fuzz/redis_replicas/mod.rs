@@ -76,8 +76,11 @@ impl Run {
     fn start(seed: &mut Seed, target: Target) -> Run {
         let mut values = Values { rng: seed.rng.fork(), inputs: Inputs::Extreme, is_heavy: false };
         values.rng.seed(seed.rng.u64(..) ^ target as u64);
-        let version =
-            if seed.number % 5 == 0 { values.pick(&[V1, V3, V5]) } else { CLUSTER_VERSION };
+        let version = if seed.number.is_multiple_of(5) {
+            values.pick(&[V1, V3, V5])
+        } else {
+            CLUSTER_VERSION
+        };
         let now_ms =
             SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_millis() as u64;
         let is_ahead = seed.number % 2 == 1;
