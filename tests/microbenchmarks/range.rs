@@ -19,7 +19,10 @@ const RANGE_KEYS: u64 = 100;
 pub fn run(criterion: &mut Criterion) {
     let directory = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("create a directory");
     let in_memtable = filled_store(EngineChoice::Memory(MemoryEngine::new()));
-    let in_sled = filled_store(EngineChoice::sled(directory.path().join("store")));
+    let in_sled = filled_store(EngineChoice::Tables {
+        directory: directory.path().join("store"),
+        cache_bytes: 64 << 20,
+    });
     in_sled.freeze_for_flush();
     while in_sled.flush_step(&|| u64::MAX).expect("flush to sled").worked() {}
 
