@@ -58,7 +58,7 @@ impl Writes {
         Writes { ranges, filter, is_open: false }
     }
 
-    /// Adds the next entry that [`crate::backup::Backup::history`] has visited with the same filter.
+    /// Adds the next entry that the history of the backup has visited with the same filter.
     pub fn add(&mut self, moment: Moment, writes: &[LoggedWrite]) {
         // After a correction of the clock, a span of time can be several ranges of indexes.
         self.is_open &= self.filter.spans(moment);
