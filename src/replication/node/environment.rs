@@ -323,6 +323,10 @@ pub trait Environment {
     fn wants_snapshot(&self) -> bool {
         false
     }
+    /// Returns whether writes stall for disk space, and will soon be refused unless some is freed.
+    fn stalls_for_space(&self) -> bool {
+        false
+    }
     /// Returns whether files from before the start remain that the newest snapshot replaces.
     fn has_leftover_files(&self) -> bool {
         false

@@ -66,7 +66,9 @@ impl Driver {
         }
         let (index, attempted) = (self.apply_queue.dispatched(), self.reclaim.attempted);
         let is_wanted = environment.wants_snapshot() && !self.snapshots.is_outstanding();
-        let hurries = is_wanted && attempted <= newest
+        // A stall is shorter than the pause after a failure. A snapshot that has given way to a
+        // flush fits once that is over, so it is repeated before the stall ends in refusals.
+        let hurries = is_wanted && (attempted <= newest || environment.stalls_for_space())
             || is_short && index > attempted && self.do_writes_wait_for_space();
         let has_paused = (is_short || is_wanted) && self.now_us >= self.reclaim.unhurried_due_us;
         if newest < index

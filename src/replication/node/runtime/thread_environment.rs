@@ -231,6 +231,10 @@ impl Environment for ThreadEnvironment {
         self.context.space.latest().wants_snapshot()
     }
 
+    fn stalls_for_space(&self) -> bool {
+        self.context.space.stalls_writes()
+    }
+
     fn has_leftover_files(&self) -> bool {
         self.context.space.latest().has_leftovers
     }
