@@ -18,7 +18,7 @@ use crate::transaction_log::Reader;
 pub(super) use governor::{stall_delay, write_delay};
 
 /// The delay before retrying a flush that ran out of disk space. It is also the minimum interval
-/// between syncs of the storage engine.
+/// between syncs of the storage engine, while the disk has room.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Flushes until the node stops.
@@ -67,8 +67,6 @@ impl Flusher<'_> {
         let ThreadContext { store, space, applying_us, .. } = self.context;
         let (flushed, account) = (store.flushed(), space.latest());
         let log_bytes = self.log.bytes_since(Index(flushed + 1));
-        let holds_log =
-            || self.context.snapshots.newest().is_some_and(|newest| newest.name.index.0 > flushed);
         Backlog {
             applied: store.applied(),
             flushed,
@@ -77,10 +75,18 @@ impl Flusher<'_> {
             changes_bytes_max: account.flush_target_bytes(),
             holds_space: space.is_nearly_full()
                 || space.stalls_writes()
-                || account.is_scarce() && holds_log(),
+                || self.holds_needed_log(flushed),
             frozen_memtables: store.frozen_memtables(),
             memtables: store.unflushed(),
         }
+    }
+
+    /// Returns whether a store that has reached only `index` keeps log files that the newest snapshot
+    /// replaces, and whose space is needed.
+    fn holds_needed_log(&self, index: u64) -> bool {
+        let ThreadContext { space, snapshots, .. } = self.context;
+        space.latest().is_scarce()
+            && snapshots.newest().is_some_and(|newest| newest.name.index.0 > index)
     }
 
     fn step(&mut self) -> Result<(), String> {
@@ -146,7 +152,9 @@ impl Flusher<'_> {
     /// Syncs the engine, so that the log can be compacted up to the flushed index.
     fn sync(&mut self) -> Result<(), String> {
         let store = &self.context.store;
-        if store.flushed() > store.synced() && Instant::now() >= self.sync_at {
+        // The account of space counts on these log files to go before the next snapshot needs them.
+        let is_due = || Instant::now() >= self.sync_at || self.holds_needed_log(store.synced());
+        if store.flushed() > store.synced() && is_due() {
             timed("slow store sync", || store.sync()).map_err(failed)?;
             self.context.log_writer.retry_compaction();
             self.sync_at = Instant::now() + RETRY;
