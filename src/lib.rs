@@ -22,8 +22,9 @@
 //!
 //! A program that keeps its data takes each step itself. The example runs a cluster of one node, writes a
 //! key, and stops the node. For a node of a larger cluster, read the config with [`config::Config::load`], and
-//! call [`directory::ServerOptions::for_node`]. [`Server::load_with_settings`] also takes parameters of
-//! `CONFIG SET`, and `Host::default()` suits a program that may exit after a storage failure.
+//! call [`directory::ServerOptions::for_node`]. Several nodes form a cluster only when a person asks for it, with
+//! [`bootstrap()`] or `arakoon bootstrap`. [`Server::load_with_settings`] also takes parameters of `CONFIG SET`, and
+//! `Host::default()` suits a program that may exit after a storage failure.
 //!
 //! ```
 //! use std::net::Ipv4Addr;
@@ -83,6 +84,7 @@
 //! A program that follows this page compiles with the next release too. The other items, and the fields of
 //! the config and the status, can change with any minor version. The crates `arakoon-*` are internal.
 
+pub use arakoon_tools::admin::bootstrap::bootstrap;
 pub use server::startup::{Server, TemporaryServer};
 
 /// The client that the tools use. It finds the master, and fetches the status of nodes.

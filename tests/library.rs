@@ -79,3 +79,36 @@ fn a_node_starts_from_a_config_file_with_further_settings() -> anyhow::Result<()
     assert!(matches!(runtime.block_on(server.run(stop_requested)), Ended::Stopped));
     Ok(())
 }
+
+#[test]
+fn several_nodes_form_a_cluster_when_the_program_asks() -> anyhow::Result<()> {
+    let (directory, port) = (tempfile::tempdir()?, free_ports(4));
+    let path = directory.path().join("cluster.toml");
+    let node = |(name, port): (&str, u16)| {
+        let (client, peer) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", port + 1));
+        format!("[[node]]\nname = '{name}'\nclient = '{client}'\npeer = '{peer}'\ndir = '{name}'\n")
+    };
+    let nodes = [("a", port), ("b", port + 2)].map(node).concat();
+    std::fs::write(&path, format!("[cluster]\nid = 'c'\n{nodes}"))?;
+    let (config, runtime) = (ConfigFile::load(&path)?.config, tokio::runtime::Runtime::new()?);
+    let mut servers = Vec::new();
+    for name in ["a", "b"] {
+        let (options, host) =
+            (ServerOptions::for_node(config.clone(), name, &path)?, Host::default());
+        let LoadOutcome::Ready(loaded) = runtime.block_on(Server::load(&options, &host))? else {
+            anyhow::bail!("nothing has stopped the node");
+        };
+        servers.push(runtime.block_on(Server::start(*loaded, &host))?);
+    }
+    for is_new in [true, false] {
+        assert_eq!(arakoon::bootstrap(&config, test_support::WAIT_TIMEOUT)?, is_new);
+    }
+    let is_master = |server: &Server| server.info_source()().is_master();
+    eventually("a node is the master", || servers.iter().any(is_master).then_some(()));
+    for server in servers {
+        let stop_requested =
+            async || tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+        assert!(matches!(runtime.block_on(server.run(stop_requested)), Ended::Stopped));
+    }
+    Ok(())
+}

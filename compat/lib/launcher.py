@@ -125,6 +125,16 @@ def node_command(program: Path, config: Path, name: str) -> list[object]:
     return arakoon_command(program, "serve", "--config", config, "--node", name)
 
 
+def bootstrap(program: Path, config: Path) -> None:
+    """Lets nodes that have just been started form their cluster. Those before 0.10.0 do so unasked."""
+    if subprocess.run([program, "help", "bootstrap"], capture_output=True, check=False).returncode:
+        return
+    command: list[str | Path] = [program, "bootstrap", "--config", config, "--timeout", f"{START_SECONDS_MAX}s"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise SystemExit(done.stderr)
+
+
 def redis_command(program: Path | str, port: int, directory: Path) -> list[object]:
     """Returns the command of a Redis that syncs every write."""
     persistence = ["--save", "", "--appendonly", "yes", "--appendfsync", "always"]
@@ -218,6 +228,7 @@ class Cluster:
         try:
             for seat in range(size):
                 self.start(seat)
+            bootstrap(program, self.config(0))
             self.wait_until_whole()
         except BaseException as error:
             logs = "".join(f"\n{name} | {line}" for name, lines in self.logs() for line in lines[-5:])

@@ -3,7 +3,8 @@
 //! A member's *incarnation* is a number that changes each time the member starts with an empty disk.
 //! It comes from the wall clock, so it usually rises.
 //! A node is *empty* while it belongs to no cluster. The first member bootstraps the cluster once,
-//! after all other members have told its current incarnation that they are empty too.
+//! after all other members have told its current incarnation that they are empty too. Nodes whose
+//! disks are only missing look the same, so a node takes part only while an operator asks it to.
 //!
 //! A node that has lost its log has also lost its promises and votes, so it must not vote as if
 //! nothing had happened. If it finds a cluster that knows another incarnation of its member id, it
@@ -38,6 +39,8 @@ pub(super) struct Bootstrap {
     /// and the position after which its log starts.
     empty: Vec<(NodeId, Incarnation, Position)>,
     discover_at_us: u64,
+    /// See [`Replica::request_bootstrap`].
+    requested_until_us: u64,
     /// See [`Replica::is_replaced`].
     is_replaced: bool,
 }
@@ -110,6 +113,23 @@ impl Replica {
         self.bootstrap.is_replaced
     }
 
+    /// Lets this node help to form an empty cluster until `until_us`. The request is never saved, so it
+    /// cannot outlast the disk or the process for which it was meant.
+    pub fn request_bootstrap(&mut self, until_us: u64) {
+        self.bootstrap.requested_until_us = until_us;
+    }
+
+    /// Returns whether this node may form a cluster, or report that it is empty. A log that starts at an
+    /// origin stems from an operator's command too. A witness cannot check who asks, and leaves the
+    /// decision to the nodes with data.
+    fn may_bootstrap(&self) -> bool {
+        self.now_us < self.bootstrap.requested_until_us
+            || self.settings.member_count == 1
+            || self.log.base().index > Index(0)
+            || self.is_witness()
+            || plants(Bug::EmptyNodesBootstrapUnasked)
+    }
+
     pub(super) fn begin_bootstrap(&mut self) {
         self.bootstrap.discover_at_us = self.now_us;
         // After `arakoon recover`, an earlier release may have saved the old cluster's member list
@@ -119,6 +139,7 @@ impl Replica {
         if self.state.members.is_empty() && !self.restart_if_below(base) {
             self.bootstrap_if_all_are_empty();
         }
+        self.begin_as_copy();
     }
 
     pub(super) fn tick_bootstrap(&mut self) {
@@ -126,13 +147,20 @@ impl Replica {
         if self.now_us < self.bootstrap.discover_at_us || (joined && self.state.voting) {
             return;
         }
-        let every_us = if joined { LEARNER_DISCOVER_EVERY_US } else { DISCOVER_EVERY_US };
+        let is_learner = joined && !self.is_copy();
+        let every_us = if is_learner { LEARNER_DISCOVER_EVERY_US } else { DISCOVER_EVERY_US };
         self.bootstrap.discover_at_us = self.now_us + every_us;
         self.broadcast(&Message::Discover);
     }
 
     pub(super) fn on_discover(&mut self, from: NodeId, incarnation: Incarnation) {
         let members = self.state.members.clone();
+        // A new incarnation may stay silent, so the report of an earlier one would never be replaced.
+        self.bootstrap.empty.retain(|(node, known, _)| *node != from || *known == incarnation);
+        // Silence also keeps a first member of the last release from forming a cluster unasked.
+        if members.is_empty() && !self.may_bootstrap() {
+            return;
+        }
         // The leader may have heard from a higher incarnation (disk lifetime) of the sender, which
         // lost its disk again before it was admitted as a voter. The leader then ignores lower
         // incarnations, so the reply must name the higher one, or the sender would wait forever.
@@ -146,6 +174,7 @@ impl Replica {
                 members,
                 newest,
                 base: Some(self.log.base()),
+                copy: self.is_copy().then(|| self.election_rank()),
             },
         ));
     }
@@ -204,7 +233,8 @@ impl Replica {
         }
         let own = self.log.base();
         let ready = self.bootstrap.empty.iter().filter(|(.., base)| *base == own).count();
-        if self.settings.node != NodeId(0) || ready + 1 < self.settings.member_count {
+        let is_first = self.settings.node == NodeId(0);
+        if !is_first || ready + 1 < self.settings.member_count || !self.may_bootstrap() {
             return;
         }
         self.bootstrap.empty.sort_by_key(|(node, ..)| *node);

@@ -375,7 +375,7 @@ impl Replica {
     /// Returns whether `incarnation` is the one that the cluster has admitted for this member. Only its
     /// votes and lease grants can count.
     pub(super) fn is_member(&self, node: NodeId, incarnation: Incarnation) -> bool {
-        self.state.members.get(usize::from(node.0)) == Some(&incarnation)
+        self.state.admits(node, incarnation)
     }
 
     pub(super) fn is_admitted(&self, progress: &Progress) -> bool {

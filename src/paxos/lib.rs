@@ -43,12 +43,12 @@
 //! A follower that answers heartbeats but stores no entries counts as failed. A leader that cannot
 //! commit asks which other node could, and hands over to it.
 //!
-//! # Bootstrap and lost disks (`bootstrap.rs`)
+//! # Bootstrap and lost disks (`bootstrap.rs`, `copies.rs`)
 //!
-//! The first member bootstraps the cluster once all members have reported that they are empty. A
+//! On request, the first member bootstraps the cluster once all have reported that they are empty. A
 //! node that loses its disk has forgotten its promises, so it returns as a higher [`Incarnation`]
 //! of its member id. It follows as a learner, without a vote, until an Admit entry for that
-//! incarnation is chosen.
+//! incarnation is chosen. So does a node that runs on a copy of its files.
 //!
 //! # Changing members (`reconfiguration.rs`, `witness.rs`, `zones.rs`)
 //!
@@ -63,6 +63,7 @@
 
 mod bootstrap;
 mod clock;
+mod copies;
 mod dispatch;
 mod election;
 mod follower;

@@ -35,6 +35,8 @@ pub enum Message {
         /// The position just before the first entry of the sender's log. For a sender that has not
         /// joined a cluster, the position is zero unless `arakoon recover` was run.
         base: Option<Position>,
+        /// The sender's accepted ballot and last index, if it waits as a copy of its files.
+        copy: Option<(Ballot, Index)>,
     },
     /// Announces that the cluster has been bootstrapped, after all members reported that they had
     /// no cluster.

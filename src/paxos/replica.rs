@@ -14,6 +14,7 @@
 use std::collections::VecDeque;
 
 use super::bootstrap::Bootstrap;
+use super::copies::Copies;
 use super::election::Campaign;
 use super::follower::FollowerState;
 use super::leader::LeaderState;
@@ -93,7 +94,8 @@ pub enum Event {
     },
     /// The cluster has recorded a higher incarnation number for this member than the node's own.
     /// The number identifies one lifetime of the member's disk. The node must restart with a number
-    /// above the recorded one.
+    /// above the recorded one. A [copy](Replica::is_copy) also gives up its own number in this way, and
+    /// keeps its log.
     Superseded {
         /// The node must restart with an incarnation number higher than this one. An incarnation is
         /// one lifetime of the node's disk.
@@ -106,6 +108,8 @@ pub enum Event {
     },
     /// This node, which joined as a learner, has been admitted as a voter.
     Admitted,
+    /// This node votes with a copy of its files, because no majority is left without it.
+    CopyResumed,
 }
 
 /// The node for which entries are read from the transaction log.
@@ -194,6 +198,7 @@ pub struct Replica {
     pub(super) role: Role,
     pub(super) following: FollowerState,
     pub(super) bootstrap: Bootstrap,
+    pub(super) copies: Copies,
     /// The highest round in any ballot or message seen so far.
     pub(super) round_seen: u64,
     /// The replicated clock by which keys expire, as set by [`Replica::set_time`].
@@ -268,6 +273,7 @@ impl Replica {
             role: Role::Follower,
             following: FollowerState::default(),
             bootstrap: Bootstrap::default(),
+            copies: Copies::default(),
             round_seen,
             time_ms: 0,
             catching_up: false,
@@ -328,6 +334,7 @@ impl Replica {
             return;
         }
         self.tick_bootstrap();
+        self.settle_copy();
         match self.role {
             Role::Leader(_) => self.tick_leader(),
             _ => self.tick_election(),
@@ -358,15 +365,18 @@ impl Replica {
             }
             return;
         }
+        if self.is_copy() {
+            self.hear_as_copy(from, incarnation, &message);
+        }
         match message {
             Message::Discover => self.on_discover(from, incarnation),
-            Message::DiscoverReply { to, members, newest, base } => {
+            Message::DiscoverReply { to, members, newest, base, .. } => {
                 let base = base.unwrap_or_default();
                 self.on_discover_reply(from, incarnation, to, members, newest, base);
             }
             Message::Bootstrap { members } => self.join_cluster(members),
-            // A node that has not joined a cluster yet ignores all other messages.
-            _ if self.state.members.is_empty() => {}
+            // A node that has not joined a cluster yet ignores all other messages, and so does a copy.
+            _ if self.state.members.is_empty() || self.is_copy() => {}
             Message::PreVote { .. }
             | Message::PreVoteReply { .. }
             | Message::Prepare { .. }

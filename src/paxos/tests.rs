@@ -160,8 +160,13 @@ fn a_wiped_node_waits_out_leases_of_its_previous_incarnation() {
     );
     let members = vec![Incarnation(2); MEMBER_COUNT];
     let leader = NodeId(0);
-    let standing =
-        Message::DiscoverReply { to: own_incarnation, members, newest: Incarnation(0), base: None };
+    let standing = Message::DiscoverReply {
+        to: own_incarnation,
+        members,
+        newest: Incarnation(0),
+        base: None,
+        copy: None,
+    };
     replica.receive(1_000, leader, Incarnation(2), standing);
     settle(&mut replica, 1_000);
     let leader_ballot = ballot(1, 0);
@@ -563,7 +568,7 @@ fn any_message() -> impl Strategy<Value = Message> {
     prop_oneof![
         Just(Message::Discover),
         (any_incarnation(), members(), any_incarnation()).prop_map(|(to, members, newest)| {
-            Message::DiscoverReply { to, members, newest, base: None }
+            Message::DiscoverReply { to, members, newest, base: None, copy: None }
         }),
         members().prop_map(|members| Message::Bootstrap { members }),
         number().prop_map(|attempt| Message::PreVote { attempt }),

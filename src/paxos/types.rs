@@ -204,7 +204,7 @@ pub struct DurableState {
     pub members: Vec<Incarnation>,
     /// Whether this node is admitted, and so promises, votes and grants leases. It is if it took part
     /// in the cluster's bootstrap, or if its log holds a chosen `Admit` entry for its current
-    /// incarnation. The member list decides whether its replies count.
+    /// incarnation. A copy of its files is not. The member list decides whether its replies count.
     pub voting: bool,
     /// The latest member list that this node knows to be chosen, if there is one.
     pub member_list: Option<MemberList>,

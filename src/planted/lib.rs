@@ -338,6 +338,14 @@ pub enum Bug {
     MemberIdReused,
     /// An empty node that knows a member list bootstraps a cluster with itself as a voter.
     JoinerBootstraps,
+    /// Empty nodes form a cluster although no operator has asked for one.
+    EmptyNodesBootstrapUnasked,
+    /// A node that starts on a copy of its files keeps its vote.
+    CopyKeepsVote,
+    /// A copy votes again although a voter has not answered.
+    CopyResumesWithoutAllVoters,
+    /// The copies with the worst logs complete the majority.
+    OldestCopyResumes,
     /// A witness compacts entries as soon as they are chosen.
     WitnessCompactsEarly,
     /// A witness compacts what the remaining zones hold, although they and it are not a majority.

@@ -139,6 +139,15 @@ impl Cluster {
         self.nodes[member_id].start(rng)
     }
 
+    /// Lets the nodes form the cluster.
+    pub fn bootstrap(&self) -> anyhow::Result<()> {
+        let mut command = test_support::isolated_command(test_support::program());
+        command.args(["bootstrap", "--timeout", "60s", "--config"]);
+        let output = command.arg(self.directory.join(CONFIG)).output()?;
+        anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(())
+    }
+
     /// Returns an error if a process has exited unexpectedly or a node reports a snapshot mismatch.
     pub fn poll(&mut self) -> Result<(), String> {
         for node in &mut self.nodes {

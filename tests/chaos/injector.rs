@@ -148,6 +148,7 @@ impl FaultInjector {
         for member_id in self.cluster.members.clone() {
             self.start(member_id)?;
         }
+        self.cluster.bootstrap()?;
         self.heal("started")?;
         Ok(self.cluster.backup.start()?)
     }

@@ -53,8 +53,15 @@ fn the_bundles_have_the_settings_and_only_their_own_secrets() {
     site.write("elsewhere/login", "secret\r\n");
     let _node = site.start("");
     let options = "--password-file elsewhere/login --backup 127.0.0.4 --proxy 127.0.0.2,127.0.0.5";
+    site.expect("AUTH secret; ACL SETUSER app on >other -@all (~app:* +config|set)", "+OK");
+    for (users, remedy) in [("(app, default)", "default -config"), ("(app)", "app clearselectors")]
+    {
+        assert!(!init(&site, options));
+        let output = site.read("output");
+        assert!(output.contains(users) && output.contains("ACL SETUSER NAME -config"), "{output}");
+        site.expect(&format!("AUTH secret; ACL SETUSER {remedy}"), "+OK");
+    }
     assert!(init(&site, options), "{}", site.read("output"));
-    assert!(site.read("output").contains("ACL SETUSER NAME -config"));
     let config = site.read("cluster.toml");
     assert!(
         config.contains("\nmaxclients = \"77\"\n") && config.contains("\nexpected_backups = 1\n")

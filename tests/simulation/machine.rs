@@ -324,7 +324,9 @@ impl Machine {
         self.durable = log.state().clone();
         let incarnation = start.settings.incarnation;
         let driver = Driver::new(start).with_debtors(applier.debtors());
-        let driver = driver.with_blocked_clients(applier.counts());
+        let mut driver = driver.with_blocked_clients(applier.counts());
+        // No fault may form a second cluster, even if an operator keeps asking for one.
+        driver.request_bootstrap(u64::MAX);
         let status = driver.status().clone();
         let sessions = Sessions::new(self.node, plan, store.clone(), applier.counts(), users, seed);
         let (shared, marker) = (sessions.shared(), self.users_marker.clone());
@@ -434,6 +436,7 @@ fn settings_with_list(plan: &Plan, node: usize, list: Option<&MemberList>) -> No
             raise_after_us: Some(plan.raise_after_us),
         },
         early_stop: EarlyStop::default(),
+        is_copy: false,
     }
 }
 

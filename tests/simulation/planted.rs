@@ -575,6 +575,10 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         | Bug::StuckLeaderStays
         | Bug::EndedIncarnationReturns
         | Bug::UnchosenAdmitSilencesMember
+        | Bug::EmptyNodesBootstrapUnasked
+        | Bug::CopyKeepsVote
+        | Bug::CopyResumesWithoutAllVoters
+        | Bug::OldestCopyResumes
         | Bug::LeasesUseSlewedClock => plan,
         // `tests/commands` finds these.
         Bug::QuestionsRecordedAsReply | Bug::RepaidReplyStaysHeld | Bug::DeletedNamesNotIndexed => {

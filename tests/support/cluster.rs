@@ -3,7 +3,8 @@
 //! Methods identify a node by its member id, counted from 0.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Output, Stdio};
+use std::process::{Child, Command, ExitStatus, Output, Stdio};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use resp::Reply;
@@ -12,8 +13,8 @@ use tempfile::TempDir;
 
 use crate::{
     Access, Client, ClusterConfig, HTTP_PORT_OFFSET, NodeConfig, NodeProcess, PEER_PORT_OFFSET,
-    POLL_INTERVAL, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, planted_program,
-    program, redis_cli, run, share_machine,
+    POLL_INTERVAL, REPLY_TIMEOUT, Report, WAIT_TIMEOUT, eventually, free_ports, isolated_command,
+    planted_program, program, redis_cli, run, share_machine,
 };
 
 /// How many lines from the end of each node's log a failed test prints.
@@ -32,6 +33,10 @@ pub struct Cluster {
     access: Access,
     /// Variables that are added to the environment of each node when it starts.
     environment: Vec<(String, String)>,
+    /// Whether the cluster is still to be bootstrapped when all nodes of the config first run.
+    awaits_bootstrap: bool,
+    /// That run of `arakoon bootstrap`, until a master has been seen.
+    bootstrapping: Mutex<Option<Child>>,
     _dir: TempDir,
 }
 
@@ -137,7 +142,17 @@ impl Cluster {
         };
         let nodes = config.nodes.iter().map(node).collect();
         let (access, environment) = (Access::default(), Vec::new());
-        Cluster { nodes, file, config, access, environment, _dir: dir }
+        let (awaits_bootstrap, bootstrapping) = (count > 1, Mutex::default());
+        Cluster {
+            nodes,
+            file,
+            config,
+            access,
+            environment,
+            awaits_bootstrap,
+            bootstrapping,
+            _dir: dir,
+        }
     }
 
     /// Adds a stopped node that the config file does not list, and returns its number.
@@ -152,6 +167,34 @@ impl Cluster {
             dir: self.file.with_file_name(name),
         });
         member
+    }
+
+    /// Adds a reserved node to the config file of a single node, and waits until that node may grow. It does
+    /// nothing if the file lists several.
+    pub fn allow_growth(&mut self, member: usize) {
+        if self.config.nodes.len() > 1 {
+            return;
+        }
+        let (client, peer) = (self.address(member).into(), self.peer_address(member).into());
+        self.config.nodes.push(NodeConfig::new(member, client, peer));
+        self.config.write(&self.file).expect("write the config");
+        let taken = ["AK.MEMBER", "ADD", "n1", "CLIENT", "127.0.0.1:1", "PEER", "127.0.0.1:2"];
+        eventually("the node has read its config", || {
+            let reply = crate::text::of(&self.call(0, &taken).ok()?);
+            (!reply.contains("second cluster")).then_some(())
+        });
+    }
+
+    /// Rewrites the config file with another id of the cluster.
+    pub fn set_id(&mut self, id: &str) {
+        self.config.id = id.to_owned();
+        self.config.write(&self.file).expect("write the config");
+    }
+
+    /// Rewrites the config file with only the first node.
+    pub fn list_only_first_node(&mut self) {
+        self.config.nodes.truncate(1);
+        self.config.write(&self.file).expect("write the config");
     }
 
     /// Sets the arguments that follow `serve`, from a node's next start on.
@@ -296,9 +339,48 @@ impl Cluster {
         self.spawn(member, self.serve(member).arg(flag));
     }
 
-    /// Starts a stopped node with a command from [`Cluster::serve`].
+    /// Starts a stopped node with a command from [`Cluster::serve`]. When all nodes of the config run for the
+    /// first time, it also starts `arakoon bootstrap`, as an operator would.
     pub fn spawn(&mut self, member: usize, command: &mut Command) {
         self.nodes[member].process.start(command).expect("start the node");
+        if self.awaits_bootstrap && (0..self.config.nodes.len()).all(|it| self.is_running(it)) {
+            self.awaits_bootstrap = false;
+            let child =
+                self.bootstrap_command().args(["--timeout", "5m"]).stdout(Stdio::null()).spawn();
+            self.bootstrapping = Mutex::new(Some(child.expect("start the bootstrap")));
+        }
+    }
+
+    /// Keeps the cluster from being bootstrapped when its nodes start.
+    pub fn without_bootstrap(mut self) -> Cluster {
+        self.awaits_bootstrap = false;
+        self
+    }
+
+    /// Returns the command that runs `arakoon bootstrap`. Nodes of earlier releases do not need it.
+    pub fn bootstrap_command(&self) -> Command {
+        let mut command = isolated_command(program());
+        let options = self.access.redis_cli_options();
+        command.args(["bootstrap", "--config"]).arg(&self.file).stdin(Stdio::null());
+        command.envs(self.environment.iter().map(|(name, value)| (name, value)));
+        command.args(options.iter().filter(|it| *it != "--no-auth-warning"));
+        command
+    }
+
+    /// Runs `arakoon bootstrap`, which must succeed, and returns what it prints.
+    pub fn bootstrap(&self) -> String {
+        let output = run(self.bootstrap_command().args(["--timeout", "60s"]));
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    /// Ends the first `arakoon bootstrap`, so that its connections disturb no test.
+    fn end_bootstrap(&self) {
+        if let Some(mut child) = self.bootstrapping.lock().ok().and_then(|mut it| it.take()) {
+            // Neither call fails for a child of this process.
+            let _ = child.kill();
+            let _ = child.wait();
+        }
     }
 
     /// Returns the command that runs a node.
@@ -428,9 +510,10 @@ impl Cluster {
 
     /// Returns the node that is master and has a quorum right now, if any.
     pub fn master_now(&self) -> Option<usize> {
-        (0..self.nodes.len()).find(|member| {
+        let master = (0..self.nodes.len()).find(|member| {
             self.report(*member).is_some_and(|report| report.is_master() && report.has_quorum())
-        })
+        });
+        master.inspect(|_| self.end_bootstrap())
     }
 
     /// Waits for a master, and returns it.
@@ -512,6 +595,7 @@ impl Cluster {
 impl Drop for Cluster {
     /// Kills the nodes, and prints the end of each log if the test has failed.
     fn drop(&mut self) {
+        self.end_bootstrap();
         for Node { process, .. } in &mut self.nodes {
             process.kill();
             if std::thread::panicking()

@@ -14,6 +14,7 @@ from lib.launcher import (
     ENGINES,
     Process,
     Proxy,
+    bootstrap,
     free_addresses,
     kvrocks_command,
     node_command,
@@ -41,7 +42,11 @@ class System(ABC):
         for node, machine in enumerate(self.machines):
             machine.command = self.command(node)
             machine.start()
+        self.form()
         poll("all servers replicate", self.is_whole)
+
+    def form(self) -> None:  # noqa: B027
+        """Takes the step, if any, that servers need after their first start."""
 
     def stop(self) -> None:
         for machine in self.machines:
@@ -139,6 +144,10 @@ class Arakoon(System):
         proxy = Proxy(self.program, [f"127.0.0.1:{port}" for port in self.ports], self.logs / "proxy.log")
         self.proxy.callback(proxy.stop)
         self.load_port = int(proxy.address.split(":")[1])
+
+    def form(self) -> None:
+        if len(self.machines) > 1:
+            bootstrap(self.program, self.config)
 
     def stop(self) -> None:
         self.proxy.close()

@@ -16,7 +16,7 @@ use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION};
 use crate::node::disaster_recovery::NewCluster;
 use crate::node::startup::{self, LostLog, NodeSettings, OpenedNode, StartError};
-use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock};
+use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock, copy_mark};
 use crate::paxos::{Incarnation, Member, Membership, NodeId, Settings};
 use crate::store::{
     EngineChoice, MemoryFile, RealFile, Store, StoreError, StoreLocation, StoreOptions,
@@ -57,8 +57,9 @@ pub fn is_complete(options: &ServerOptions, index: u64) -> anyhow::Result<bool> 
     match open_offline(options, &(Arc::new(RealDisk) as Arc<dyn Disk>)) {
         Ok(OpenedNode { store, start, .. }) => {
             let (last, state) = (start.recovered.last.0, start.recovered.state);
+            let is_admitted = state.admits(start.settings.node, start.settings.incarnation);
             store.close(last)?;
-            Ok(last >= index && (state.voting || state.members.is_empty()))
+            Ok(last >= index && (is_admitted || state.members.is_empty()))
         }
         Err(error) => match error.downcast_ref() {
             Some(
@@ -106,7 +107,7 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
         let membership =
             Membership::new(cluster_name, members.iter().map(member).collect(), own_id);
         let options = ServerOptions { membership: Arc::new(membership), ..options.clone() };
-        open_on(disk, &options, Incarnation(0), &EarlyStop::default())
+        open_on(disk, &options, Incarnation(0), &EarlyStop::default(), false)
     };
     if let Some(stored) = ClusterIdentity::read(&own.dir)? {
         return match stored.list {
@@ -115,11 +116,12 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
                 &stored.order_members(options.clone())?,
                 Incarnation(0),
                 &EarlyStop::default(),
+                false,
             ),
             None => open_with(&stored.members),
         };
     }
-    match open_on(disk, options, Incarnation(0), &EarlyStop::default()) {
+    match open_on(disk, options, Incarnation(0), &EarlyStop::default(), false) {
         // Data written at cluster version 0 records only the number of members, so make up
         // placeholder names for the other members.
         Err(error) => match error.downcast_ref() {
@@ -136,7 +138,8 @@ pub fn open_offline(options: &ServerOptions, disk: &Arc<dyn Disk>) -> anyhow::Re
 /// Prepares the data directory for a restart by recording an incarnation number higher than
 /// `above`. An incarnation number identifies one lifetime of the node's data.
 ///
-/// A node restarts in two cases:
+/// A node restarts in three cases:
+/// - It runs on a copy of its files.
 /// - The cluster knows a higher incarnation number for the node, because the node's clock was set
 ///   back.
 /// - The cluster gives the node another member id or role than its config does.
@@ -163,7 +166,17 @@ pub fn open(
     above: Incarnation,
     early_stop: &EarlyStop,
 ) -> anyhow::Result<OpenedNode> {
-    open_on(&(Arc::new(RealDisk) as Arc<dyn Disk>), options, above, early_stop)
+    let (disk, directory): (Arc<dyn Disk>, _) = (Arc::new(RealDisk), &options.node().dir);
+    // The log of a restore or a recovery replaces the one that the mark is for.
+    startup::finish_switch(&*disk, directory)?;
+    let is_copy = copy_mark::is_copy(directory)
+        .with_context(|| format!("cannot read log/mark in {}", directory.display()))?;
+    if is_copy {
+        tracing::info!("{} is a copy of the node's files", directory.display());
+    }
+    let opened = open_on(&disk, options, above, early_stop, is_copy)?;
+    copy_mark::renew(directory);
+    Ok(opened)
 }
 
 fn open_on(
@@ -171,6 +184,7 @@ fn open_on(
     options: &ServerOptions,
     above: Incarnation,
     early_stop: &EarlyStop,
+    is_copy: bool,
 ) -> anyhow::Result<OpenedNode> {
     let node = options.node();
     let memory = MemoryPlan::for_node(&options.config, node);
@@ -196,7 +210,7 @@ fn open_on(
     // A witness applies no entries, so its store stays empty and needs no files.
     let is_witness = options.membership.own().is_witness();
     let location = if is_witness { StoreLocation::in_memory() } else { location()? };
-    let settings = settings(options, memory.store, early_stop);
+    let settings = NodeSettings { is_copy, ..settings(options, memory.store, early_stop) };
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
     Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)
 }
@@ -245,6 +259,7 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
             raise_after_us: config.cluster.upgrade_after.map(|after| after.as_micros() as u64),
         },
         early_stop: early_stop.clone(),
+        is_copy: false,
     }
 }
 

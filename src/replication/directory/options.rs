@@ -17,6 +17,8 @@ pub struct ServerOptions {
     pub membership: Arc<Membership>,
     /// The node runs without a config file, and listens for peers only once it has some.
     pub standalone: bool,
+    /// The node was started with `--join`, so on an empty directory it would ask its cluster.
+    pub joins: bool,
     /// Lets the cluster skip commands that panic on a majority of its nodes, so that it can
     /// continue.
     pub skip_failed_commands: bool,
@@ -33,7 +35,13 @@ impl ServerOptions {
                 names.join(", ")
             );
         };
-        Ok(ServerOptions { config, membership, standalone: false, skip_failed_commands: false })
+        Ok(ServerOptions {
+            config,
+            membership,
+            standalone: false,
+            joins: false,
+            skip_failed_commands: false,
+        })
     }
 
     /// Returns the options for the only node of a config from [`Config::single`].
@@ -44,8 +52,34 @@ impl ServerOptions {
             config,
             membership: Arc::new(membership),
             standalone: true,
+            joins: false,
             skip_failed_commands: false,
         }
+    }
+
+    /// Returns whether these options would make an empty directory a cluster of its own.
+    pub fn starts_alone(&self) -> bool {
+        self.config.nodes.len() == 1 && !self.joins
+    }
+
+    /// Fails if the node has other members, beside which it would become a second master after the loss of
+    /// its disk. The members must be those of the data directory.
+    pub fn check_rejoins_if_empty(&self) -> anyhow::Result<()> {
+        let (node, members) = (self.node(), &self.membership);
+        if !self.starts_alone() || members.count() == 1 {
+            return Ok(());
+        }
+        let mut others = members.other_ids().filter_map(|id| members.get(id));
+        let join = others.find(|it| !it.is_witness()).map(|it| {
+            let (contact, directory) = (&it.client_address, node.dir.display());
+            format!(", or with: --join {contact} --node {} --dir {directory}", node.name)
+        });
+        bail!(
+            "{} has other members, but with these options it would start a second cluster if it lost its \
+             data. Start it with a --config that lists all members{}",
+            node.name,
+            join.unwrap_or_default()
+        )
     }
 
     /// Returns this node's part of the configuration.

@@ -190,6 +190,8 @@ pub enum Input {
     /// Requests an immediate upgrade to this cluster version. It takes effect only if this node
     /// leads and all members support the version.
     RaiseVersion(u16),
+    /// Lets this node, if it is empty, help to form a cluster for the next few seconds.
+    Bootstrap,
     /// Requests that this master changes the members.
     ChangeMembers(Box<MemberRequest>),
     /// Another node has reported this chosen member list in a handshake.

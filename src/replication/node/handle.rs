@@ -330,6 +330,11 @@ impl Handle {
         self.inbox.enqueue(Input::RaiseVersion(version));
     }
 
+    /// See [`Input::Bootstrap`].
+    pub fn request_bootstrap(&self) {
+        self.inbox.enqueue(Input::Bootstrap);
+    }
+
     /// Asks this master to change the members.
     pub fn change_members(&self, request: MemberRequest) {
         self.inbox.enqueue(Input::ChangeMembers(Box::new(request)));

@@ -9,8 +9,6 @@ use crate::paxos::MemberChange;
 pub struct MemberRequest {
     /// The change.
     pub change: MemberChange,
-    /// The peer address to record for this node if it has none, as a standalone node does not.
-    pub own_peer_address: Option<String>,
     /// Receives `Ok` once a chosen member list reflects the change.
     pub reply: ReplySlot<Result<(), ChangeError>>,
 }

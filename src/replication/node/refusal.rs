@@ -16,6 +16,8 @@ pub enum Refusal {
     TryAgain(&'static str),
     /// Not applied: this node is not ready yet.
     Loading(&'static str),
+    /// Not applied: this node has no data, and has found no cluster.
+    Empty,
     /// Not applied: writes are refused because the disk is nearly full.
     Misconf(&'static str),
     /// The write was not applied, because nodes that must acknowledge every write are unresponsive.

@@ -175,6 +175,10 @@ pub struct Status {
     pub conflict: Option<Index>,
     /// Whether the cluster ignores this node, because it has admitted a newer data directory of it.
     pub is_replaced: bool,
+    /// Whether the node runs on a copy of its files, and waits for the other voters.
+    pub is_copy: bool,
+    /// Whether this process votes with such a copy, because no majority was left without it.
+    pub has_resumed_copy: bool,
     /// Whether the applied state has users.
     pub has_users: bool,
     /// The progress of a snapshot transfer to this node, if there is one.
@@ -207,6 +211,10 @@ pub struct Status {
 }
 
 impl Status {
+    /// What operators must know while [`Status::has_resumed_copy`] is set.
+    pub const COPY_WARNING: &str = "it has started on a copy of its files, and no majority of originals was \
+        left, so writes after the newest copy are lost; if the copy was current, restart the node to end this warning";
+
     /// Returns whether this node has stopped storing entries, as it or the master has noticed.
     pub fn is_stalled(&self) -> bool {
         self.disk_has_stalled || self.stalled.contains(self.membership.own_id())

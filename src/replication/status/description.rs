@@ -24,8 +24,10 @@ pub struct Description {
     pub open_users: Vec<String>,
     /// The file that ACL LOAD reads.
     pub users_file: Option<PathBuf>,
-    /// The commands that `rename-command` has removed.
+    /// The commands that `rename-command` has removed, unless the rules of all users deny them too.
     pub disabled_commands: Vec<String>,
+    /// The users whose rules do not.
+    pub undenied_users: Vec<String>,
 }
 
 /// The sockets on which a node listens. All paths are absolute.

@@ -83,6 +83,7 @@ pub(super) const GROUPS: &[Group] = &[
             .presence("engine_outgrown", "Whether the data approaches the limit of the engine sled-rows."),
         field!(health.job_warning).info("job_warning")
             .presence("jobs_paused", "Whether background work waits for disk space. Only the master reports it."),
+        field!(health.copy_warning).info("copy_warning"),
         field!(backlogs).info("backlogs"),
         field!(backups.stalled).info("backup_stalled").or(UNKNOWN)
             .gauge("backup_stalled", "1 while a backup with --follow saves nothing."),

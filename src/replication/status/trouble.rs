@@ -31,15 +31,39 @@ pub fn trouble(
         names.join(", ")
     };
     let refusal = || membership.ids().find_map(&refusal_of);
+    let silent = || membership.other_ids().filter(|it| !is_connected(*it)).collect::<Vec<_>>();
+    if status.refusal == Refusal::Empty {
+        let found = refusal().unwrap_or_else(|| match names(silent()).as_str() {
+            "" => "is empty".to_owned(),
+            silent => format!("is empty, and waits for {silent}"),
+        });
+        return Some(format!(
+            "{found}; run `arakoon bootstrap` if the cluster is new, or else check that the data directories are mounted"
+        ));
+    }
     if status.role == Role::Joining {
         let waits = || match names(status.bootstrap_missing.clone()).as_str() {
             _ if membership.list().is_some() => "has not reached any other member yet".to_owned(),
             "" => "waits until the other nodes have joined the new cluster".to_owned(),
-            missing => format!("waits for {missing}: a new cluster begins once all its nodes run"),
+            missing => {
+                format!(
+                    "waits for {missing}: a new cluster begins once all its nodes have its data"
+                )
+            }
         };
         return Some(refusal().unwrap_or_else(waits));
     }
-    // An empty node with an outdated config can bootstrap a second cluster.
+    if status.is_copy {
+        let missing = refusal().unwrap_or_else(|| match names(silent()).as_str() {
+            "" => "waits for the other nodes".to_owned(),
+            silent => format!("waits for {silent}"),
+        });
+        return Some(format!(
+            "COPIED DIRECTORY: it may lack later writes, so it does not vote, and {missing}; start all voters and \
+             witnesses, with an empty directory where the data is lost. If most are lost, run `arakoon recover`"
+        ));
+    }
+    // An outdated config may name none of the present members.
     let join = if membership.differs_from_config() { " and --join" } else { "" };
     if let Some(index) = status.conflict {
         return Some(format!(
@@ -92,7 +116,7 @@ pub fn trouble(
         ));
     }
     is_leaderless(status, now_us, lease_us).then(|| {
-        let silent: Vec<NodeId> = membership.other_ids().filter(|it| !is_connected(*it)).collect();
+        let silent = silent();
         let reason = refusal().unwrap_or_else(|| match silent.is_empty() {
             true => "no node was elected".to_owned(),
             false => format!("{} cannot be reached", names(silent)),

@@ -194,6 +194,25 @@ fn many_segments() -> SimulatedDisk {
 }
 
 #[test]
+fn a_change_of_the_incarnation_keeps_the_records_through_a_power_cut_at_each_step() {
+    let new = crate::paxos::Incarnation(u64::MAX - 7);
+    for changes in 0.. {
+        let disk = many_segments();
+        let before = super::tests::open(&disk).1;
+        disk.fail_from_change(disk.changes() + changes);
+        let is_done = TransactionLog::renumber(&disk, Path::new(DIRECTORY), new).is_ok();
+        disk.crash(true);
+        let mut after = super::tests::open(&disk).1;
+        let found = std::mem::replace(&mut after.identity, before.identity.clone()).incarnation;
+        assert!(found == new || !is_done && found == before.identity.incarnation, "{changes}");
+        assert_eq!(after, before, "{changes}");
+        if is_done {
+            return assert!(changes > 5, "several segments were rewritten");
+        }
+    }
+}
+
+#[test]
 fn a_missing_middle_segment_stops() {
     let disk = many_segments();
     crate::disk::Disk::remove(&disk, &segment(3)).unwrap();

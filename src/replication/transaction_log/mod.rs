@@ -37,6 +37,7 @@ mod partial;
 mod prepare;
 mod reader;
 mod recovery;
+mod renumber;
 mod segment;
 mod summary;
 mod window;

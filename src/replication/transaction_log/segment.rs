@@ -24,6 +24,7 @@ pub const CLUSTER_VERSION_MAX: u16 = 10;
 const FORMAT_MAX: u32 = 2 * CLUSTER_VERSION_MAX as u32;
 const NAME_BYTES_MAX: usize = 1024;
 const CRC: std::ops::Range<usize> = 12..16;
+const INCARNATION: std::ops::Range<usize> = 32..40;
 
 /// The contents of a segment's header block.
 #[derive(Clone, Debug)]
@@ -109,6 +110,27 @@ impl SegmentHeader {
         Ok((block, crc))
     }
 
+    /// Durably replaces the incarnation in the header block of `file`. The block's checksum seeds those of
+    /// the records, so it must not change. A CRC is linear: the salt makes up for the new number if it
+    /// changes by the difference between the checksums of the bytes before it.
+    pub fn renumber(
+        file: &dyn DiskFile,
+        path: &Path,
+        incarnation: Incarnation,
+    ) -> Result<(), LogError> {
+        let Identity { cluster_id, node_name, .. } = SegmentHeader::read(file, path)?.0.identity;
+        let salt_at = INCARNATION.end + 2 + cluster_id.len() + 2 + node_name.len();
+        let mut start = vec![0; salt_at + 4];
+        file.read_at(&mut start, 0).map_err(|e| LogError::io("read", path, e))?;
+        let before = crc32c::crc32c(&start[..salt_at]);
+        start[INCARNATION].copy_from_slice(&incarnation.0.to_le_bytes());
+        let salt = u32_at(&start, salt_at) ^ before ^ crc32c::crc32c(&start[..salt_at]);
+        start[salt_at..].copy_from_slice(&salt.to_le_bytes());
+        // The names of a config are so short that this lies within one sector, which no crash tears.
+        let written = file.write_at(&start, 0).and_then(|()| file.sync());
+        written.map_err(|e| LogError::io("write", path, e))
+    }
+
     /// Reads and verifies the header block of `file`. Returns the header and its checksum.
     pub fn read(file: &dyn DiskFile, path: &Path) -> Result<(SegmentHeader, u32), LogError> {
         let mut block = vec![0; SEGMENT_HEADER_BYTES];
@@ -140,8 +162,11 @@ impl SegmentHeader {
         let (Some(cluster_id), Some(node_name)) = (name(), name()) else {
             return Err(LogError::damaged(path, 40, "the names in the header are not valid"));
         };
-        let identity =
-            Identity { cluster_id, node_name, incarnation: Incarnation(u64_at(&block, 32)) };
+        let identity = Identity {
+            cluster_id,
+            node_name,
+            incarnation: Incarnation(u64_at(&block, INCARNATION.start)),
+        };
         let header = SegmentHeader {
             id: u64_at(&block, 16),
             length_bytes: u64_at(&block, 24),

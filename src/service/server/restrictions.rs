@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::acl::User;
-use crate::command::admission::{Admitted, Origin, Reason, Rejection, admit};
+use crate::command::acl::{DenialReason, User};
+use crate::command::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use crate::command::connection::Connection;
 use crate::command::generic::rename_copy::check_databases;
 use crate::command::parse::{DB_OUT_OF_RANGE, integer, is, parse_db, shown};
@@ -50,6 +50,23 @@ impl Restrictions {
 
     pub fn is_disabled(&self, name: &[u8]) -> bool {
         self.disabled.iter().any(|disabled| is(name, disabled))
+    }
+
+    /// Returns whether the rules of `user` allow a command that is disabled, as they would in a cluster.
+    pub fn is_needed_for(&self, user: &User) -> bool {
+        let escapes = |spec: &Spec| {
+            let mut args: Vec<Bytes> = spec.name.split('|').map(Bytes::from).collect();
+            args.resize(args.len().max(spec.arity.unsigned_abs() as usize), "0".into());
+            let is_denied_to = |user: &User| {
+                let checked = Resolved::find(&args).map(|call| user.check(&call));
+                matches!(checked, Some(Err(denial)) if denial.reason == DenialReason::Command)
+            };
+            let is_granted = !self.is_disabled(&args[0]) && names(user, spec.name);
+            is_denied_to(&self.user) && !is_denied_to(user) && !is_granted
+        };
+        let mut commands =
+            table::all_with_subcommands().filter(|it| it.more.subcommands.is_empty());
+        user.is_enabled() && !self.disabled.is_empty() && commands.any(escapes)
     }
 
     /// Returns whether no user can run `arakoon backup`.

@@ -76,11 +76,13 @@ impl CurrentUsers {
     }
 }
 
-/// Returns whether a command neither shows data or other clients nor changes the node.
+/// Returns whether a command neither shows data or other clients nor changes a node of a cluster.
 fn is_harmless(command: Connection, call: &Resolved) -> bool {
     let has_subcommand = |name| call.args().get(1).is_some_and(|it| is(it, name));
     match command {
         Connection::Config => has_subcommand("GET"),
+        // Only the config can protect a cluster that does not exist yet.
+        Connection::Member => has_subcommand("BOOTSTRAP"),
         Connection::Sentinel => !has_subcommand("FAILOVER"),
         Connection::Client if has_subcommand("TRACKING") => false,
         Connection::Subscribe | Connection::PSubscribe | Connection::SSubscribe => false,

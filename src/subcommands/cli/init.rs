@@ -295,11 +295,14 @@ fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) 
     for bundle in bundles {
         text += &installation(bundle, &plan.config, "");
     }
-    text += &format!("    arakoon status --config {}", word(&plan.config));
+    let mut options = format!("--config {}", word(&plan.config));
     if let (Some(user), Some(file)) = (&deployment.user, &plan.password_file) {
-        text += &format!(" --user {} --pass-file {}", shell_word(user), word(file));
+        options += &format!(" --user {} --pass-file {}", shell_word(user), word(file));
     }
-    text += "\n\n";
+    if deployment.single.is_none() {
+        text += &format!("    arakoon bootstrap {options}\n");
+    }
+    text += &format!("    arakoon status {options}\n\n");
     if deployment.single.is_some() {
         text += "UNIT is the service that runs the node now. Without one, stop the node, and leave out --stop.\n\
                  A proxy takes over the node's address, as a standalone Redis.\n";
@@ -334,7 +337,8 @@ fn next_steps(args: &InitArgs, config: &Config) -> String {
      For the package's service, the config is /etc/arakoon/cluster.toml. Set ARAKOON_NODE=NAME
      in /etc/default/arakoon, and run: systemctl enable --now arakoon
 
-The cluster serves once all nodes have started. This shows their state:
+Then form the cluster, once, and check its state:
+       arakoon bootstrap --config {file}
        arakoon status --config {file}
 
 {notes}",

@@ -25,6 +25,7 @@ use crate::terminal::progress::print_line;
 mod allocator;
 mod backup;
 mod bench;
+mod bootstrap;
 mod check;
 mod client_args;
 mod cluster_args;
@@ -70,9 +71,10 @@ Examples:
   One node in place of a Redis, with its config and its data:
     arakoon redis-server /etc/redis/redis.conf
 
-  Write the files for three machines that have the package, and start each node:
+  Write the files for three machines that have the package, start each node, and form the cluster:
     arakoon init --bundles 10.0.0.1 10.0.0.2 10.0.0.3
     ssh root@10.0.0.1 arakoon install <bundles/10.0.0.1
+    arakoon bootstrap --config cluster.toml
 
   Give an application one URL, redis://127.0.0.1:6379, that hides failovers:
     arakoon proxy --connect 10.0.0.1:4000,10.0.0.2:4000,10.0.0.3:4000
@@ -142,6 +144,9 @@ enum Command {
     Init(init::InitArgs),
     /// Check this machine, install its bundle from `init`, and start the package's services.
     Install(install::InstallArgs),
+    /// Let the empty nodes of a config form a new cluster. It waits until all have started, and changes
+    /// nothing if the cluster exists.
+    Bootstrap(bootstrap::BootstrapArgs),
     /// Validate a config file, and test this machine's ports, certificates, disk, limits and clock.
     /// Exits with 0 only if there is no error.
     Check(check::CheckArgs),
@@ -316,6 +321,7 @@ fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Proxy(args) => proxy::run(&args),
         Command::Init(args) => init::run(&args),
         Command::Install(args) => install::run(&args),
+        Command::Bootstrap(args) => bootstrap::run(&args),
         Command::Check(args) => check::run(&args),
         Command::Status(args) => status::run(&args),
         Command::Top(args) => top::run(&args),

@@ -236,6 +236,7 @@ pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     if let Some(engine) = args.engine {
         options.node_mut().engine = engine;
     }
+    options.joins = args.join.is_some();
     Ok(ServerOptions { skip_failed_commands: args.skip_failed_commands, ..options })
 }
 

@@ -16,10 +16,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 
+use crate::admin::bootstrap::Founders;
 use crate::client::ClientOptions;
 use crate::client::query;
 use crate::client::{ClientError, Connector, Report};
 use crate::config::{ClientTlsMode, Config, Engine};
+use crate::node::startup::CLUSTER_FILE;
 use crate::server::http::page_url;
 use crate::status::{MemberInfo, NodeState};
 use crate::terminal::background_writer::BackgroundWriter;
@@ -92,6 +94,9 @@ pub fn run(options: &Options, log: Option<&str>) -> anyhow::Result<ExitCode> {
     let mut children = Children::start(&config, &file, &proxy, options.engine, log)?;
     for (index, output) in children.take_outputs() {
         forward_lines(index, output, sender.clone());
+    }
+    if !config.nodes.iter().any(|node| node.dir.join(CLUSTER_FILE).exists()) {
+        bootstrap(Founders::of_config(connector.clone(), &config), sender.clone());
     }
     watch_roles(connector.clone(), members.clone(), sender.clone());
     let directories = config.nodes.iter().map(|node| node.dir.display().to_string()).collect();
@@ -370,6 +375,17 @@ fn forward_lines(index: usize, output: Box<dyn Read + Send>, events: Sender<Even
                 return;
             }
             line.clear();
+        }
+    });
+}
+
+/// Forms the cluster on another thread. Nodes that lose their directories later in this run stay empty.
+fn bootstrap(founders: Founders, events: Sender<Event>) {
+    std::thread::spawn(move || {
+        if let Err(error) = founders.bootstrap(None, |_| {}) {
+            let line = format!("cannot form the cluster, so run `arakoon bootstrap`: {error:#}");
+            // The receiver is gone if the cluster was stopped meanwhile.
+            let _ = events.send(Event::Line { index: 0, line });
         }
     });
 }

@@ -1,6 +1,7 @@
 //! The tools that set up a cluster and operate it. Each module but `new_cluster` has the logic of one
 //! subcommand or option.
 
+pub mod bootstrap;
 pub mod certificates;
 pub mod failover;
 pub mod first_start;

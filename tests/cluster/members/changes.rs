@@ -19,6 +19,16 @@ fn a_standalone_node_grows_to_five_and_shrinks_to_another_single_node() {
     cluster.wait_until_healthy();
     let first = cluster.report(0).expect("the node runs").text("node").to_owned();
     let new: Vec<usize> = (0..4).map(|_| cluster.reserve_node()).collect();
+    let add = ["add", "n2", "--client", cluster.address(1), "--peer", cluster.peer_address(1)];
+    assert!(refusal(&cluster, &add).contains("`arakoon init --from`"));
+    let id = cluster.report(0).expect("the node runs").text("cluster_id").to_owned();
+    cluster.stop(0);
+    cluster.set_id(&id);
+    let file = cluster.file().display().to_string();
+    cluster.set_arguments(0, &["--config", &file, "--node", &first]);
+    cluster.start_node(0);
+    cluster.wait_until_caught_up(0);
+    cluster.allow_growth(1);
     let load = Load::start(&cluster);
     for node in new {
         load.wait_for(50);
@@ -191,8 +201,31 @@ fn only_a_single_voter_serves_without_the_others_after_a_pause() {
 }
 
 #[test]
+fn a_node_that_would_start_alone_on_an_empty_directory_has_no_other_members() {
+    let mut cluster = Cluster::single_node();
+    let new = cluster.reserve_node();
+    let addresses = ["n2", "--client", cluster.address(new), "--peer", cluster.peer_address(new)];
+    for change in [&["add"][..], &["add", "--role", "learner"], &["replace", "n1"]] {
+        let error = refusal(&cluster, &[change, &addresses].concat());
+        assert!(error.contains("second cluster") && error.contains("--rejoin"), "{error}");
+    }
+    join(&mut cluster, new, &["add"], &[], &[]);
+    wait_for_members(&cluster, &["n1 voter active", "n2 voter active"]);
+
+    cluster.stop(0);
+    cluster.list_only_first_node();
+    let (_, error) = cluster.refuses_to_start(0);
+    let (_, advice) = error.split_once("or with: ").unwrap_or_else(|| panic!("{error}"));
+    cluster.set_arguments(0, &advice.split_whitespace().collect::<Vec<_>>());
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+}
+
+#[test]
 fn invalid_changes_are_refused_with_their_reason() {
-    let cluster = Cluster::single_node();
+    let mut cluster = Cluster::single_node();
+    let new = cluster.reserve_node();
+    cluster.allow_growth(new);
     let add = |name: &'static str, client: &'static str| {
         ["add", name, "--client", client, "--peer", "127.0.0.1:2"]
     };

@@ -38,7 +38,7 @@ fn wipe(cluster: &Cluster, node: usize) {
     std::fs::remove_dir_all(cluster.dir(node)).expect("remove the directory");
 }
 
-/// Returns a cluster that has grown from n1, and whose config file lists only that node.
+/// Returns a cluster that has grown from n1, and whose config file lists at most two nodes.
 fn grown(joined: usize) -> Cluster {
     let mut cluster = Cluster::single_node();
     for _ in 0..joined {
@@ -173,6 +173,8 @@ fn status_fails_on_either_side_of_a_second_cluster_and_its_advice_ends_that() {
     let mut cluster = grown(2);
     cluster.kill(0);
     wipe(&cluster, 0);
+    // Only a wrong config for an empty node can start that cluster.
+    cluster.list_only_first_node();
     cluster.start_node(0);
     for through in [0, 1] {
         assert!(!wait_for_status(&cluster, through, "OTHER CLUSTER"));

@@ -50,6 +50,7 @@ pub fn join(
     options: &[&str],
     paths: &[(&str, &str)],
 ) {
+    cluster.allow_growth(node);
     let name = NodeConfig::name_of(node);
     let new = [&name, "--client", cluster.address(node), "--peer", cluster.peer_address(node)];
     let printed = member(cluster, &[change, &new, options].concat());

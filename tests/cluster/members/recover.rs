@@ -83,6 +83,7 @@ fn a_stopped_learner_that_the_config_lacks_must_be_excluded_and_the_command_can_
         cluster.has_applied(&cluster.report(learner)?, &mut chosen)?.then_some(())
     });
     cluster.stop_all();
+    cluster.list_only_first_node();
     let (done, output) = recover(&cluster, 0, &["--yes"]);
     assert!(!done && output.contains("--without n2"), "{output}");
     for expected in ["first node", "already the first node"] {

@@ -10,11 +10,7 @@ use crate::operations::recover::set;
 
 #[test]
 fn a_healthy_start_logs_no_warning() {
-    let mut cluster = Cluster::start_with("lease = \"1s\"");
-    cluster.stop_all();
-    (0..3).for_each(|member_id| {
-        std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
-    });
+    let mut cluster = Cluster::stopped(3, "lease = \"1s\"");
     // Start the cluster twice: first as a new cluster, then as a restart. Each time, node n1 runs
     // alone until it logs that it is waiting.
     for waits in ["waits for ", "follows no master"] {
@@ -71,7 +67,8 @@ fn status_fails_when_a_nodes_history_contradicts_the_clusters() {
     cluster.kill(restored);
     // Only a graceful stop is sure to record that those writes are chosen.
     cluster.stop(keeper);
-    // Restore the other node's data directory from an old copy, which the manual forbids.
+    // Roll the other node's disk back. As with a snapshot of the device, the node cannot tell.
+    std::fs::remove_file(copy_of(&cluster, restored).join("log/mark")).expect("remove the mark");
     std::fs::remove_dir_all(cluster.dir(restored)).expect("remove the path");
     std::fs::rename(copy_of(&cluster, restored), cluster.dir(restored)).expect("rename the path");
     cluster.start_node(restored);

@@ -1,12 +1,10 @@
 //! Tests that a cluster's membership comes from its stored data, and that editing the config file
 //! does not change it.
 
-use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use resp::Reply;
-use tempfile::TempDir;
 use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually, program, run};
 
 /// Returns the config text with only the nodes in `order`, in that order.
@@ -20,11 +18,6 @@ pub fn with_nodes(cluster: &Cluster, order: &[usize]) -> String {
 
 fn write_config(cluster: &Cluster, text: &str) {
     std::fs::write(cluster.file(), text).expect("write the file");
-}
-
-fn copy(from: &Path, to: &Path) {
-    let copied = run(Command::new("cp").arg("-a").arg(from).arg(to));
-    assert!(copied.status.success(), "{copied:?}");
 }
 
 /// Waits until every data directory has the file that identifies its cluster.
@@ -89,19 +82,20 @@ fn a_node_with_data_of_another_cluster_serves_nothing_and_reports_why() {
     assert_eq!(cluster.redis_cli(cluster.master(), &["set", "a", "of the first"]), "OK");
     cluster.wait_until_healthy();
     cluster.stop_all();
-    let kept = TempDir::new().expect("create a directory");
-    copy(cluster.dir(2), &kept.path().join("n3"));
-    (0..3).for_each(|member_id| {
+    let kept = cluster.dir(2).with_extension("kept");
+    std::fs::rename(cluster.dir(2), &kept).expect("rename the path");
+    (0..2).for_each(|member_id| {
         std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
     });
     // Start a new cluster. It is distinct from the old one, although it has the same config, id and
     // node names.
     cluster.start_all();
+    cluster.bootstrap();
     cluster.wait_until_healthy();
     wait_until_known(&cluster);
     cluster.stop(2);
     std::fs::remove_dir_all(cluster.dir(2)).expect("remove the path");
-    copy(&kept.path().join("n3"), cluster.dir(2));
+    std::fs::rename(&kept, cluster.dir(2)).expect("rename the path");
     cluster.start_node(2);
 
     let trouble = eventually("n3 reports the problem", || {
@@ -127,19 +121,15 @@ fn a_node_with_data_of_another_cluster_serves_nothing_and_reports_why() {
 
 #[test]
 fn nodes_waiting_to_bootstrap_name_the_missing_node() {
-    let mut cluster = Cluster::start();
-    cluster.stop_all();
-    (0..3).for_each(|member_id| {
-        std::fs::remove_dir_all(cluster.dir(member_id)).expect("remove the path")
-    });
+    let mut cluster = Cluster::stopped(3, "");
     cluster.start_node(0);
     cluster.start_node(2);
     eventually("n1 names n2 alone", || {
         let report = cluster.report(0)?;
-        report.text("trouble").starts_with("waits for n2: ").then_some(())
+        report.text("trouble").starts_with("is empty, and waits for n2; ").then_some(())
     });
     eventually("the node logs the problem", || {
-        cluster.log(2).contains("waits for n2: ").then_some(())
+        cluster.log(2).contains("waits for n2; ").then_some(())
     });
     cluster.start_node(1);
     cluster.wait_until_healthy();

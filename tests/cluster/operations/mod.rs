@@ -2,6 +2,8 @@
 
 mod auth;
 mod bind_address;
+mod bootstrap;
+mod copies;
 pub mod dev;
 mod health;
 mod logging;

@@ -7,6 +7,7 @@ use test_support::{Client, Cluster, NodeConfig, eventually, free_ports, text};
 
 use super::{Proxy, ask, connect};
 use crate::members::{join, remove};
+use crate::tools::arakoon;
 
 #[test]
 fn a_client_keeps_its_login_and_state_when_the_master_is_killed_or_paused() {
@@ -238,14 +239,42 @@ fn the_clients_of_a_cluster_that_was_replaced_are_closed() {
     let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1m"]);
     let mut client = connect(&proxy.address);
     assert_eq!(ask(&mut client, "SET w old; WATCH w; MULTI; SET w mine"), "+OK +OK +OK +QUEUED");
+    arakoon(&cluster, "backup --config cluster.toml --to backup").succeeds_with(&[]);
     cluster.kill(0);
     std::fs::remove_dir_all(cluster.dir(0)).expect("remove the data");
+    arakoon(&cluster, "restore --from backup --config cluster.toml --node n1").succeeds_with(&[]);
     cluster.start_node(0);
     cluster.wait_until_healthy();
     assert_eq!(cluster.redis_cli(0, &["SET", "w", "new"]), "OK");
     let reply = client.call(&["EXEC"]);
     assert!(reply.is_err(), "{reply:?}");
     assert_eq!(ask(&mut connect(&proxy.address), "GET w"), "\"new\"");
+}
+
+#[test]
+fn a_proxy_waits_for_the_data_instead_of_moving_to_a_cluster_that_began_empty() {
+    let mut cluster = Cluster::single_node();
+    let log = cluster.file().with_file_name("proxy.log");
+    let output = std::fs::File::create(&log).expect("create the log");
+    let proxy =
+        Proxy::start_logging(&["--connect", cluster.address(0), "--timeout", "1s"], output.into());
+    let get = || ask(&mut connect(&proxy.address), "GET lock");
+    crate::operations::recover::set(&cluster, "lock");
+    eventually("the proxy serves", || (get() == "\"yes\"").then_some(()));
+    let (dir, unmounted) = (cluster.dir(0).to_owned(), cluster.dir(0).with_extension("unmounted"));
+    cluster.kill(0);
+    std::fs::rename(&dir, &unmounted).expect("rename the path");
+    cluster.start_node(0);
+    eventually("the proxy refuses the new cluster", || {
+        std::fs::read_to_string(&log).ok()?.contains("began empty").then_some(())
+    });
+    assert!(get().starts_with("-CLUSTERDOWN"));
+
+    cluster.kill(0);
+    std::fs::remove_dir_all(&dir).expect("remove the data");
+    std::fs::rename(&unmounted, &dir).expect("rename the path");
+    cluster.start_node(0);
+    eventually("the proxy serves again", || (get() == "\"yes\"").then_some(()));
 }
 
 #[test]

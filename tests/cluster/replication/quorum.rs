@@ -130,7 +130,8 @@ fn status_shows_no_version_before_the_bootstrap() {
     let mut cluster = Cluster::stopped(3, "");
     cluster.start_node(0);
     let text = eventually("status explains the wait", || {
-        Some(status(&cluster, &[]).1).filter(|text| text.contains("A new cluster serves once"))
+        Some(status(&cluster, &[]).1)
+            .filter(|text| text.contains("If the cluster is new, start all"))
     });
     assert!(!text.contains("Cluster version") && !text.contains("Upgrade"), "{text}");
 }

@@ -79,9 +79,10 @@ fn the_engine_is_not_changed_while_its_store_is_the_only_copy() {
 #[test]
 fn a_new_member_gets_the_engine_of_the_cluster() {
     let dir = TempDir::new().expect("create a directory");
-    let cluster = Cluster::start_custom(dir, 1, "", |_| "sled-rows", "test");
+    let mut cluster = Cluster::start_custom(dir, 1, "", |_| "sled-rows", "test");
     assert_eq!(cluster.report(cluster.master()).expect("a report").text("engine"), "sled-rows");
-    cluster.master();
+    let (_, third) = (cluster.reserve_node(), cluster.reserve_node());
+    cluster.allow_growth(third);
     let mut add = Command::new(program());
     add.args(["member", "add", "n2", "--role", "learner", "--config"]).arg(cluster.file());
     let added = run(add.args(["--client", "127.0.0.1:1", "--peer", "127.0.0.1:2"]));

@@ -98,6 +98,8 @@ fn a_secured_cluster_grows_by_the_printed_commands() {
     cluster.wait_until_caught_up(0);
     assert_eq!(cluster.redis_cli(0, &["set", "a", "1"]), "OK");
 
+    let spare = cluster.reserve_node();
+    cluster.allow_growth(spare);
     let by_config = grow(&cluster, second, "", "--config cluster.toml");
     let exports = format!("export REDISCLI_AUTH={PASSWORD} ARAKOON_CONNECT={}", cluster.address(0));
     let by_variables = grow(&cluster, third, &exports, "--cacert tls/ca.crt");
@@ -123,6 +125,8 @@ fn a_secured_cluster_grows_by_the_printed_commands() {
         &format!("member add n3 --client {client} --peer {peer} --config cluster.toml"),
     )
     .succeeds_with(&["n3 is a member already"]);
+
+    cluster.list_only_first_node();
 
     // With the tables, the config lists the present members.
     arakoon(&cluster, "status --config cluster.toml").succeeds_with(&["does not list the present"]);

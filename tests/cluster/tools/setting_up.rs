@@ -81,6 +81,7 @@ fn the_files_of_init_pass_the_check_and_start_a_secure_cluster() {
         node.start(&mut node.command(&[]).expect("open the log")).expect("start the node");
         node
     });
+    space.arakoon("bootstrap --config cluster.toml --timeout 60s").succeeds_with(&["has formed"]);
     eventually("the cluster serves", || {
         space.arakoon("status --config cluster.toml").succeeded.then_some(())
     });

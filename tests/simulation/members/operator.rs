@@ -35,7 +35,7 @@ impl World {
         let process = (master, self.machines[master].generation);
         self.changes.request =
             Some(Request { change: change.clone(), reply: reply.clone(), process });
-        let request = MemberRequest { change, own_peer_address: None, reply };
+        let request = MemberRequest { change, reply };
         self.input(master, Input::ChangeMembers(Box::new(request)));
     }
 

@@ -120,13 +120,16 @@ fn a_starting_proxy_waits_half_a_second_for_a_silent_seed() {
 }
 
 #[test]
-fn a_new_identity_is_accepted_only_after_the_old_one_has_been_silent() {
-    let (router, mut restored) = (&mut router(&["a"]), answer(1, Some(1)));
+fn a_new_identity_is_accepted_only_with_old_data_and_after_the_old_one_has_been_silent() {
+    let origin = arakoon_state::keyspace::ClusterOrigin::INDEX_MIN;
+    let (router, mut restored) = (&mut router(&["a"]), answer(1, Some(origin)));
     restored.identity = Some(2);
     hear(router, "a", answer(1, Some(9)), 0);
     assert_eq!(hear(router, "a", restored.clone(), 9_000), None);
+    let began_empty = Answer { applied_index: 20, ..restored.clone() };
+    assert_eq!(hear(router, "a", began_empty, 10_000), None);
     assert_eq!(hear(router, "a", restored, 10_000), Some(2));
-    assert_eq!((router.replacements(), router.route().since), (1, 1));
+    assert_eq!((router.replacements(), router.route().since), (1, origin));
 }
 
 #[test]

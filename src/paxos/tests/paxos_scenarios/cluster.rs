@@ -150,7 +150,9 @@ impl Cluster {
         let state = self.node(node);
         let settings = Settings { node, incarnation: state.incarnation, ..settings };
         let seed = u64::from(node.0) + 1;
-        state.replica = Some(Replica::new(settings, state.disk.recovered(), seed, now_us));
+        let replica = Replica::new(settings, state.disk.recovered(), seed, now_us);
+        // No script may form a second cluster, even if an operator keeps asking for one.
+        state.replica.insert(replica).request_bootstrap(u64::MAX);
         self.flush(node);
     }
 

@@ -113,5 +113,6 @@ pub fn event(event: &Event) -> String {
         Event::Joined { voting: true } => "joined, votes".into(),
         Event::Joined { voting: false } => "joined without a vote".into(),
         Event::Admitted => "admitted, votes".into(),
+        Event::CopyResumed => "votes with a copy".into(),
     }
 }

@@ -36,6 +36,8 @@ pub struct Cluster {
     pub sequence: Progress,
     /// Whether a disk or a machine has been lost.
     pub has_losses: bool,
+    /// Whether all disks have been lost at once.
+    pub is_lost: bool,
     /// Whether fault injection has ended.
     healed: bool,
     /// The trace of all events, if tracing is enabled.
@@ -72,6 +74,7 @@ impl Cluster {
             events: 0,
             sequence: Progress::default(),
             has_losses: false,
+            is_lost: false,
             healed: false,
             trace: traced.then(Vec::new),
             plan,
@@ -88,7 +91,7 @@ impl Cluster {
     /// its member changes and brings every member up to date.
     pub fn run(&mut self) {
         self.run_until(self.plan.faults_us, |_| false);
-        if self.checks.failure.is_some() {
+        if self.checks.failure.is_some() || self.is_lost {
             return;
         }
         self.heal();
@@ -276,6 +279,7 @@ impl Cluster {
         let mut settings =
             Settings::new(NodeId(node as u8), self.nodes[node].incarnation, member_count, lease_us);
         self.configure_members(node, &mut settings);
+        let asked_until_us = if self.asks_for_bootstrap(node) { u64::MAX } else { 0 };
         let member_id = &mut self.nodes[node];
         settings.chunk_bytes_max = self.plan.chunk_bytes;
         settings.window_bytes_max = self.plan.window_bytes;
@@ -283,7 +287,8 @@ impl Cluster {
         settings.cache_bytes_max = self.plan.cache_bytes;
         let recovered = member_id.disk.recover(node, member_id.incarnation, lease_us);
         (member_id.checked, member_id.is_port_closed) = (recovered.base.index, false);
-        member_id.replica = Some(Replica::new(settings, recovered, seed, now_us));
+        let replica = Replica::new(settings, recovered, seed, now_us);
+        member_id.replica.insert(replica).request_bootstrap(asked_until_us);
         let (incarnation, process) = (member_id.incarnation, member_id.process);
         self.note(|| format!("n{} starts as incarnation {incarnation}", node + 1));
         self.queue.add(self.now_us, Event::Tick { node, process });
@@ -381,6 +386,7 @@ impl Cluster {
                 }
             }
         }
+        self.check_no_second_cluster(node);
         self.checks.after(&mut self.nodes, node, self.now_us);
         if self.plan.members.is_some() {
             let result =
@@ -464,13 +470,17 @@ impl Cluster {
                 }
             }
             PaxosEvent::Superseded { above } => {
+                let is_copy = member_id.replica.as_ref().is_some_and(Replica::is_copy);
                 member_id.above = Some(above);
                 member_id.end(0);
-                self.new_incarnation(node);
+                match is_copy {
+                    true => self.renumber(node, above),
+                    false => self.new_incarnation(node),
+                }
                 let process = self.nodes[node].process;
                 self.queue.add(self.now_us + 1_000, Event::Start { node, process });
             }
-            PaxosEvent::Joined { .. } | PaxosEvent::Admitted => {}
+            PaxosEvent::Joined { .. } | PaxosEvent::Admitted | PaxosEvent::CopyResumed => {}
         }
     }
 

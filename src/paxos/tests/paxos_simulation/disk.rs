@@ -1,7 +1,7 @@
 //! A node's simulated disk: its durable state, its log and its snapshots.
 
 use arakoon_paxos::{
-    DurableState, Entry, Incarnation, Index, MemberList, Position, Recovered, Save,
+    Ballot, DurableState, Entry, Incarnation, Index, MemberList, Position, Recovered, Save,
 };
 
 /// The part of a snapshot's metadata that Paxos needs.
@@ -35,7 +35,16 @@ impl Disk {
     }
 
     pub fn wipe(&mut self) {
-        *self = Disk { written: std::mem::take(&mut self.written), ..Disk::default() };
+        self.replace(Disk::default());
+    }
+
+    pub fn replace(&mut self, other: Disk) {
+        *self = Disk { written: std::mem::take(&mut self.written), ..other };
+    }
+
+    /// Returns the rank of the log in elections.
+    pub fn rank(&self) -> (Ballot, Index) {
+        (self.state.accepted, self.last())
     }
 
     pub fn has_written(&self, position: Position) -> bool {
@@ -164,6 +173,7 @@ impl Disk {
         lease_us: u64,
     ) {
         let state = &mut self.state;
+        let is_news = state.members.get(member_id) != Some(&incarnation);
         if state.members.is_empty() {
             state.members = incarnations.to_vec();
             state.lease_bound_us = state.lease_bound_us.max(lease_us);
@@ -172,7 +182,7 @@ impl Disk {
             *known = (*known).max(*of_snapshot);
         }
         state.members.extend(incarnations.iter().skip(state.members.len()));
-        state.voting |= incarnations.get(member_id) == Some(&incarnation);
+        state.voting |= is_news && incarnations.get(member_id) == Some(&incarnation);
     }
 }
 

@@ -185,7 +185,7 @@ impl Cluster {
         self.restart(node, down_us);
     }
 
-    fn restart(&mut self, node: usize, down_us: u64) {
+    pub fn restart(&mut self, node: usize, down_us: u64) {
         let process = self.nodes[node].process;
         self.queue.add(self.now_us + down_us, Event::Start { node, process });
     }

@@ -7,6 +7,7 @@ mod cluster;
 mod disk;
 mod faults;
 mod handshakes;
+mod lost_disks;
 mod member_checks;
 mod member_faults;
 mod members;
@@ -55,6 +56,11 @@ fn many_seeds_with_member_changes() {
     run_seeds(Plan::with_members, "one_member_seed");
 }
 
+#[test]
+fn many_seeds_with_copies() {
+    run_seeds(Plan::with_copies, "one_copy_seed");
+}
+
 /// Runs the seed `ARAKOON_SEED`, and prints its trace. With `ARAKOON_BUG=Name`, injects that bug and
 /// uses the plan that searches for it.
 fn trace_seed(plan: fn(u64) -> Plan) {
@@ -73,4 +79,9 @@ fn one_seed() {
 #[test]
 fn one_member_seed() {
     trace_seed(Plan::with_members);
+}
+
+#[test]
+fn one_copy_seed() {
+    trace_seed(Plan::with_copies);
 }

@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use arakoon_paxos::{Incarnation, Index, NodeId, Reading, Replica, Save};
 
 use crate::disk::{Disk, Snapshot};
+use crate::lost_disks::Backup;
 use crate::members::IDS_MAX;
 
 /// The clocks of a machine, as functions of true time.
@@ -48,6 +49,7 @@ pub enum Lease {
 pub struct Node {
     pub clocks: Clocks,
     pub disk: Disk,
+    pub backup: Option<Backup>,
     pub incarnation: Incarnation,
     /// An earlier incarnation number of this member, as reported by the cluster. The next one must
     /// be higher. An incarnation is one lifetime of the member's disk.
@@ -91,6 +93,7 @@ impl Node {
         Node {
             clocks,
             disk,
+            backup: None,
             incarnation: Incarnation(1),
             above: None,
             replica: None,

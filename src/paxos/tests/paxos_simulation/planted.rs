@@ -20,7 +20,11 @@ use crate::steps::{Act, When};
 const SEEDS_MAX: u64 = 40_000;
 
 /// Each bug, with the checks that are expected to detect it.
-const BUGS: [(Bug, &[&str]); 34] = [
+const BUGS: [(Bug, &[&str]); 38] = [
+    (Bug::EmptyNodesBootstrapUnasked, &["second cluster"]),
+    (Bug::CopyKeepsVote, SPLIT_BRAIN),
+    (Bug::CopyResumesWithoutAllVoters, SPLIT_BRAIN),
+    (Bug::OldestCopyResumes, SPLIT_BRAIN),
     (Bug::AcceptsLowerBallot, SPLIT_BRAIN),
     (Bug::PromisesDuringLease, SPLIT_BRAIN),
     (Bug::NominatesWhileServing, SPLIT_BRAIN),
@@ -150,6 +154,10 @@ fn plan_for_log(seed: u64, bug: Bug) -> Plan {
             plan.inject_often(&[Fault::CutLink, Fault::Stall, Fault::Campaign, Fault::HandOver]);
         }
         Bug::StuckLeaderStays => {}
+        Bug::EmptyNodesBootstrapUnasked => return Plan::with_total_loss(seed),
+        Bug::CopyKeepsVote | Bug::CopyResumesWithoutAllVoters | Bug::OldestCopyResumes => {
+            return Plan::with_copies(seed);
+        }
         _ => return plan_with_members(seed, bug),
     }
     plan

@@ -48,6 +48,16 @@ pub enum Act {
     HoldDisk(usize, u64),
     /// This node loses its disk.
     Wipe(usize),
+    /// All nodes lose their disks.
+    LoseAll,
+    /// This node's files are copied while it runs.
+    BackUp(usize),
+    /// This node restarts on that copy.
+    RollBack(usize),
+    /// All nodes restart on such copies, except that the best log is copied now.
+    RollBackAllButBest,
+    /// This node restarts on a current copy of its files.
+    Move(usize),
     /// This node crashes and restarts.
     Crash(usize),
     /// All nodes write snapshots and compact their logs.
@@ -139,6 +149,11 @@ impl Cluster {
                     self.nodes[node].disk_held_until_us = self.now_us + ms * 1_000;
                 }
                 Act::Wipe(node) => self.wipe(node, 0),
+                Act::LoseAll => self.lose_all(),
+                Act::BackUp(node) => self.back_up(node),
+                Act::RollBack(node) => self.roll_back(node),
+                Act::RollBackAllButBest => self.roll_back_all_but_best(),
+                Act::Move(node) => self.move_disk(node),
                 Act::Crash(node) => self.crash(node, 1_000),
                 Act::AddVoter(node) => {
                     let member = Member { name: format!("n{}", node + 1), ..Member::default() };

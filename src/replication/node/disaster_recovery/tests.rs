@@ -102,6 +102,7 @@ impl Machine {
             snapshot_every_bytes: 1 << 30,
             versions: VersionSettings { highest: CLUSTER_VERSION, raise_after_us: None },
             early_stop: EarlyStop::default(),
+            is_copy: false,
         };
         open(disk, directory(), place, settings, Incarnation(5), Incarnation(0), 1, 0)
     }

@@ -125,7 +125,7 @@ impl Driver {
         }
         if self.needs_record(environment) {
             // A refusal is temporary, and a later step tries again.
-            let _ = self.propose_change(&MemberChange::Record, None, environment);
+            let _ = self.propose_change(&MemberChange::Record, environment);
         }
     }
 
@@ -169,17 +169,14 @@ impl Driver {
             Some(index) if self.replica.chosen() >= index => Some(Ok(())),
             Some(_) => is_late.then_some(Err(ChangeError::Refused(Refusal::Uncertain))),
             None if !is_late && !self.has_probed_for_request(environment) => None,
-            None => {
-                let own_peer_address = request.own_peer_address.as_deref();
-                match self.propose_change(&request.change, own_peer_address, environment) {
-                    Ok(proposed) => {
-                        self.members.proposed = proposed;
-                        proposed.is_none().then_some(Ok(()))
-                    }
-                    Err(Obstacle::Lasting(error)) => Some(Err(error)),
-                    Err(Obstacle::Passing(error)) => is_late.then_some(Err(error)),
+            None => match self.propose_change(&request.change, environment) {
+                Ok(proposed) => {
+                    self.members.proposed = proposed;
+                    proposed.is_none().then_some(Ok(()))
                 }
-            }
+                Err(Obstacle::Lasting(error)) => Some(Err(error)),
+                Err(Obstacle::Passing(error)) => is_late.then_some(Err(error)),
+            },
         };
         match outcome {
             None => self.members.requests.push_front((request, deadline_us)),
@@ -219,7 +216,6 @@ impl Driver {
     fn propose_change(
         &mut self,
         change: &MemberChange,
-        own_peer_address: Option<&str>,
         environment: &mut dyn Environment,
     ) -> Result<Option<Index>, Obstacle> {
         let busy = || {
@@ -247,10 +243,6 @@ impl Driver {
         let present = self.with_present_addresses(&list, updated, environment);
         if present.changed(&MemberChange::Record, self.node()).is_ok() {
             list = present;
-        }
-        let own = &mut list.members[usize::from(self.node().0)];
-        if let Some(address) = own_peer_address.filter(|_| own.peer_address.is_empty()) {
-            own.peer_address = address.to_owned();
         }
         let invalid = |reason| Obstacle::Lasting(ChangeError::Invalid(reason));
         let next = list.changed(change, self.node()).map_err(invalid)?;

@@ -81,6 +81,8 @@ const SOON_US: u64 = 2_000;
 pub const UNAPPLIED_ENTRIES_MAX: u64 = 1024;
 /// How long [`Input::WantVotes`] lasts.
 const VOTES_WANTED_US: u64 = 1_000_000;
+/// How long a request to form a cluster lasts. The tool repeats it.
+const BOOTSTRAP_REQUEST_US: u64 = 5_000_000;
 
 /// The settings that decide which nodes serve clients.
 #[derive(Clone, Debug, Default)]
@@ -261,6 +263,8 @@ impl Driver {
             unfit: NodeSet::EMPTY,
             conflict: None,
             is_replaced: false,
+            is_copy: false,
+            has_resumed_copy: false,
             has_users: applied.has_users,
             catch_up: None,
             cluster: applied.cluster,
@@ -471,6 +475,11 @@ impl Driver {
         &self.status
     }
 
+    /// See [`Replica::request_bootstrap`].
+    pub fn request_bootstrap(&mut self, until_us: u64) {
+        self.replica.request_bootstrap(until_us);
+    }
+
     /// Returns the Paxos state, for the simulator's checks.
     pub fn replica(&self) -> &Replica {
         &self.replica
@@ -540,6 +549,7 @@ impl Driver {
             Input::WriteSnapshot => self.want_snapshot(environment),
             Input::WriteOwnSnapshot(oldest) => self.on_own_snapshot_request(oldest, environment),
             Input::RaiseVersion(version) => self.versions.gate.request(version),
+            Input::Bootstrap => self.request_bootstrap(now_us + BOOTSTRAP_REQUEST_US),
             Input::ChangeMembers(request) => self.on_member_request(*request),
             Input::MembersHeard(list) => self.on_members_heard(&list),
             Input::AwaitReadIndex(waiter) => self.on_read(waiter),
@@ -747,6 +757,14 @@ impl Driver {
                 environment.close_clients();
             }
             Event::SnapshotNeeded { from } => self.begin_catch_up(from, environment),
+            Event::Superseded { above } if self.replica.is_copy() => {
+                if self.outlived.replace(above).is_none() {
+                    tracing::info!(
+                        "this copy may be old; rejoining automatically, without a vote until caught up"
+                    );
+                }
+            }
+            Event::CopyResumed => tracing::warn!("{}", Status::COPY_WARNING),
             Event::Superseded { above } => {
                 tracing::info!(newer_directory_id = %above, "the cluster has seen a newer data directory of this node; rejoining automatically, without a vote until caught up");
                 self.outlived = Some(above);

@@ -70,6 +70,7 @@ impl Driver {
                 Some(master) => Refusal::Moved { address: master.client_address.clone() },
                 None => Refusal::ClusterDown("no master is known"),
             },
+            None if self.awaits_bootstrap() => Refusal::Empty,
             None if self.replica.state().members.is_empty() => {
                 Refusal::Loading("the node is waiting for its cluster")
             }
@@ -79,6 +80,15 @@ impl Driver {
             }
             None => Refusal::ClusterDown("no master is known"),
         }
+    }
+
+    /// Returns whether this node is one of several, and has found neither a cluster nor the data for one.
+    fn awaits_bootstrap(&self) -> bool {
+        self.replica.state().members.is_empty()
+            && self.replica.base().index == Index(0)
+            && self.membership.list().is_none()
+            && self.membership.count() > 1
+            && self.catch_up.progress().is_none()
     }
 
     pub(super) fn write_refusal_now(&self) -> Option<Refusal> {
@@ -237,6 +247,8 @@ impl Driver {
             unfit: self.conditions.unfit,
             conflict: self.replica.conflict(),
             is_replaced: self.replica.is_replaced(),
+            is_copy: self.replica.is_copy(),
+            has_resumed_copy: self.replica.has_resumed_copy(),
             has_users: self.applied.has_users,
             catch_up: self.catch_up.progress(),
             cluster: match self.is_witness {

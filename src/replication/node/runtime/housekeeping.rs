@@ -1,5 +1,5 @@
 //! The housekeeping thread: keeps the account of disk space, applies its limits to the log's files,
-//! and monitors the row cache.
+//! monitors the row cache, and renews the mark against copies.
 
 use std::sync::atomic::Ordering;
 use std::thread;
@@ -10,6 +10,7 @@ use super::shared::{IDLE_SLEEP, ThreadContext};
 use super::space_account::{Account, DataDirectory};
 use super::undo_hold::UndoHold;
 use crate::node::condition::DiskSpace;
+use crate::node::copy_mark;
 use crate::node::environment::Input;
 use crate::node::snapshot::{DataSize, LARGE_DATA_BYTES};
 use crate::paxos::Index;
@@ -27,6 +28,8 @@ const SPARES_AT_REST: usize = 2;
 const LEFTOVERS_AFTER: Duration = Duration::from_secs(20);
 /// A row cache that is too small is logged at most once in this time.
 const CACHE_WARNING_INTERVAL: Duration = Duration::from_secs(3600);
+/// A copy that is older than this is recognized even if it is written over the node's own files.
+const MARK_INTERVAL: Duration = Duration::from_secs(60);
 
 pub(super) struct Housekeeper {
     log: Reader,
@@ -71,13 +74,19 @@ impl Housekeeper {
     }
 
     pub fn run(mut self) {
+        let mut marked_at = self.started;
         while !self.context.stopping.load(Ordering::SeqCst) {
+            if marked_at.elapsed() >= MARK_INTERVAL {
+                copy_mark::renew(&self.directory.directory);
+                marked_at = Instant::now();
+            }
             match self.step() {
                 Ok(true) => {}
                 Ok(false) => thread::sleep(IDLE_SLEEP),
                 Err(error) => return (self.context.fatal)(&error),
             }
         }
+        copy_mark::renew(&self.directory.directory);
     }
 
     /// Returns whether more work is waiting.

@@ -60,6 +60,8 @@ pub struct NodeSettings {
     pub versions: VersionSettings,
     /// Signals a request to stop during startup.
     pub early_stop: EarlyStop,
+    /// Whether the files are a copy, which may lack promises and votes of their incarnation.
+    pub is_copy: bool,
 }
 
 /// A node that is ready to run.
@@ -85,7 +87,8 @@ impl OpenedNode {
         let Settings { node, incarnation, .. } = self.start.settings;
         // A node without a vote has a new log, and `last_change` may be from another cluster. It
         // is not needed then, because the node's admission follows it.
-        let index = if self.start.recovered.state.voting { last_change } else { Index(0) };
+        let is_admitted = self.start.recovered.state.admits(node, incarnation);
+        let index = if is_admitted { last_change } else { Index(0) };
         let applied = self.start.applied.index;
         let own_state = (Index(0) < last_change && last_change <= applied).then_some(applied);
         UsersNeeded { node, incarnation, index, own_state }
@@ -338,30 +341,40 @@ fn open_log(
 ) -> Result<(TransactionLog, transaction_log::Recovered), StartError> {
     let (cluster_id, node_name) =
         (settings.membership.cluster_name(), &settings.membership.own().name);
-    let known = TransactionLog::read_identity(&**disk, directory)?;
-    if let Some(identity) = known {
-        let (log, found) = TransactionLog::resume(
-            disk.clone(),
-            directory,
-            &settings.log,
-            (cluster_id, node_name),
-        )?;
-        // A node that has never been a voter since this log was created has made no Paxos promises,
-        // so the log can be discarded.
-        let outlived = identity.incarnation <= above && !found.state.voting;
-        if !outlived {
-            if let Some(tail) = &found.torn_tail {
-                tracing::info!(
-                    file = %tail.file.display(),
-                    offset = tail.offset,
-                    bytes = tail.bytes,
-                    "discarded an incomplete write that a crash left at the end of the \
-                     transaction log; no action is needed"
-                );
-            }
+    if TransactionLog::read_identity(&**disk, directory)?.is_some() {
+        let resume = || {
+            TransactionLog::resume(disk.clone(), directory, &settings.log, (cluster_id, node_name))
+        };
+        let (mut log, mut found) = resume()?;
+        if let Some(tail) = &found.torn_tail {
+            tracing::info!(
+                file = %tail.file.display(),
+                offset = tail.offset,
+                bytes = tail.bytes,
+                "discarded an incomplete write that a crash left at the end of the \
+                 transaction log; no action is needed"
+            );
+        }
+        if settings.is_copy {
+            found.state.note_copy();
+            log.append(&Save { state: Some(found.state.clone()), ..Save::default() })?;
+            log.sync()?;
+        }
+        let own = found.identity.incarnation;
+        let is_outlived = own <= above && !found.state.voting;
+        let is_admitted = found.state.admits(settings.paxos.node, own);
+        // The original of a copy may have been admitted later, so the copy must not wait for that.
+        let is_renumbered = if is_admitted { is_outlived } else { settings.is_copy };
+        if !is_outlived && !is_renumbered {
             return Ok((log, found));
         }
         drop(log);
+        if is_renumbered {
+            let incarnation = incarnation_above(lowest.max(own), fresh, seed);
+            TransactionLog::renumber(&**disk, directory, incarnation)?;
+            return Ok(resume()?);
+        }
+        // This incarnation has made no Paxos promises, so the log can be discarded.
         TransactionLog::wipe(&**disk, directory)?;
     }
     let identity = Identity {
@@ -458,6 +471,8 @@ fn merge_members(
     incarnation: Incarnation,
     paxos: &Settings,
 ) {
+    // A copy is admitted already, and must not get its vote back.
+    let is_news = !state.admits(paxos.node, incarnation);
     for (known, listed) in state.members.iter_mut().zip(incarnations) {
         *known = (*known).max(*listed);
     }
@@ -468,7 +483,7 @@ fn merge_members(
         // Assume at least the configured duration.
         state.lease_bound_us = state.lease_bound_us.max(paxos.lease_us);
     }
-    state.voting |= incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);
+    state.voting |= is_news && incarnations.get(usize::from(paxos.node.0)) == Some(&incarnation);
 }
 
 /// Returns whether the store and the log share no incarnation, as after a copy of another cluster's files.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Outcome;
+use crate::keyspace::ClusterOrigin;
 use crate::proxy::control::Answer;
 
 /// A cluster that was restored or recovered has a new identity. It is accepted once no node with the old
@@ -144,8 +145,13 @@ impl ClusterChoice {
             let text = "it belongs to another cluster of the same name, or has not joined yet";
             return Err(Problem::passing(text));
         }
+        if answer.applied_index < ClusterOrigin::INDEX_MIN {
+            return Err(Problem::mistake(
+                "it belongs to a new cluster that began empty; bring the data back, or restart the proxy to use that cluster",
+            ));
+        }
         tracing::warn!(
-            "the cluster has been restored, recovered or recreated; the proxy closes its clients, and uses the new one"
+            "the cluster has been restored or recovered; the proxy closes its clients, and uses the new one"
         );
         self.replacements += 1;
         Ok(())

@@ -114,6 +114,9 @@ pub trait Backend: Send + Sync {
         waiter.set(Err(Refusal::ClusterDown("this node does not follow a master")));
     }
 
+    /// Lets an empty node help to form a cluster for the next few seconds.
+    fn request_bootstrap(&self) {}
+
     /// Starts a change of the members. `reply` gets the outcome.
     fn change_members(&self, _change: MemberChange, reply: ReplySlot<Result<(), ChangeError>>) {
         reply.set(Err(ChangeError::Invalid("this node has no log".to_owned())));

@@ -24,6 +24,8 @@ pub enum ClientRefusal {
     TryAgain(Cow<'static, str>),
     /// This node is not ready yet.
     Loading,
+    /// This node has no data, and has found no cluster.
+    Empty,
     /// Writes are refused because the disk is nearly full or the cluster is set to read-only.
     Misconf(Cow<'static, str>),
     /// Nodes that are needed to commit a write are unreachable.
@@ -58,6 +60,8 @@ impl ClientRefusal {
             ClientRefusal::ClusterDown(reason) => format!("CLUSTERDOWN {reason}").into(),
             ClientRefusal::TryAgain(reason) => format!("TRYAGAIN {reason}").into(),
             ClientRefusal::Loading => "LOADING this node is not ready yet".into(),
+            ClientRefusal::Empty => "LOADING this node is empty, and has found no cluster; a new one needs \
+                `arakoon bootstrap`".into(),
             ClientRefusal::Misconf(reason) => format!("MISCONF {reason}").into(),
             ClientRefusal::NoReplicas(reason) => format!("NOREPLICAS {reason}").into(),
             ClientRefusal::Busy { is_function } => format!(

@@ -101,6 +101,7 @@ impl Reporter {
             health.cache_warning,
             health.engine_warning,
             health.job_warning,
+            health.copy_warning,
             tls.client_port.warning,
             tls.peer_port.warning,
         ];

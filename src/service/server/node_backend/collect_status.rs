@@ -285,6 +285,7 @@ impl NodeBackend {
             cache_warning: self.handle.store().cache_shortage().map(|it| it.to_string()),
             engine_warning: self.handle.store().outgrown().map(|it| it.to_string()),
             job_warning: job_warning(status),
+            copy_warning: status.has_resumed_copy.then(|| Status::COPY_WARNING.to_owned()),
             is_disk_full: status.disk.is_short(),
             divergences: status.divergences,
             disagreements: self.disagreements(status),

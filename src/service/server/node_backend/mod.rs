@@ -2,7 +2,6 @@
 
 mod collect_status;
 mod frozen_views;
-mod members;
 pub mod outcomes;
 mod replay;
 pub(super) mod space;
@@ -27,8 +26,8 @@ use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{
-    self, ChangeError, HandOverRequest, Handle, PeerOutbox, ReadBarrier, ReadWaiter, ReplySlot,
-    Role,
+    self, ChangeError, HandOverRequest, Handle, MemberRequest, PeerOutbox, ReadBarrier, ReadWaiter,
+    ReplySlot, Role,
 };
 use crate::paxos::{FollowerStatus, Index, Member, MemberChange, MemberList, Membership};
 use crate::server::backend::NodeSettings;
@@ -75,6 +74,8 @@ pub struct NodeBackend {
     members_at_start: Arc<Membership>,
     /// The members that the config file lists, once it has been read again.
     members_in_file: Mutex<Option<Membership>>,
+    /// See [`ServerOptions::starts_alone`].
+    starts_alone: bool,
     /// The address on which this node listens for clients.
     listen_address: String,
     /// The absolute path of the data directory.
@@ -109,6 +110,7 @@ impl NodeBackend {
             services,
             members_at_start: options.membership.clone(),
             members_in_file: Mutex::default(),
+            starts_alone: options.starts_alone(),
             listen_address: own.client.clone(),
             directory: own.dir.canonicalize().unwrap_or_else(|_| own.dir.clone()),
             config: options.config.clone(),
@@ -333,7 +335,19 @@ impl Backend for NodeBackend {
     }
 
     fn change_members(&self, change: MemberChange, reply: ReplySlot<Result<(), ChangeError>>) {
-        self.request_change(change, reply);
+        let adds = matches!(change, MemberChange::Add(_) | MemberChange::Replace { .. });
+        let lists_others = self.members_in_file.lock().as_ref().is_some_and(|it| it.count() > 1);
+        if adds && self.starts_alone && !lists_others {
+            let reason = "this node knows no other from its options, so it would start a second cluster if it \
+                lost its data. Grow it with `arakoon init --from`; or start it with --rejoin and a --config that \
+                lists the new members too, and repeat this command";
+            return reply.set(Err(ChangeError::Invalid(reason.to_owned())));
+        }
+        self.handle.change_members(MemberRequest { change, reply });
+    }
+
+    fn request_bootstrap(&self) {
+        self.handle.request_bootstrap();
     }
 
     fn join_offer(&self, name: &str) -> Option<(String, MemberList)> {
@@ -514,6 +528,7 @@ impl From<node::Refusal> for ClientRefusal {
             node::Refusal::ClusterDown(reason) => ClientRefusal::ClusterDown(reason.into()),
             node::Refusal::TryAgain(reason) => ClientRefusal::TryAgain(reason.into()),
             node::Refusal::Loading(_) => ClientRefusal::Loading,
+            node::Refusal::Empty => ClientRefusal::Empty,
             node::Refusal::Misconf(reason) => ClientRefusal::Misconf(reason.into()),
             node::Refusal::NoReplicas(reason) => ClientRefusal::NoReplicas(reason.into()),
             node::Refusal::Uncertain => ClientRefusal::Uncertain,

@@ -81,7 +81,7 @@ pub async fn load(
     // Redis' directives do not say how clients reach and verify the server.
     let advertised = if matches!(mode, Mode::Redis(_)) { "" } else { options.node().advertised() };
     let tls = NodeTls::start_at(&options.config, options.node(), advertised)?;
-    let mut user_seed = match mode {
+    let user_seed = match mode {
         Mode::Configured => Arc::new(read_user_seed(&options.config)?),
         Mode::Password(_) | Mode::Redis(_) => Arc::default(),
     };
@@ -102,11 +102,6 @@ pub async fn load(
     }
     if !matches!(mode, Mode::Redis(_)) {
         dumps::retire(directory)?;
-    }
-    // One of several members cannot change the users by itself, so its password acts like `[auth]`.
-    if let (Mode::Password(password), 2..) = (&mode, options.membership.count()) {
-        let seed = Seed::new(Vec::new(), Some(PasswordHash::of(password)));
-        (user_seed, mode) = (Arc::new(seed.map_err(anyhow::Error::msg)?), Mode::Configured);
     }
 
     let BoundPorts { clients, http, exposed } = bind(&options, &mode, host, &tls).await?;
@@ -191,7 +186,7 @@ fn check_membership(options: &ServerOptions, mode: &Mode) -> anyhow::Result<()> 
             node.dir.display()
         );
     }
-    Ok(())
+    options.check_rejoins_if_empty()
 }
 
 /// The ports that answer while the node loads.

@@ -147,7 +147,7 @@ impl PeerLinks {
                 {
                     tracing::warn!(
                         "the config file does not list the cluster's present members, roles and zones. The node \
-                         follows the cluster; update the file, or it may start a second cluster if it loses its data"
+                         follows the cluster; update the file, or it may not find the cluster if it loses its data"
                     );
                 }
             }

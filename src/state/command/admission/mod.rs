@@ -195,7 +195,7 @@ pub struct Resolved<'a> {
 
 impl<'a> Resolved<'a> {
     /// Looks up the command of a request, without any check.
-    pub(super) fn find(args: &'a [Bytes]) -> Option<Resolved<'a>> {
+    pub fn find(args: &'a [Bytes]) -> Option<Resolved<'a>> {
         let name = args.first()?;
         if (cfg!(test) || crate::planted::IS_ENABLED) && name == faulty::FAILED_AFTER_CHANGE.name {
             return Some(Resolved { spec: &faulty::FAILED_AFTER_CHANGE, table_index: 0, args });

@@ -61,6 +61,12 @@ pub fn run(args: &SyncArgs) -> anyhow::Result<ExitCode> {
     if args.before_update && !args.allow_outage {
         await_spare_votes(&mut master, &wanted)?;
     }
+    if args.before_update && members.len() == 1 && wanted.len() > 1 {
+        print(
+            "A single node gets further members only once its own config lists them; run this command again after the update.\n",
+        )?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let question = format!("Remove {} for ever?", plan.removed.join(", "));
     if !plan.removed.is_empty() && !args.yes && !confirm(&question, "remove the members")? {
         print("Nothing was changed.\n")?;

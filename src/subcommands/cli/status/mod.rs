@@ -122,8 +122,9 @@ fn summary(cluster: &ClusterStatus) -> String {
                 .to_owned()
         }
         None if cluster.is_empty() => {
-            "\nNo master: the nodes that answer have no data yet. A new cluster serves once all of its \
-             nodes have started.\nAfter `arakoon restore` or `recover`, one of them must start from the directory \
+            "\nNo master: the nodes that answer have no data yet. If the cluster is new, start all of its \
+             nodes,\nand run `arakoon bootstrap --config FILE`. If it has served before, check that their data \
+             directories are mounted.\nAfter `arakoon restore` or `recover`, one of them must start from the directory \
              that the command has written.\n"
                 .to_owned()
         }
@@ -179,6 +180,7 @@ fn summary(cluster: &ClusterStatus) -> String {
     text.extend(redis_replicas::describe(cluster));
     text.extend(outage_risks(cluster).map(|risk| format!("Risk: {risk}.\n")));
     text.extend(risky_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
+    text.extend(copy_warnings(cluster).map(|warning| format!("Warning: {warning}.\n")));
     text + &security::describe(&cluster.named())
 }
 
@@ -209,6 +211,13 @@ fn risky_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
     let outdated = outdated::describe(cluster.reachable().map(|(_, node)| node));
     let warnings = [outdated, dump_warning(cluster), risks::of_backup(cluster)];
     warnings.into_iter().flatten().chain(redis_replicas::warnings(cluster))
+}
+
+fn copy_warnings(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
+    let warning = |(member, node): (&MemberInfo, &NodeInfo)| {
+        Some(format!("{}: {}", member.name, node.health.copy_warning.as_ref()?))
+    };
+    cluster.reachable().filter_map(warning)
 }
 
 fn dump_warning(cluster: &ClusterStatus) -> Option<String> {
@@ -269,7 +278,7 @@ fn to_json(cluster: &ClusterStatus) -> Value {
     };
     let named = cluster.named();
     let mut warnings = [members::disagreements(&named), security::warnings(&named)].concat();
-    warnings.extend(risky_warnings(cluster));
+    warnings.extend(risky_warnings(cluster).chain(copy_warnings(cluster)));
     json!({
         "master": cluster.master().map(|(member, _)| member.name.as_str()),
         "master_unknown": cluster.unknown_master(),

@@ -56,6 +56,14 @@ impl SingleNode {
             "certificates log the node's clients in, which the proxy on its address cannot do. Give those \
              clients passwords, and turn off tls-auth-clients-user or certificate_users"
         );
+        ensure!(
+            description.disabled_commands.is_empty(),
+            "a cluster has no rename-command, so first deny those commands to each user ({}) with: ACL SETUSER \
+             NAME -{}. Put the rules into the node's config too, if it may restart before it has grown. The user \
+             that grows it may then need +ak.member",
+            description.undenied_users.join(", "),
+            description.disabled_commands.join(" -")
+        );
         Ok(SingleNode {
             id: status.cluster_id,
             identity: status.cluster_identity.context("the node is still starting; try again")?,
@@ -82,13 +90,8 @@ impl SingleNode {
 
     /// Returns what the cluster does not take over, each with its remedy.
     pub fn warnings(&self) -> Vec<String> {
-        let Description { ports, users_file, disabled_commands, .. } = &self.description;
+        let Description { ports, users_file, .. } = &self.description;
         let warnings = [
-            (!disabled_commands.is_empty()).then(|| format!(
-                "a cluster has no rename-command; first deny those commands to each user, with ACL \
-                 SETUSER NAME -{}",
-                disabled_commands.join(" -")
-            )),
             users_file.as_ref().map(|file| format!(
                 "the cluster keeps the users, but does not read {}; change them with ACL SETUSER",
                 file.display()

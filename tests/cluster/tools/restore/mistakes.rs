@@ -218,6 +218,7 @@ fn an_empty_cluster_that_began_without_the_restored_directory_gives_way() {
     assert!(refusal.contains("restore again with --config and --node"), "{refusal}");
     move_away(&operator.cluster, 0);
     operator.cluster.start_all();
+    operator.cluster.bootstrap();
     operator.cluster.wait_until_healthy();
     operator.restore(0, "");
     operator.start(0);
@@ -229,6 +230,7 @@ fn an_empty_cluster_that_began_without_the_restored_directory_gives_way() {
 fn the_last_old_directory_is_recovered_beside_an_empty_cluster() {
     let mut operator = Operator::with_empty_machines();
     operator.cluster.start_all();
+    operator.cluster.bootstrap();
     operator.cluster.wait_until_healthy();
     operator.stop(2);
     move_away(&operator.cluster, 2);

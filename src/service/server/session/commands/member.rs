@@ -33,6 +33,8 @@ const HELP: &[&str] = &[
     "    Return a config and the member list for an added member. Used by `arakoon serve --join`.",
     "DESCRIBE",
     "    Return this node's settings and ports as JSON. Used by `arakoon init --from`.",
+    "BOOTSTRAP",
+    "    Let this node, if it is empty, form a cluster in the next seconds. Used by `arakoon bootstrap`.",
     "HELP",
     "    Print this help.",
 ];
@@ -46,6 +48,10 @@ pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, 
             Ok(list(&node, cx.backend.own_config(), cx.backend.engine_name()))
         }
         [word] if is(word, "DESCRIBE") => Ok(describe(cx)),
+        [word] if is(word, "BOOTSTRAP") => {
+            cx.backend.request_bootstrap();
+            Ok(Reply::OK)
+        }
         _ if cx.shared.dumps.get().is_some() => Ok(Reply::error(
             "ERR a node in the mode `redis-server` stays alone; grow it with `arakoon init --from`, as \
              in docs/replace-redis.md",
@@ -110,8 +116,14 @@ fn describe(cx: Context) -> Reply {
     description.settings = shared.parameters.customized(shared.clients.registry());
     let open = users.table.iter().filter(|user| needs_no_password(user));
     description.open_users = open.map(|user| user.name().escape_ascii().to_string()).collect();
-    description.disabled_commands =
-        shared.restrictions.get().map(|it| it.disabled().to_vec()).unwrap_or_default();
+    if let Some(restrictions) = shared.restrictions.get() {
+        let undenied = users.table.iter().filter(|user| restrictions.is_needed_for(user));
+        description.undenied_users =
+            undenied.map(|user| user.name().escape_ascii().to_string()).collect();
+        if !description.undenied_users.is_empty() {
+            description.disabled_commands = restrictions.disabled().to_vec();
+        }
+    }
     if shared.dumps.get().is_some() {
         // The mode has set this key, and not the operator.
         description.cluster.remove("redis_cluster");

@@ -264,7 +264,8 @@ pub fn info(cx: Context, sections: &[Bytes]) -> Reply {
     let databases =
         databases.and_then(|read| read.map_err(|error| cx.backend.store_failed(error)).ok());
     let loading =
-        matches!(cx.check_serves_reads(), Err(ClientRefusal::Loading)) || databases.is_none();
+        matches!(cx.check_serves_reads(), Err(ClientRefusal::Loading | ClientRefusal::Empty))
+            || databases.is_none();
     let node = match info::shows_process(sections) {
         true => cx.backend.info_with_process(),
         false => cx.backend.info(),

@@ -1,0 +1,57 @@
+//! The file `log/mark`, by which a node tells its own files from a copy of them.
+//!
+//! The mark holds its own inode number and birth time. A rename keeps both, and no copy can. A node
+//! replaces the mark again and again, so an older one also differs if it is written over the present file.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
+
+/// The magic numbers of the file systems that keep inodes and birth times: ext4, XFS, Btrfs, ZFS, F2FS and
+/// tmpfs. Overlays and network file systems can change both without a copy.
+const FILE_SYSTEMS: [u32; 6] =
+    [0xef53, 0x5846_5342, 0x9123_683e, 0x2fc1_2fc1, 0xf2f5_2010, 0x0102_1994];
+
+fn path(directory: &Path) -> PathBuf {
+    directory.join("log/mark")
+}
+
+/// Returns the text that identifies `file`, or `None` if its file system has no lasting identity.
+fn identify(file: &File) -> io::Result<Option<String>> {
+    let (kind, metadata) = (rustix::fs::fstatfs(file)?.f_type as u32, file.metadata()?);
+    let born = metadata.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    let born = born.filter(|_| FILE_SYSTEMS.contains(&kind));
+    Ok(born.map(|born| format!("{} {}\n", metadata.ino(), born.as_nanos())))
+}
+
+/// Returns whether the node's `directory` is known to be a copy. Earlier releases have written no mark.
+pub(crate) fn is_copy(directory: &Path) -> io::Result<bool> {
+    let mut file = match File::open(path(directory)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+        file => file?,
+    };
+    let mut text = Vec::new();
+    file.read_to_end(&mut text)?;
+    Ok(identify(&file)?.is_some_and(|own| own.as_bytes() != text))
+}
+
+/// Durably marks the files in `directory` as the originals. The log must already record it if they
+/// were a copy. A failure, as on a full disk, leaves the old mark, which is safe.
+pub(crate) fn renew(directory: &Path) {
+    let write = || {
+        let (mark, new) = (path(directory), path(directory).with_extension("new"));
+        // A leftover is not reused, because a copy of it would fit the new mark.
+        let _ = fs::remove_file(&new);
+        let mut file = File::create_new(&new)?;
+        let text = identify(&file)?.unwrap_or_default();
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(new, mark)?;
+        File::open(directory.join("log"))?.sync_all()
+    };
+    if let Err(error) = write() {
+        tracing::debug!(%error, "cannot write {}", path(directory).display());
+    }
+}

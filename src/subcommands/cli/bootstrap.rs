@@ -1,0 +1,51 @@
+//! `arakoon bootstrap`, which lets empty nodes form a cluster.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::ensure;
+use clap::Args;
+
+use super::cluster_args::ClusterArgs;
+use crate::admin::bootstrap::Founders;
+use crate::client::Origin;
+use crate::terminal::print;
+use crate::terminal::progress::print_line;
+
+/// How long the node that --connect names may take to list the members.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Arguments of `arakoon bootstrap`.
+#[derive(Args, Debug)]
+#[command(
+    after_help = "Run it once, by hand. Never put it into a service or a start script: nodes whose \
+    disks are not mounted look empty too."
+)]
+pub struct BootstrapArgs {
+    /// How long to wait for the nodes to start, such as 5m. Without it, there is no limit.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    timeout: Option<Duration>,
+    /// The nodes of the new cluster.
+    #[command(flatten)]
+    cluster: ClusterArgs,
+}
+
+/// Forms the cluster, unless it exists.
+pub fn run(args: &BootstrapArgs) -> anyhow::Result<ExitCode> {
+    let cluster = args.cluster.find()?;
+    ensure!(cluster.origin != Origin::Default, "name the cluster with --config FILE");
+    let connector = cluster.connector.clone();
+    let founders = match &cluster.config {
+        Some(config) => Founders::of_config(connector, config),
+        None => {
+            Founders::named_by(connector, cluster.contact_of_any_release(CONTACT_TIMEOUT)?.status)
+        }
+    };
+    print(match founders.bootstrap(args.timeout, print_line)? {
+        true => "The cluster has formed.\n",
+        false => {
+            "The cluster exists already, so nothing was changed. `arakoon status` shows its state.\n"
+        }
+    })?;
+    Ok(ExitCode::SUCCESS)
+}

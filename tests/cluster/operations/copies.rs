@@ -1,0 +1,129 @@
+//! Nodes that start on copies of their files.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use test_support::{Cluster, eventually, run};
+
+use super::recover::set;
+use crate::tools::arakoon;
+
+const WARNING: &str = "it has started on a copy of its files";
+
+/// Returns whether the file system of the nodes lets them detect a copy.
+fn detects_copies(cluster: &Cluster) -> bool {
+    let has_mark = !std::fs::read(cluster.dir(0).join("log/mark")).expect("a mark").is_empty();
+    if !has_mark {
+        test_support::report_reduced("the temporary directory keeps no inodes and birth times");
+    }
+    has_mark
+}
+
+/// Copies the directory of a stopped node, and returns the copy.
+fn copy(cluster: &Cluster, node: usize) -> PathBuf {
+    let copy = cluster.dir(node).with_extension("copy");
+    assert!(run(Command::new("cp").arg("-a").arg(cluster.dir(node)).arg(&copy)).status.success());
+    copy
+}
+
+fn put_back(cluster: &Cluster, node: usize, copy: PathBuf) {
+    std::fs::remove_dir_all(cluster.dir(node)).expect("remove the directory");
+    std::fs::rename(copy, cluster.dir(node)).expect("rename the copy");
+}
+
+fn wait_for_trouble(cluster: &Cluster, node: usize, missing: usize) {
+    let waits = format!("waits for n{};", missing + 1);
+    eventually("the copy names the missing node", || {
+        let report = cluster.report(node)?;
+        let trouble = report.text("trouble");
+        (trouble.starts_with("COPIED DIRECTORY") && trouble.contains(&waits)).then_some(())
+    });
+}
+
+fn has_warning(cluster: &Cluster) -> bool {
+    arakoon(cluster, "status --config cluster.toml").has(&[WARNING])
+}
+
+#[track_caller]
+fn assert_has(cluster: &Cluster, key: &str) {
+    cluster.wait_until_healthy();
+    assert_eq!(cluster.redis_cli(cluster.master(), &["get", key]), "yes");
+}
+
+#[test]
+fn an_old_copy_elects_no_node_that_lacks_a_write() {
+    let mut cluster = Cluster::start();
+    if !detects_copies(&cluster) {
+        return;
+    }
+    let (keeper, copied, behind) = (0, 1, 2);
+    let incarnation = |cluster: &Cluster| {
+        eventually("a report", || cluster.report(copied)).text("incarnation").to_owned()
+    };
+    let before = incarnation(&cluster);
+    cluster.stop(copied);
+    let old = copy(&cluster, copied);
+    cluster.start_node(copied);
+    cluster.stop(behind);
+    set(&cluster, "paid");
+    cluster.kill(keeper);
+    cluster.kill(copied);
+    // Files that are written over keep their inodes.
+    let dir = cluster.dir(copied);
+    assert!(run(Command::new("cp").arg("-aT").arg(&old).arg(dir)).status.success());
+
+    cluster.start_node(behind);
+    // The node remembers what it has found, although the first start renews the mark.
+    for _ in 0..2 {
+        cluster.start_node(copied);
+        wait_for_trouble(&cluster, copied, keeper);
+        assert_eq!(cluster.master_now(), None);
+        cluster.kill(copied);
+    }
+    cluster.start_node(copied);
+    cluster.start_node(keeper);
+    assert_has(&cluster, "paid");
+    assert!(incarnation(&cluster) != before && !has_warning(&cluster));
+    cluster.kill(keeper);
+    set(&cluster, "with the vote of the former copy");
+}
+
+#[test]
+fn a_cluster_of_copies_serves_the_best_log_once_all_voters_run() {
+    let mut cluster = Cluster::start();
+    if !detects_copies(&cluster) {
+        return;
+    }
+    cluster.stop_all();
+    let old = [0, 1].map(|node| (node, copy(&cluster, node)));
+    (1..3).for_each(|node| cluster.start_node(node));
+    set(&cluster, "paid");
+    (1..3).for_each(|node| cluster.kill(node));
+    old.into_iter().for_each(|(node, copy)| put_back(&cluster, node, copy));
+    put_back(&cluster, 2, copy(&cluster, 2));
+
+    (0..2).for_each(|node| cluster.start_node(node));
+    (0..2).for_each(|node| wait_for_trouble(&cluster, node, 2));
+    cluster.start_node(2);
+    assert_has(&cluster, "paid");
+    assert!(has_warning(&cluster));
+}
+
+#[test]
+fn a_lone_node_can_be_moved_and_a_renamed_directory_is_no_copy() {
+    let mut cluster = Cluster::single_node();
+    if !detects_copies(&cluster) {
+        return;
+    }
+    set(&cluster, "paid");
+    cluster.stop(0);
+    put_back(&cluster, 0, copy(&cluster, 0));
+    for is_copy in [true, false] {
+        cluster.start_node(0);
+        assert_has(&cluster, "paid");
+        assert_eq!(has_warning(&cluster), is_copy);
+        cluster.kill(0);
+        let (dir, away) = (cluster.dir(0), cluster.dir(0).with_extension("away"));
+        std::fs::rename(dir, &away).and_then(|()| std::fs::rename(&away, dir)).expect("rename");
+    }
+}
