@@ -79,6 +79,11 @@
 //! }
 //! ```
 //!
+//! # Beyond loopback
+//!
+//! Without a password, a node serves only its own machine, and its peer port needs TLS unless it is on loopback.
+//! If only trusted machines can reach the node, set [`directory::ServerOptions::private_network`].
+//!
 //! # Stability
 //!
 //! A program that follows this page compiles with the next release too. The other items, and the fields of

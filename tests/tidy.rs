@@ -207,6 +207,7 @@ const SERVER_ORDER: &[&str] = &[
     "info",
     "isolation",
     "logins",
+    "protected_mode",
     "events",
     "ticker",
     "node_backend",

@@ -251,7 +251,9 @@ class Cluster:
         command = node_command(self.program, self.config(seat), f"n{seat + 1}")
         group = self.control_groups[seat] if self.control_groups else None
         log = self.data(seat).with_suffix(".log")
-        self.processes[seat] = Process(command, log, control_group=group, environment=self.environment(seat))
+        # With `advertised_host`, the clients come from another address of the test's own network namespace.
+        environment = {"ARAKOON_PRIVATE_NETWORK": "yes", **self.environment(seat)}
+        self.processes[seat] = Process(command, log, control_group=group, environment=environment)
 
     def start_proxy(self) -> Proxy:
         """The caller stops the proxy."""

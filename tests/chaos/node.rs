@@ -109,6 +109,7 @@ impl Node {
         let wrapper = [vec!["nsenter".to_owned(), network], self.clocks.wrapper()].concat();
         let mut command = self.process.command(&wrapper)?;
         command.args(["--exit-with-parent", &std::process::id().to_string()]);
+        command.env("ARAKOON_PRIVATE_NETWORK", "yes");
         command.env("ARAKOON_PLANTED_HUNG_DISK", self.hang_file());
         self.process.start(&mut command).context("cannot start nsenter")?;
         self.state = ProcessState::Running;

@@ -33,6 +33,7 @@ impl Proxy {
             &nodes.join(","),
         ]);
         command.args(["--exit-with-parent", &std::process::id().to_string()]).stderr(Stdio::null());
+        command.env("ARAKOON_PRIVATE_NETWORK", "yes");
         Ok(Proxy(command.spawn().context("cannot start the proxy")?))
     }
 }

@@ -12,6 +12,7 @@ mod link;
 mod load;
 mod members;
 mod migration;
+mod namespaces;
 mod operations;
 mod proxy;
 #[allow(dead_code, reason = "tests/released uses the rest")]

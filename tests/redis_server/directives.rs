@@ -155,6 +155,10 @@ fn only_the_tls_port_demands_tls() {
     site.expect("PING", "+PONG");
     secured.expect("PING", "requires TLS");
     assert!(!site.read("output").contains("the certificate"), "{}", site.read("output"));
+    let mut status = isolated_command(program());
+    status.args(["status", "--insecure", "--connect", &format!("127.0.0.1:{}", secured.port)]);
+    let output = test_support::run(&mut status);
+    assert!(output.status.success(), "{output:?}");
 }
 
 #[test]

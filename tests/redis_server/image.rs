@@ -64,30 +64,26 @@ fn only_the_image_takes_the_password_from_the_environment() {
 }
 
 #[test]
-fn an_empty_variable_starts_only_an_existing_database_and_the_log_names_the_effect() {
+fn the_image_demands_a_password_until_one_is_stored_and_refuses_an_empty_one() {
     let site = Site::new();
     let (text, file) = ("ARAKOON_PASSWORD", "ARAKOON_PASSWORD_FILE");
-    for name in [text, file] {
-        assert!(!site.spawn(&mut site.image_command("", &[(name, "")])).succeeds());
-        assert!(site.read("output").contains(&format!("{name} is empty, so the new database")));
-    }
-    site.run_image("", &[]).stop();
-    for name in [text, file] {
-        let _node = site.run_image("", &[(name, "")]);
-        site.expect("SET key tea", "+OK");
-        let output = site.read("output");
-        assert!(output.contains(&format!("{name} is empty, so the node demands no")), "{output}");
-    }
+    let refuses = |variables: &[(&str, &str)], cause: &str| {
+        assert!(!site.spawn(&mut site.image_command("--bind 0.0.0.0", variables)).succeeds());
+        assert!(site.read("output").contains(cause), "{}", site.read("output"));
+    };
+    refuses(&[], "the node needs a password");
     site.write("secret", "second\n");
-    for (variables, password, is_warned) in [
-        ([(text, "first"), (file, "")], "first", false),
-        ([(text, ""), (file, "secret")], "second", false),
-        ([(text, ""), (file, "")], "second", true),
+    for (variables, password) in [
+        (&[(text, "first"), (file, "")][..], "first"),
+        (&[(text, ""), (file, "secret")], "second"),
+        (&[], "second"),
     ] {
-        let node = site.run_image("", &variables);
+        for name in [text, file] {
+            refuses(&[(name, "")], &format!("{name} is empty"));
+        }
+        let node = site.run_image("--bind 0.0.0.0", variables);
         site.expect("GET key", "-NOAUTH");
-        site.expect(&format!("AUTH {password}; GET key"), "tea");
-        assert_eq!(site.read("output").contains("stored with the data"), is_warned);
+        site.expect(&format!("AUTH {password}; SET key tea"), "+OK");
         node.stop();
     }
 }

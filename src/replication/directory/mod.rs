@@ -12,5 +12,5 @@ pub mod replacement;
 pub mod users_marker;
 
 pub use cluster_identity::ClusterIdentity;
-pub use options::ServerOptions;
+pub use options::{ServerOptions, is_private_network};
 pub use users_marker::expect_users;

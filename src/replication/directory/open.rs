@@ -13,7 +13,7 @@ use super::{ClusterIdentity, data_directory, lost_log};
 use crate::config::{Engine, OnZoneLoss, ReplicaReads};
 use crate::directory::ServerOptions;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION};
+use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION, V3, V10};
 use crate::node::disaster_recovery::NewCluster;
 use crate::node::startup::{self, LostLog, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock, copy_mark};
@@ -49,6 +49,13 @@ pub fn created_ms(directory: &Path) -> Option<u64> {
 pub fn has_old_data(options: &ServerOptions) -> bool {
     let version = TransactionLog::read_cluster_version(&RealDisk, &options.node().dir.join("log"));
     !options.membership.own().is_witness() && version.is_some_and(|it| it < SERVING_VERSION)
+}
+
+/// Returns whether the node's data is that of a release without protected mode. The versions below 3 do not
+/// count, because a log also has them before its node has joined a cluster.
+pub fn predates_protected_mode(options: &ServerOptions) -> bool {
+    let version = TransactionLog::read_cluster_version(&RealDisk, &options.node().dir.join("log"));
+    version.is_some_and(|it| (V3..V10).contains(&it))
 }
 
 /// Returns whether a standalone node can start with all entries up to `index`. A copy of a running

@@ -8,6 +8,11 @@ use anyhow::bail;
 use crate::config::{Config, NodeConfig};
 use crate::paxos::Membership;
 
+/// Returns whether the environment has `ARAKOON_PRIVATE_NETWORK=yes`. YAML can turn that word into `true`.
+pub fn is_private_network() -> bool {
+    std::env::var_os("ARAKOON_PRIVATE_NETWORK").is_some_and(|it| it == "yes" || it == "true")
+}
+
 /// The options that select which node to run, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerOptions {
@@ -22,6 +27,9 @@ pub struct ServerOptions {
     /// Lets the cluster skip commands that panic on a majority of its nodes, so that it can
     /// continue.
     pub skip_failed_commands: bool,
+    /// Only trusted machines can reach the node. It may then serve them without a password, and have a
+    /// peer port without TLS. The default is whether the environment has `ARAKOON_PRIVATE_NETWORK=yes`.
+    pub private_network: bool,
 }
 
 impl ServerOptions {
@@ -41,6 +49,7 @@ impl ServerOptions {
             standalone: false,
             joins: false,
             skip_failed_commands: false,
+            private_network: is_private_network(),
         })
     }
 
@@ -54,6 +63,7 @@ impl ServerOptions {
             standalone: true,
             joins: false,
             skip_failed_commands: false,
+            private_network: is_private_network(),
         }
     }
 

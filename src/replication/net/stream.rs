@@ -143,6 +143,11 @@ impl Stream {
         Ok(Detached { socket: self.socket.into_std()?, tls: self.tls })
     }
 
+    /// Returns the address of this side.
+    pub fn local_addr(&self) -> io::Result<std::net::SocketAddr> {
+        self.socket.local_addr()
+    }
+
     /// Returns the IP address of the other side.
     pub(crate) fn remote_ip(&self) -> io::Result<IpAddr> {
         Ok(self.socket.peer_addr()?.ip())

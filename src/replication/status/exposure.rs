@@ -1,17 +1,22 @@
-//! Detects ports that other machines can use without authentication.
-//!
-//! Such a port is not refused, because a private network is a valid protection.
+//! Tells other machines from this one, and finds the ports that they could use without authentication.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::config::{ClientCertificates, ClientTlsMode, PeerTlsMode, TlsConfig};
 
 /// The warning about a client port, for the log and for `arakoon status`.
-pub const CLIENT_PORT_WARNING: &str = "the client port listens beyond loopback and needs no \
-    password; set one with CONFIG SET requirepass, or disable the user default (docs/operate/security.md)";
+pub const CLIENT_PORT_WARNING: &str = "other machines are served without a password; set one with \
+    CONFIG SET requirepass, or disable the user default (docs/operate/security.md)";
 /// The warning about a peer port, for the log and for `arakoon status`.
-pub const PEER_PORT_WARNING: &str = "the peer port listens beyond loopback and does not \
-    authenticate other nodes; move to peers = \"require\" in [tls] (docs/operate/security.md)";
+pub const PEER_PORT_WARNING: &str = "the peer port admits other machines without a certificate; \
+    move to peers = \"require\" in [tls] (docs/operate/security.md)";
+
+/// Returns whether a client at `address`, which has `reached` an address of this machine, runs on another one.
+/// The system gives a connection to one of its own addresses that address as its source.
+pub fn is_other_machine(address: IpAddr, reached: Option<IpAddr>) -> bool {
+    let address = address.to_canonical();
+    !address.is_loopback() && Some(address) != reached.map(|it| it.to_canonical())
+}
 
 /// Which of a node's ports listen beyond loopback and admit anyone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,7 +29,7 @@ pub struct UnauthenticatedPorts {
 
 impl UnauthenticatedPorts {
     /// Judges the addresses that a node is bound to by its TLS settings alone, as if the cluster had
-    /// no users. `clients` includes the Sentinel's and the proxy's address. A standalone node has no peer
+    /// no users. `clients` includes the Sentinel, HTTP and proxy ports. A standalone node has no peer
     /// address.
     pub fn by_config(tls: &TlsConfig, clients: &[SocketAddr], peer: Option<SocketAddr>) -> Self {
         let is_exposed = |address: SocketAddr| !address.ip().to_canonical().is_loopback();

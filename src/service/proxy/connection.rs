@@ -15,9 +15,10 @@ use tokio::runtime::Handle;
 use tokio::time::{Sleep, sleep, timeout};
 
 use super::clients::{Clients, Registration};
-use super::control::{Control, Origin};
+use super::control::{Control, Origin, OtherMachines};
 use super::nodes::{Nodes, Opened};
 use super::placement::Placement;
+use super::protocol::Message;
 use super::relay::{self, Action, Login, Relay};
 use super::symptoms::Trouble;
 use super::transport::Transport;
@@ -47,6 +48,7 @@ pub struct Services {
     pub nodes: Arc<Nodes>,
     /// The proxy's own user and password.
     pub own_login: Option<(Bytes, Bytes)>,
+    pub other_machines: OtherMachines,
     /// The runtimes that serve clients. A client stays on one of them.
     pub threads: Vec<Handle>,
     /// The origin of the relays' clock.
@@ -62,7 +64,8 @@ impl Services {
     pub fn introduce(&self, origin: &Origin, relay: &mut Relay) {
         let (origin, login) = (origin.clone(), self.own_login.clone());
         let first = std::mem::take(relay.to_node());
-        Control::Origin { origin, login }.encode(relay.to_node());
+        Message::Control(Control::Origin { origin, login })
+            .encode_with(&self.other_machines, relay.to_node());
         relay.to_node().unsplit(first);
     }
 }

@@ -3,11 +3,14 @@
 //! A proxy begins every connection with [`Message::Probe`], and uses it only if the expected node of the
 //! expected cluster answers.
 
+use std::net::SocketAddr;
+
 use bytes::{Bytes, BytesMut};
 use resp::Reply;
 use serde::{Deserialize, Serialize};
 
 use super::protocol::{self, Message, NAME};
+use crate::status::exposure::is_other_machine;
 
 /// The longest text in an [`Origin`], in bytes.
 pub(crate) const ORIGIN_TEXT_BYTES_MAX: usize = 256;
@@ -30,7 +33,8 @@ pub enum Control {
         /// The longest wait.
         longest_ms: u32,
     },
-    /// Describes the client, before [`Message::Attach`]. It has no reply.
+    /// Describes the client, before [`Message::Attach`]. It has no reply. A trailer has the proxy's
+    /// [`OtherMachines`].
     Origin {
         /// The client's connection to the proxy.
         origin: Origin,
@@ -53,6 +57,25 @@ pub struct Origin {
     pub is_tls: Option<bool>,
     /// The name in the client's verified certificate. Only a node's own proxy may send one.
     pub certified: Option<String>,
+}
+
+impl Origin {
+    /// Returns whether the client runs on another machine than its proxy. That of a Unix socket does not.
+    pub(crate) fn is_other_machine(&self) -> bool {
+        let ip = |text: &str| text.parse::<SocketAddr>().ok().map(|it| it.ip());
+        ip(&self.address).is_some_and(|it| is_other_machine(it, ip(&self.local_address)))
+    }
+}
+
+/// How a proxy treats clients on other machines while the cluster needs no password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OtherMachines {
+    /// The master must refuse them: this is protected mode.
+    Refused,
+    /// They are served, as by every proxy of 0.9.0.
+    Served,
+    /// The proxy admits only those with a certificate.
+    Certified,
 }
 
 /// A node's answer to [`Message::Probe`].

@@ -41,6 +41,7 @@ use tokio::task::JoinHandle;
 
 use self::clients::Clients;
 use self::connection::Services;
+use self::control::OtherMachines;
 pub use self::dialer::{Dialing, OwnNode};
 pub use self::listener::{ClientSideTls, Listener};
 use self::metrics::Counters;
@@ -68,6 +69,8 @@ pub struct Options {
     pub login: Option<Bytes>,
     /// How the connections of clients are secured.
     pub client_tls: Option<ClientSideTls>,
+    /// Whether other machines are served without a password.
+    pub other_machines: OtherMachines,
     /// How long a request waits for a master.
     pub timeout: Duration,
     /// The most clients at a time.
@@ -124,6 +127,7 @@ impl Proxy {
             clients,
             nodes: nodes.clone(),
             own_login,
+            other_machines: options.other_machines,
             threads,
             started,
         });

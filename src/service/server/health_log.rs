@@ -8,6 +8,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::node::Handle;
 use crate::server::Shared;
+use crate::server::clients::strangers::ProtectedMode;
 use crate::server::node_backend::NodeBackend;
 use crate::server::users::Knowledge;
 use crate::status::exposure::{CLIENT_PORT_WARNING, PEER_PORT_WARNING};
@@ -79,11 +80,14 @@ pub async fn open_ports(shared: Arc<Shared>) {
     if ports.peers {
         tracing::warn!("{PEER_PORT_WARNING}");
     }
-    while ports.clients && shared.users.current().knowledge != Knowledge::Known {
+    let is_protected = shared.parameters.protected_mode() == ProtectedMode::On;
+    while (ports.clients || is_protected) && shared.users.current().knowledge != Knowledge::Known {
         sleep(USERS_POLL_INTERVAL).await;
     }
     if shared.unauthenticated_ports().clients {
         tracing::warn!("{CLIENT_PORT_WARNING}");
+    } else if let Some(error) = shared.denial().filter(|_| is_protected) {
+        tracing::warn!("clients on other machines get {error}");
     }
 }
 

@@ -10,7 +10,7 @@
 //!
 //! 1. [`backend`] has the trait.
 //! 2. The parts of [`Shared`], such as [`users`], [`clients`] and [`pubsub`], do not know it.
-//! 3. `info`, `isolation`, `logins` and [`events`] work on several of those parts.
+//! 3. `info`, `isolation`, `logins`, `protected_mode` and [`events`] work on several of those parts.
 //! 4. [`node_backend`] implements the trait, `diagnosis` watches it, and [`session`] and [`http`] serve requests.
 //! 5. [`startup`] assembles everything.
 
@@ -33,6 +33,7 @@ mod logins;
 mod long_reads;
 pub mod node_backend;
 pub mod parameters;
+mod protected_mode;
 pub(crate) mod pubsub;
 mod query_cursors;
 mod replicas;

@@ -30,6 +30,7 @@ use crate::command::users::HIDDEN_PASSWORD;
 use crate::config::OutputLimits;
 use crate::export::Target;
 use crate::server::backend::NodeSettings;
+use crate::server::clients::strangers::ProtectedMode;
 use crate::server::pubsub::tracking;
 use crate::server::secrets::{REDACTED, is_secret_setting};
 use crate::server::users::Users;
@@ -72,6 +73,8 @@ pub struct Parameters {
     replica_databases: AtomicI64,
     /// The node presents itself as part of a Redis cluster. It is set once, from the config file.
     cluster_enabled: AtomicBool,
+    /// The directive `protected-mode` overrides this.
+    protected_mode: Mutex<ProtectedMode>,
     /// The highest allowed `maxclients`, which follows from the limit on open files at startup.
     clients_allowed: AtomicU64,
     /// The number of I/O threads.
@@ -104,6 +107,7 @@ impl Default for Parameters {
             replica_target: Mutex::default(),
             replica_databases: AtomicI64::new(16),
             cluster_enabled: AtomicBool::new(true),
+            protected_mode: Mutex::default(),
             clients_allowed: AtomicU64::new(0),
             io_threads: AtomicU64::new(1),
             has_tls: AtomicBool::new(false),
@@ -171,6 +175,15 @@ impl Parameters {
     /// [`Parameters::cluster_enabled`].
     pub fn set_cluster_enabled(&self, enabled: bool) {
         self.cluster_enabled.store(enabled, Ordering::Relaxed);
+    }
+
+    pub(in crate::server) fn protected_mode(&self) -> ProtectedMode {
+        let directive = self.directive("protected-mode");
+        directive.map_or(*self.protected_mode.lock(), |it| ProtectedMode::of_directive(&it))
+    }
+
+    pub(in crate::server) fn set_protected_mode(&self, mode: ProtectedMode) {
+        *self.protected_mode.lock() = mode;
     }
 
     /// Returns the version of Redis that INFO and HELLO report.
@@ -451,7 +464,9 @@ static SETTINGS: &[Setting] = &[
     fixed("oom-score-adj", no),
     immutable("pidfile", nothing),
     fixed("port", port),
-    fixed("protected-mode", no),
+    fixed("protected-mode", |sources| {
+        if sources.parameters.protected_mode() == ProtectedMode::Off { "no" } else { "yes" }.into()
+    }),
     fixed("proto-max-bulk-len", |_| PAIR_BYTES_LIMIT.to_string()),
     immutable("rdbchecksum", yes),
     fixed("rdbcompression", yes),

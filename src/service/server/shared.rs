@@ -64,6 +64,8 @@ pub struct Shared {
     pub tls: NodeTls,
     /// The ports that would admit anyone from another machine if the cluster had no users.
     pub(super) exposed: Mutex<UnauthenticatedPorts>,
+    /// Whether the cluster needs no password, according to another node. Only a witness is told.
+    pub(super) reported_open: Mutex<Option<bool>>,
     pub(super) user_warnings: Mutex<UserWarnings>,
     pub(super) audit: Audit,
     pub(super) tracking: Tracking,
@@ -118,6 +120,7 @@ impl Shared {
             relay: Relay::default(),
             tls: NodeTls::default(),
             exposed: Mutex::default(),
+            reported_open: Mutex::default(),
             user_warnings: Mutex::default(),
             audit: Audit::default(),
             tracking: Tracking::default(),

@@ -1,29 +1,36 @@
 //! Serves the clients of a witness, which has neither data nor users.
 //!
-//! It cannot check a login, so it accepts any AUTH, and shows only what a stranger may see: that it
-//! runs, and how far its log has got.
+//! It cannot check a login, so it accepts any AUTH, and shows only what anyone may see: that it
+//! runs, and how far its log has got. The other nodes tell it whether protected mode applies.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use super::connection::ImmediateReplies;
+use super::connection::{ImmediateHandler, ImmediateReplies};
 use crate::command::parse::is;
+use crate::server::clients::registry::Client;
 use crate::server::info;
 use crate::server::{Backend, ClientRefusal, Shared};
 use crate::status::NodeInfo;
 
-/// Answers the clients of a witness.
+/// Answers one client of a witness.
 pub struct Witness {
     shared: Arc<Shared>,
     backend: Arc<dyn Backend>,
+    is_stranger: bool,
 }
 
 impl Witness {
-    /// Creates the state that all connections of a port share.
-    pub fn new(shared: Arc<Shared>, backend: Arc<dyn Backend>) -> Witness {
-        Witness { shared, backend }
+    /// Returns the handler for a new connection.
+    pub fn handler(
+        shared: Arc<Shared>,
+        backend: Arc<dyn Backend>,
+        client: &Client,
+    ) -> ImmediateHandler {
+        let is_stranger = shared.parameters.protected_mode().guards_against(client);
+        ImmediateHandler(Arc::new(Witness { shared, backend, is_stranger }))
     }
 
     fn info(&self) -> String {
@@ -48,6 +55,10 @@ impl ImmediateReplies for Witness {
                 ClientRefusal::ClusterDown(reason.into()).reply(None)
             }
         }
+    }
+
+    fn denial(&self) -> Option<&'static str> {
+        self.is_stranger.then(|| self.shared.denial()).flatten()
     }
 
     fn admits_all(&self) -> bool {

@@ -18,7 +18,7 @@ use crate::directory::ServerOptions;
 use crate::directory::open;
 use crate::server::limits::ConnectionLimits;
 use crate::server::parameters::directives::check_settings;
-use crate::server::startup::open_files;
+use crate::server::startup::{open_files, protection};
 use crate::server::users::read_seed;
 use crate::terminal::progress::Unit;
 
@@ -74,7 +74,7 @@ pub fn run(
     report.add("names", network::names(&config));
     let seed = read_seed(&config.auth);
     report.add("users", secrets::users(&config, &seed));
-    let is_open = seed.is_ok_and(|seed| seed.is_open());
+    let is_open = seed.as_ref().is_ok_and(|seed| seed.is_open());
     // The sockets stay open, so that two nodes of this machine cannot pass with the same port.
     let mut sockets = Vec::new();
     for options in &options {
@@ -82,9 +82,12 @@ pub fn run(
         let subject = |what| format!("{} {what}", node.name);
         match disk::is_in_use(&node.dir) {
             true => report.add(&subject("ports"), [running(node)]),
-            false => {
-                report.add(&subject("ports"), network::ports(&config, node, is_open, &mut sockets))
-            }
+            false => report.add(&subject("ports"), network::ports(options, is_open, &mut sockets)),
+        }
+        if let Ok(seed) = &seed
+            && let Err(error) = protection::check(options, seed, false)
+        {
+            report.add(&subject("access"), [Finding::Error(error.to_string())]);
         }
         report.add(&subject("TLS"), secrets::certificates(&config, node));
         report.add(&subject("disk"), disk::check(&config.cluster, &node.dir));

@@ -4,7 +4,8 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
 
 use super::Finding;
-use crate::config::{Config, NodeConfig};
+use crate::config::Config;
+use crate::directory::ServerOptions;
 use crate::net::host_of;
 use crate::status::exposure::UnauthenticatedPorts;
 
@@ -57,14 +58,14 @@ pub fn names(config: &Config) -> Vec<Finding> {
     findings
 }
 
-/// Listens on the addresses of `node`, and adds the sockets to `sockets`. `is_open` says whether
+/// Listens on the addresses of the node, and adds the sockets to `sockets`. `is_open` says whether
 /// the config leaves the cluster open.
 pub fn ports(
-    config: &Config,
-    node: &NodeConfig,
+    options: &ServerOptions,
     is_open: bool,
     sockets: &mut Vec<TcpListener>,
 ) -> Vec<Finding> {
+    let (config, node) = (&options.config, options.node());
     let (mut findings, mut free) = (Vec::new(), Vec::new());
     let mut listen = |key: &str, address: &str| match TcpListener::bind(address) {
         Ok(socket) => {
@@ -92,15 +93,16 @@ pub fn ports(
     }
     for (address, bound) in clients {
         if is_open && UnauthenticatedPorts::by_config(&config.tls, &[bound], None).clients {
+            let served =
+                if options.private_network { "every machine" } else { "only this machine" };
             findings.push(Finding::Warning(format!(
-                "the config asks for no password on {address}; add one to [auth], or keep the port on a private network"
+                "the config asks for no password on {address}, which then serves {served}; add one to [auth]"
             )));
         }
     }
-    if UnauthenticatedPorts::by_config(&config.tls, &[], peer).peers {
+    if options.private_network && UnauthenticatedPorts::by_config(&config.tls, &[], peer).peers {
         findings.push(Finding::Warning(format!(
-            "anyone who reaches {} can pose as a node; set peers = \"require\" in [tls], or keep \
-             the port on a private network",
+            "anyone who reaches {} can pose as a node; set peers = \"require\" in [tls]",
             node.peer_listening()
         )));
     }

@@ -1,6 +1,6 @@
 //! Sets how long the allocator keeps freed memory before returning it to the operating system.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -37,17 +37,17 @@ pub fn configure(memory_bytes: Option<u64>) {
     };
     variables.retain(|(name, _)| std::env::var_os(name).is_none());
     if !variables.is_empty() {
-        exec_with(variables, usize::MAX);
+        exec_with(variables, std::env::args_os());
     }
 }
 
-/// Re-executes the program with further variables, and with the first `count` words of its command line.
+/// Re-executes the program with further variables, and with `arguments` as its whole command line.
 /// It returns if that is impossible.
 pub(super) fn exec_with<K: AsRef<OsStr>, V: AsRef<OsStr>>(
     variables: impl IntoIterator<Item = (K, V)>,
-    count: usize,
+    arguments: impl IntoIterator<Item = OsString>,
 ) {
-    let mut arguments = std::env::args_os().take(count);
+    let mut arguments = arguments.into_iter();
     let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
     // If the executable's name differs from `argv[0]` and from the usual one, the process was started
     // through a loader or a debugger, which must not be re-executed.

@@ -15,8 +15,7 @@ pub struct ClientArgs {
     /// The user to log in as. Without it, a password logs in the user `default`.
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// The password. Other users of this machine can see it in the process list, so prefer
-    /// --pass-file or the environment variable REDISCLI_AUTH.
+    /// The password. The environment variable REDISCLI_AUTH can hold it too.
     #[arg(long, short = 'a', value_name = "PASSWORD", allow_hyphen_values = true)]
     pass: Option<Password>,
     /// A file that holds the password.

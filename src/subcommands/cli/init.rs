@@ -29,7 +29,7 @@ Examples:
   arakoon init --bundles --add 10.0.0.4 --replace n2
   arakoon init --bundles --renew
   arakoon init 10.0.0.1 10.0.0.2 10.0.0.3
-  arakoon init --id shop --tls --password-file password.txt db1.example db2.example db3.example
+  arakoon init --id shop db1.example db2.example db3.example
   arakoon init --zones east,west,north a=10.0.0.1 b=10.0.1.1 c=10.0.2.1
   arakoon init --data-dir data localhost localhost localhost";
 
@@ -72,10 +72,11 @@ pub struct InitArgs {
     #[arg(long, value_name = "DIR", default_value = "/var/lib/arakoon", value_parser = path_parser())]
     data_dir: PathBuf,
     /// Require TLS from clients and between the nodes, and create the certificates in `tls` beside
-    /// the config file, as `arakoon tls init` does.
+    /// the config file. A cluster that other machines can reach always has this.
     #[arg(long)]
     tls: bool,
     /// Require the password in this file. If the file does not exist, it gets a random password.
+    /// A cluster that other machines can reach has password.txt beside the config file by default.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     password_file: Option<PathBuf>,
     /// Write one file for each machine into `bundles` beside the config file, for `arakoon install`.
@@ -146,7 +147,10 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
     if args.hosts.is_empty() {
         return update(args);
     }
-    let is_secured = args.bundles || args.single.from.is_some();
+    let is_secured = args.bundles
+        || args.single.from.is_some()
+        || args.listen_all
+        || !init::are_on_loopback(&args.hosts);
     let beside_config = is_secured.then(|| args.config.with_file_name(bundle::PASSWORD));
     let password_file = args.password_file.clone().or(beside_config);
     let deployment = deployment(args, password_file.as_deref())?;
@@ -172,7 +176,7 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
     } else if deployment.single.is_some() {
         "Next, follow docs/reference/package.md#without-the-package.\n".to_owned()
     } else {
-        next_steps(args, &config)
+        next_steps(&plan, &config)
     };
     report(&rows, &warnings, &steps)
 }
@@ -312,19 +316,16 @@ fn installation_steps(plan: &Plan, deployment: &Deployment, bundles: &[Bundle]) 
             and `arakoon init --bundles` writes the bundles of later machines from it.\n"
 }
 
-fn next_steps(args: &InitArgs, config: &Config) -> String {
-    let file = args.config.display();
+fn next_steps(plan: &Plan, config: &Config) -> String {
+    let file = plan.config.display();
     let names: Vec<&str> = config.nodes.iter().map(|node| node.name.as_str()).collect();
     let mut files = vec![file.to_string()];
-    files.extend(args.password_file.iter().map(|path| path.display().to_string()));
+    files.extend(plan.password_file.iter().map(|path| path.display().to_string()));
     let mut notes = String::new();
-    if args.tls {
+    if plan.tls {
         let dir = config.tls.dir.0.display();
         files.extend([format!("{dir}/ca*.crt"), format!("{dir}/*-NAME.*")]);
         notes += "Clients need ca.crt. Keep ca.key and ca-peer.key secret, and off the nodes.\n";
-    }
-    if !args.tls || args.password_file.is_none() {
-        notes += "Without both --tls and --password-file, keep the ports on a private network.\n";
     }
     format!(
         "Next, for each NAME of {names}:

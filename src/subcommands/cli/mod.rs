@@ -23,6 +23,7 @@ use crate::terminal::one_line;
 use crate::terminal::progress::print_line;
 
 mod allocator;
+mod arguments;
 mod backup;
 mod bench;
 mod bootstrap;
@@ -257,6 +258,10 @@ pub struct ServeArgs {
     /// they may have been acknowledged. Use it on one node, and only when the log asks for it.
     #[arg(long)]
     pub skip_failed_commands: bool,
+    /// Only check that this release accepts the node's setup, such as its password and TLS, before an
+    /// upgrade. It changes nothing, and works while the node runs.
+    #[arg(long)]
+    pub check: bool,
     /// Exit when this parent process exits. `dev` uses it so that no node is left running.
     #[arg(long, value_name = "PID", hide = true)]
     pub exit_with_parent: Option<i32>,
@@ -267,7 +272,7 @@ pub struct ServeArgs {
 
 /// Runs the program.
 pub fn main() -> ExitCode {
-    let parsed = modes::parse(redis_server::with_subcommand(std::env::args_os().collect()));
+    let parsed = modes::parse(redis_server::with_subcommand(arguments::hide_passwords()));
     let (program, warnings) = parsed.unwrap_or_else(|error| exit_with_usage(&error));
     match &program.command {
         Command::Serve(args) => allocator::configure(serve::memory_bytes(args)),
@@ -376,7 +381,10 @@ fn exit_with_usage(error: &clap::Error) -> ! {
 
 /// Masks the credentials in a message that quotes a URL which was passed in the wrong place.
 fn masked(message: &str) -> String {
-    mask_credentials(message, std::env::args_os().map(|it| it.to_string_lossy().into_owned()))
+    mask_credentials(
+        message,
+        arguments::all().into_iter().map(|it| it.to_string_lossy().into_owned()),
+    )
 }
 
 /// Parses a path. It rejects a URL, and a path that the shell did not expand, as in `--dir=~/data`.

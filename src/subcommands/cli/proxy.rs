@@ -1,6 +1,6 @@
 //! `arakoon proxy`, which runs a proxy in this process.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -17,8 +17,10 @@ use super::serve::{exit_with_parent, notify};
 use crate::config::{
     PROXY_TIMEOUT_DEFAULT, parse_listening_address, parse_memory, parse_proxy_timeout,
 };
+use crate::directory::is_private_network;
 use crate::net::tls::{ClientAuthority, CredentialFiles, Endpoint, Purpose};
 use crate::net::{host_of, resolve};
+use crate::proxy::control::OtherMachines;
 use crate::proxy::{self, ClientSideTls, Listener, Options, Proxy};
 use crate::server::startup::{addresses, open_files};
 use crate::terminal::stop_signals::Signals;
@@ -70,6 +72,9 @@ pub struct ProxyArgs {
     /// The authority of the certificates that clients must present.
     #[arg(long, value_name = "FILE", requires = "listen_cert", value_parser = path_parser())]
     listen_cacert: Option<PathBuf>,
+    /// Only check that the proxy would start with these options and shut out no clients, as before an upgrade.
+    #[arg(long)]
+    check: bool,
     /// Exit when this parent process exits. `dev` uses it so that no proxy is left running.
     #[arg(long, value_name = "PID", hide = true)]
     exit_with_parent: Option<i32>,
@@ -83,6 +88,15 @@ pub struct ProxyArgs {
 enum Address {
     Tcp(String),
     Unix(PathBuf),
+}
+
+impl Address {
+    /// Returns the `host:port` if other machines may reach it.
+    fn beyond_loopback(&self) -> Option<&str> {
+        let Address::Tcp(address) = self else { return None };
+        let is_loopback = |it: SocketAddr| it.ip().to_canonical().is_loopback();
+        (!address.to_socket_addrs().is_ok_and(|mut all| all.all(is_loopback))).then_some(address)
+    }
 }
 
 fn parse_listen(text: &str) -> Result<Address, String> {
@@ -109,6 +123,9 @@ pub fn run(args: &ProxyArgs) -> anyhow::Result<ExitCode> {
         exit_with_parent(parent)?;
     }
     let options = options(args)?;
+    if args.check {
+        return Ok(ExitCode::SUCCESS);
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.context("cannot start Tokio")?.block_on(serve(args, options))?;
     Ok(ExitCode::SUCCESS)
@@ -126,6 +143,21 @@ fn options(args: &ProxyArgs) -> anyhow::Result<Options> {
         "--connect mixes URLs with and without TLS; use one kind"
     );
     cluster.announce();
+    let other_machines = match () {
+        () if args.listen_cacert.is_some() => OtherMachines::Certified,
+        () if is_private_network() => OtherMachines::Served,
+        () => OtherMachines::Refused,
+    };
+    if other_machines == OtherMachines::Refused
+        && let Some(address) = args.listen.iter().find_map(Address::beyond_loopback)
+    {
+        ensure!(
+            !cluster.is_open_to_other_machines(),
+            "the cluster has no password, so this proxy would refuse the other machines that use {address}. If \
+             only trusted machines can reach it, set ARAKOON_PRIVATE_NETWORK=yes in its environment. Otherwise \
+             give the cluster a password first; see docs/reference/access-control.md#secure-a-running-cluster"
+        );
+    }
     // A client that has a separate connection to the master needs two descriptors.
     let clients_max = open_files::clients_allowed(2 * args.max_clients as usize) / 2;
     open_files::reserve_descriptors(2 * clients_max);
@@ -135,6 +167,7 @@ fn options(args: &ProxyArgs) -> anyhow::Result<Options> {
         node_tls: connector.tls().cloned(),
         login: connector.login_request(),
         client_tls: client_tls(args)?,
+        other_machines,
         timeout: args.timeout.unwrap_or(PROXY_TIMEOUT_DEFAULT),
         clients_max,
         memory_bytes: args.memory.map_or(proxy::MEMORY_DEFAULT, |bytes| bytes as usize),
@@ -182,15 +215,16 @@ async fn serve(args: &ProxyArgs, options: Options) -> anyhow::Result<()> {
             Address::Tcp(address) => {
                 let socket = addresses::listen_for_clients(address, options.clients_max).await?;
                 let bound = socket.local_addr()?;
-                ensure!(!nodes.contains(&bound), "--connect names the proxy itself; name the client ports of the nodes");
-                if !bound.ip().to_canonical().is_loopback() && args.listen_cacert.is_none() {
-                    tracing::warn!("any client that can reach {address} can reach the cluster; make sure that it needs a password");
-                }
+                ensure!(
+                    !nodes.contains(&bound),
+                    "--connect names the proxy itself; name the client ports of the nodes"
+                );
                 tracing::info!(address, "the proxy is ready for clients");
                 Listener::Tcp(socket)
             }
             Address::Unix(path) => {
-                let socket = addresses::listen_on_path(path, args.socket_mode).with_context(|| format!("cannot listen on {}", path.display()))?;
+                let socket = addresses::listen_on_path(path, args.socket_mode)
+                    .with_context(|| format!("cannot listen on {}", path.display()))?;
                 files.0.push(path.clone());
                 tracing::info!(path = %path.display(), "the proxy is ready for clients");
                 Listener::Unix(socket)

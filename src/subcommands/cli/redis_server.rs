@@ -12,21 +12,19 @@ use std::time::SystemTime;
 use anyhow::Context;
 use clap::Args;
 
-use super::{allocator, journal, logging, make_new_files_private, owner, serve};
+use super::{journal, logging, make_new_files_private, owner, serve};
 use crate::redis_server::{Plan, first_start, reader};
 use crate::server::startup::mode::Mode;
 use crate::status::hello::REDIS_VERSION;
 use crate::terminal::progress::print_line;
 use crate::terminal::{self, one_line, print};
 
-const NAME: &str = "redis-server";
+pub(super) const NAME: &str = "redis-server";
 const VALKEY_NAME: &str = "valkey-server";
 /// The line for which Testcontainers and similar programs wait.
 const READY: &str = "* Ready to accept connections";
 /// It is set in the process that `daemonize` has started.
 const DAEMON_VARIABLE: &str = "ARAKOON_IS_DAEMON";
-/// With a number from 0 on, it holds the arguments that continue the command line.
-const ARGUMENT_VARIABLE: &str = "ARAKOON_HIDDEN_ARGUMENT_";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -57,23 +55,6 @@ pub fn with_subcommand(mut arguments: Vec<OsString>) -> Vec<OsString> {
     arguments
 }
 
-/// Returns all arguments. Every user can read a command line, so the process first moves the flags from the
-/// first password on into its environment. Redis overwrites its title instead.
-fn hide_passwords(visible: &[OsString]) -> Vec<OsString> {
-    let names = || (0usize..).map(|number| format!("{ARGUMENT_VARIABLE}{number}"));
-    let is_secret = |argument: &OsString| {
-        let argument = argument.to_string_lossy().to_ascii_lowercase();
-        let flag = argument.split_whitespace().next().unwrap_or_default();
-        flag == "--user"
-            || flag.starts_with("--") && (flag.ends_with("pass") || flag.ends_with("auth"))
-    };
-    if let Some(first) = visible.iter().position(is_secret) {
-        let hidden = &visible[first..];
-        allocator::exec_with(names().zip(hidden), std::env::args_os().len() - hidden.len());
-    }
-    visible.iter().cloned().chain(names().map_while(std::env::var_os)).collect()
-}
-
 /// Runs a standalone node until it is stopped. `log` is the value of `--log`.
 pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode> {
     if args.arguments.first().is_some_and(|it| it == "--version" || it == "-v") {
@@ -85,12 +66,12 @@ pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode
         ))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (arguments, mut input) = (hide_passwords(&args.arguments), Vec::new());
-    if reader::names_stdin(&arguments) {
+    let (arguments, mut input) = (&args.arguments, Vec::new());
+    if reader::names_stdin(arguments) {
         io::stdin().read_to_end(&mut input).context("cannot read standard input")?;
     }
     let umask = make_new_files_private();
-    let mut plan = Plan::new(&reader::read(&arguments, &input)?, umask)?;
+    let mut plan = Plan::new(&reader::read(arguments, &input)?, umask)?;
     plan.mode.prefers_valkey = is_called(VALKEY_NAME);
     let is_daemon = std::env::var_os(DAEMON_VARIABLE).is_some();
     if is_daemon {

@@ -28,7 +28,10 @@ use crate::paxos::Incarnation;
 use crate::server::limits::ConnectionLimits;
 use crate::server::startup::mode::Mode;
 use crate::server::startup::supervision::Supervision;
-use crate::server::startup::{EXIT_STORAGE_FAILED, Host, LoadOutcome, Server, load, open_files};
+use crate::server::startup::{
+    EXIT_STORAGE_FAILED, Host, LoadOutcome, Server, load, open_files, protection,
+};
+use crate::server::users::read_seed;
 use crate::store::engine_panic_is_caught;
 use crate::terminal::one_line;
 use crate::terminal::stop_signals::Signals;
@@ -37,6 +40,9 @@ const REMOVED_STATUS: &str = "removed from its cluster; disable this service";
 
 /// Runs a node until SIGTERM or Ctrl-C, then stops it gracefully.
 pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
+    if args.check {
+        return check(args).map(|()| ExitCode::SUCCESS);
+    }
     // A change of the credentials clears the parent death signal, so that is set afterwards.
     let keep_owner = |dir: &Path| {
         owner::keep(dir).and_then(|()| args.exit_with_parent.map_or(Ok(()), exit_with_parent))
@@ -74,6 +80,30 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<ExitCode> {
     })
 }
 
+/// Fails if this release would refuse a start that the previous one has allowed.
+fn check(args: &ServeArgs) -> anyhow::Result<()> {
+    // A node that has not joined yet gets its config from the cluster.
+    if args.join.is_some() && file_of(args).is_some_and(|it| matches!(it.try_exists(), Ok(false))) {
+        return Ok(());
+    }
+    let options = options(args)?;
+    let dir = &options.node().dir;
+    if let Err(error) = dir.read_dir()
+        && error.kind() != std::io::ErrorKind::NotFound
+    {
+        bail!("cannot read {}: {error}", dir.display());
+    }
+    if args.config.is_some() && args.join.is_none() {
+        check_protection(args, &options)?;
+    }
+    // With --rejoin, the config may list nodes that are not members yet.
+    if let Ok(ordered) = open::in_member_order(&options, ClusterIdentity::read(dir)?.as_ref()) {
+        ordered.check_rejoins_if_empty()?;
+    }
+    let seed = read_seed(&options.config.auth).map_err(|why| anyhow::anyhow!("[auth]: {why}"))?;
+    protection::check(&options, &seed, password(args)?.is_some())
+}
+
 /// Returns the code that lets a supervisor restart the node after SHUTDOWN, but not after its removal.
 fn removed_exit_code() -> Option<ExitCode> {
     std::env::var("ARAKOON_REMOVED_EXIT_CODE").ok()?.parse::<u8>().ok().map(ExitCode::from)
@@ -94,8 +124,7 @@ fn check_protection(args: &ServeArgs, options: &ServerOptions) -> anyhow::Result
             "this node would run without TLS; set `clients` in [tls], or leave out the TLS options"
         );
     }
-    let has_password = asked.password.is_some_and(|password| !password.expose().is_empty());
-    if (has_password || asked.password_file.is_some())
+    if (asked.password.is_some() || asked.password_file.is_some())
         && !config.auth.is_set()
         && UsersMarker::read(&options.node().dir)?.at_start.is_none()
     {
@@ -112,8 +141,7 @@ pub(super) fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
     match args.client.options().password_option()? {
         None => image::password(args),
         Some((password, _)) if password.expose().is_empty() => {
-            tracing::warn!("--pass has no effect, because the password is empty");
-            image::password(args)
+            bail!("the password of --pass is empty; give one, or leave out the option")
         }
         Some((password, _)) => Ok(Some(password.expose().to_vec())),
     }
@@ -307,6 +335,7 @@ mod tests {
             engine: None,
             listen: Default::default(),
             no_redis_cluster: false,
+            check: false,
             exit_with_parent: None,
             join: None,
             rejoin: false,

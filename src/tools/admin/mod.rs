@@ -9,6 +9,7 @@ pub mod init;
 pub mod join;
 pub mod members;
 pub mod new_cluster;
+mod open_cluster;
 pub mod recover;
 pub mod rejoin;
 pub mod report;

@@ -47,6 +47,7 @@ impl ClientError {
         let text = text.replace(char::is_control, " ");
         let advice = match text.split(' ').next().unwrap_or_default() {
             "LOADING" => return ClientError::Loading(text),
+            "DENIED" => return ClientError::Refused(text),
             "NOAUTH" => {
                 "pass the password with --pass-file FILE or in REDISCLI_AUTH, and the user with --user"
             }

@@ -54,6 +54,7 @@ fn a_node_whose_name_does_not_resolve_waits_and_can_be_stopped() {
                 peer = \"n1.invalid:4500\"\ndir = \"n1\"\n";
     std::fs::write(&file, text).expect("the config is written");
     let mut command = Command::new(program());
+    command.env("ARAKOON_PRIVATE_NETWORK", "yes");
     let command = command.args(["serve", "--node", "n1", "--config"]).arg(&file);
     let node = Node::start(dir, command);
     node.wait_for_log("waiting to listen for the other nodes on n1.invalid:4500");

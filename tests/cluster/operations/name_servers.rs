@@ -5,11 +5,10 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU8, AtomicUsize, Ordering};
 
 use resp::Reply;
-use rustix::process::geteuid;
-use test_support::{Cluster, Proxy, eventually, program, report_skipped, run, share_machine};
+use test_support::{Cluster, Proxy, eventually, program};
 
-/// Set in the copy of the test that runs in its own network and mount namespaces.
-const INSIDE: &str = "TEST_IS_IN_NAMESPACES";
+use crate::namespaces::{is_in_namespaces, succeeds};
+
 /// The C library waits 3 s for the silent server, which is longer than the timeout of a dial.
 const RESOLV_CONF: &str = "nameserver 127.0.0.2\nnameserver 127.0.0.3\noptions timeout:3\n";
 
@@ -36,31 +35,6 @@ fn serve_names(address: &str, is_silent: fn() -> bool) {
             }
         }
     });
-}
-
-fn succeeds(command: &mut Command) {
-    let output = run(command);
-    let text = [output.stdout, output.stderr].concat();
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&text));
-}
-
-/// Returns true in the copy of the running test that has its own namespaces. Otherwise runs that copy.
-fn is_in_namespaces() -> bool {
-    if !geteuid().is_root() {
-        report_skipped("only root can create a network namespace");
-        return false;
-    }
-    if std::env::var_os(INSIDE).is_none() {
-        share_machine();
-        let name = std::thread::current().name().expect("a test has a name").to_owned();
-        let tests = std::env::current_exe().expect("locate the test executable");
-        let mut again = Command::new("unshare");
-        again.args(["--net", "--mount"]).arg(tests).args(["--exact", &name]).env(INSIDE, "1");
-        succeeds(&mut again);
-        return false;
-    }
-    succeeds(Command::new("ip").args(["link", "set", "lo", "up"]));
-    true
 }
 
 /// Mounts a file with `text` over `path`.

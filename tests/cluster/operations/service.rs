@@ -110,11 +110,16 @@ fn the_name_and_the_addresses_can_come_from_the_environment() {
     assert!(error.contains("needs the environment variable HOST"), "{error}");
 
     cluster.set_arguments(0, &["--config", &file]);
-    cluster.set_environment(&[("HOST", "127.0.0.1"), ("ARAKOON_NODE", "n1")]);
+    cluster.set_environment(&[
+        ("HOST", "127.0.0.1"),
+        ("ARAKOON_NODE", "n1"),
+        ("ARAKOON_PRIVATE_NETWORK", "yes"),
+    ]);
     cluster.start_node(0);
     let [client, peer] = [cluster.address(1), cluster.peer_address(1)].map(str::to_owned);
     cluster.set_environment(&[
         ("HOST", "127.0.0.1"),
+        ("ARAKOON_PRIVATE_NETWORK", "yes"),
         // The node's own --node has precedence.
         ("ARAKOON_NODE", "n1"),
         ("ARAKOON_CLIENT_LISTEN", &client.replace("127.0.0.1", "0.0.0.0")),

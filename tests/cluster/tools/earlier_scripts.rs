@@ -32,17 +32,19 @@ fn a_standalone_node_and_its_tools_warn_of_harmless_options() {
     let mut cluster = Cluster::stopped(1, "");
     let address = cluster.address(0).to_owned();
     let (dir, port) = (cluster.dir(0).display(), cluster.port(0));
-    let line = format!("--dir {dir} --port {port} --pass= --user default --sni a --insecure");
+    let line = format!("--dir {dir} --port {port} --user default --sni a --insecure");
     for option in ["--tls", "--cert a"] {
         set_line(&mut cluster, &format!("{line} {option}"));
         assert!(cluster.refuses_to_start(0).1.contains("protect this node"), "{option}");
     }
+    set_line(&mut cluster, &format!("{line} --pass="));
+    assert!(cluster.refuses_to_start(0).1.contains("--pass is empty"));
     set_line(&mut cluster, &line);
     cluster.start_all();
     eventually("the node serves", || {
         cluster.call(0, &["SET", "k", "v"]).ok().filter(|reply| *reply == Reply::OK)
     });
-    for option in ["pass", "user", "sni", "insecure"] {
+    for option in ["user", "sni", "insecure"] {
         cluster.wait_for_log(0, &format!("--{option} has no effect"));
     }
     for (line, text) in [

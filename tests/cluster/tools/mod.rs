@@ -9,6 +9,7 @@ mod import_file;
 mod open_clusters;
 mod outdated;
 mod owners;
+mod protected_mode;
 mod recover;
 mod redis_replicas;
 mod restore;

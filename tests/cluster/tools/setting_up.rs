@@ -155,8 +155,9 @@ fn init_writes_names_zones_and_addresses_and_its_optional_lines_are_valid() {
     let space = Workspace::new();
     let line =
         "init --id shop --zones x,y,y --port 6379 --listen-all a=db.example,fd00::1 [fd00::1]";
-    space.arakoon(line).succeeds_with(&["a, n2, n3", "private network"]);
+    space.arakoon(line).succeeds_with(&["a, n2, n3", "password.txt", "ca-peer.crt"]);
     let config = space.config();
+    assert!(config.auth.is_set() && config.tls.peers == arakoon::config::PeerTlsMode::Require);
     let summary = config.nodes.iter().map(|it| {
         let (zone, http) = (it.zone.as_deref().unwrap_or(""), it.http.as_deref().unwrap_or(""));
         [&it.name, zone, &it.client, it.advertised(), &it.peer, it.peer_listening(), http].join(" ")
@@ -271,7 +272,9 @@ fn check_warns_of_a_low_file_limit_and_of_open_ports() {
     cluster.set_node_settings(&format!("peer_listen = \"{everywhere}\"\nproxy = \"{proxy}\""));
     let mut command = Command::new("sh");
     command.args(["-c", "ulimit -n 1024 && exec \"$0\" check --config \"$1\""]);
-    Outcome::of(command.arg(program()).arg(cluster.file())).succeeds_with(&[
+    command.arg(program()).arg(cluster.file());
+    Outcome::of(&mut command).fails_with(&["does not require TLS", "serves only this machine"]);
+    Outcome::of(command.env("ARAKOON_PRIVATE_NETWORK", "yes")).succeeds_with(&[
         "the limit of 1024 allows only 424",
         "can pose as a node",
         &format!("no password on {proxy}"),

@@ -10,11 +10,11 @@ use test_support::{
 
 use super::{Outcome, PASSWORD};
 
-const CLIENT_PORT: &str = "the client port listens beyond loopback";
-const PEER_PORT: &str = "the peer port listens beyond loopback";
+const CLIENT_PORT: &str = "other machines are served without a password";
+const PEER_PORT: &str = "the peer port admits other machines";
 
 #[test]
-fn a_node_beyond_loopback_warns_until_it_has_a_password() {
+fn a_node_on_a_private_network_warns_until_it_has_a_password() {
     if !geteuid().is_root() {
         return report_skipped("only root can add a network address");
     }
@@ -34,7 +34,8 @@ fn a_node_beyond_loopback_warns_until_it_has_a_password() {
     let restart = |node: &mut NodeProcess| {
         node.kill();
         std::fs::write(&log, "").expect("empty the log");
-        node.start(&mut node.command(&wrapper).expect("open the log")).expect("start the node");
+        let mut command = node.command(&wrapper).expect("open the log");
+        node.start(command.env("ARAKOON_PRIVATE_NETWORK", "yes")).expect("start the node");
         // From then on, the process is in its namespace.
         eventually("the node warns", || read_log().contains(PEER_PORT).then_some(()));
     };

@@ -139,6 +139,7 @@ fn a_password_can_have_16_kib() {
     let server = Server::seeded();
     let mut admin = server.connect(Some("admin"));
     let mut ask = |line: String| server.send(&mut admin, &[&line]).remove(0);
+    assert!(ask("acl setuser admin >".into()).starts_with("-ERR the password is empty"));
     let longest = "p".repeat(16 << 10);
     for command in ["acl setuser admin >", "config set requirepass "] {
         assert_eq!(ask(format!("{command}{longest}")), "+OK");

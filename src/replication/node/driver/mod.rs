@@ -664,6 +664,7 @@ impl Driver {
             // The server layer handles the remaining messages, so the driver ignores them.
             PeerMessage::KeysUsed { .. }
             | PeerMessage::HasUsers
+            | PeerMessage::IsOpen(_)
             | PeerMessage::Parameters(_)
             | PeerMessage::ReportRequest
             | PeerMessage::Report { .. } => {}

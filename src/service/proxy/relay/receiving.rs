@@ -76,7 +76,9 @@ impl Relay {
             return false;
         };
         let line = self.from_node.split_to(end);
-        if self.upstream == Upstream::Attaching {
+        // Another attempt would not get a new client past protected mode.
+        let is_denied = self.flags.is_none() && line.starts_with(b"-DENIED ");
+        if self.upstream == Upstream::Attaching && !is_denied {
             let text = String::from_utf8_lossy(&line[1..]).replace(char::is_control, " ");
             let error = format!("CLUSTERDOWN the master refuses the proxy: {}", text.trim_end());
             self.fail(now_us, error, !self.sends_early);

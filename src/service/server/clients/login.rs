@@ -42,6 +42,8 @@ pub(in crate::server) struct Login {
     stage: Stage,
     /// The name in the client's certificate, if it has sent one.
     certified: Option<Bytes>,
+    /// Whether protected mode keeps the client from `default` while that needs no password.
+    is_stranger: bool,
     /// The user's rules as of the last update; `None` if the client must log in first.
     user: Option<Arc<User>>,
     /// The barrier that confirms a provisional login.
@@ -142,6 +144,15 @@ impl Login {
         }
     }
 
+    /// Subjects the logins from now on to protected mode.
+    pub fn set_stranger(&mut self) {
+        self.is_stranger = true;
+    }
+
+    pub fn is_stranger(&self) -> bool {
+        self.is_stranger
+    }
+
     /// Records the name in the client's certificate.
     pub fn certify(&mut self, name: &[u8]) {
         self.certified = Some(Bytes::copy_from_slice(name));
@@ -219,15 +230,19 @@ impl Login {
     }
 
     fn find_user<'a>(&self, table: &'a UserTable) -> Result<Option<&'a Arc<User>>, Ended> {
+        let is_barred = self.is_stranger && table.is_open();
+        let is_allowed = |user: &&Arc<User>| !is_barred || user.name() != DEFAULT_USER;
         match &self.stage {
-            Stage::Opened => Ok(user_without_login(table, self.certified.as_deref())),
+            Stage::Opened => {
+                Ok(user_without_login(table, self.certified.as_deref()).filter(is_allowed))
+            }
             Stage::Anonymous => {
-                let user = user_without_login(table, self.certified.as_deref());
+                let user = user_without_login(table, self.certified.as_deref()).filter(is_allowed);
                 Ok(user.filter(|user| user.name() == DEFAULT_USER && table.is_open()))
             }
             Stage::Provisional(name, password) => {
                 let user = table.get(name).filter(|user| accepts(user, password.as_ref()));
-                user.map(Some).ok_or(Ended)
+                user.filter(is_allowed).map(Some).ok_or(Ended)
             }
             Stage::Confirmed(name, created) => {
                 let is_same =

@@ -19,6 +19,7 @@ pub(super) mod pause;
 pub(super) mod promotion;
 pub mod registry;
 pub(super) mod state;
+pub(crate) mod strangers;
 pub(super) mod tally;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -92,7 +92,7 @@ pub trait ConnectionHandler: Send + 'static {
         Parameters::default().keepalive()
     }
 
-    /// Returns the encoded error for a new client that must not be served at all.
+    /// Returns the error for a new client that must not be served at all.
     fn denial(&self) -> Option<&'static str> {
         None
     }

@@ -17,6 +17,11 @@ pub trait ImmediateReplies: Send + Sync {
     /// Returns whether clients count as logged in, which decides the limits of their requests.
     fn admits_all(&self) -> bool;
 
+    /// Returns the error for a new client that must not be served at all.
+    fn denial(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Returns the reply to input that cannot be decoded.
     fn reply_to_error(&self, error: DecodeError) -> Reply {
         error.reply()
@@ -37,6 +42,10 @@ impl ConnectionHandler for ImmediateHandler {
     }
 
     fn resume(&mut self, (): (), _out: &mut BytesMut) {}
+
+    fn denial(&self) -> Option<&'static str> {
+        self.0.denial()
+    }
 
     fn is_authenticated(&self) -> bool {
         self.0.admits_all()

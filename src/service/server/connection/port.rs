@@ -62,6 +62,7 @@ impl<H: ConnectionHandler> Port<H> {
         if let Some(error) = handler.denial() {
             registration.client().note_loss(PROTECTED);
             handler.on_close();
+            let error = format!("-{error}\r\n");
             return Box::pin(send_and_close(stream, error.as_bytes())).await;
         }
         let connection = Connection::new(
@@ -90,6 +91,9 @@ impl<H: ConnectionHandler> Port<H> {
         let Admission { registry, limits, tls, .. } = &self.admission;
         let Some(registration) = registry.register_below(usize::MAX, address) else { return };
         let client = registration.client();
+        if let Ok(local) = stream.local_addr() {
+            client.reached.get_or_init(|| local);
+        }
         let mut handler = (self.make_handler)(client.clone(), thread);
         client.set_tool();
         if let Some(tls) = tls {
@@ -108,10 +112,11 @@ impl<H: ConnectionHandler> Port<H> {
     async fn serve(self: &Arc<Self>, mut connection: Connection<H>, thread: usize) {
         let client = connection.state.registration.client();
         let (address, is_from_node) = (client.address(), client.is_from_node());
+        let reached = client.reached.get().copied();
         connection.state.may_share =
             matches!(connection.stream, Transport::Own(AnyStream::Socket(_)));
         if let Some(socket) = connection.run().await {
-            Box::pin(self.serve_shared(socket, address, is_from_node, thread)).await;
+            Box::pin(self.serve_shared(socket, address, reached, is_from_node, thread)).await;
         }
     }
 
@@ -128,12 +133,12 @@ impl<H: ConnectionHandler> Port<H> {
             return None;
         };
         let client = registration.client();
+        client.set_from_node(true);
         let handler = (self.make_handler)(client.clone(), thread);
         if let (AnyStream::Socket(stream), Some(idle)) = (&stream, handler.keepalive()) {
             // The connection works without keepalive probes too.
             let _ = stream.enable_keepalive(idle);
         }
-        client.set_from_node(true);
         Some(Connection::new(stream, handler, registration, *limits))
     }
 }

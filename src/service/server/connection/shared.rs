@@ -30,6 +30,8 @@ use crate::server::registry::Registration;
 /// What the streams of a connection have in common.
 struct Source {
     address: SocketAddr,
+    /// The address of this node that the proxy has connected to.
+    reached: Option<SocketAddr>,
     via: Arc<str>,
     is_from_node: bool,
     /// Whether the connection uses TLS, and the user in its certificate, if that counts for its clients.
@@ -44,6 +46,7 @@ impl<H: ConnectionHandler> Port<H> {
         self: &Arc<Self>,
         mut socket: Stream,
         address: SocketAddr,
+        reached: Option<SocketAddr>,
         is_from_node: bool,
         thread: usize,
     ) {
@@ -53,7 +56,8 @@ impl<H: ConnectionHandler> Port<H> {
         let tls = tls.map(|tls| (socket.is_tls(), tls.certified_user(&socket)));
         let via = address.to_string().into();
         let multiplexer = Multiplexer::new(Side::Node, registry.budget().stream_budget().clone());
-        let source = Arc::new(Source { address, via, is_from_node, tls, thread, multiplexer });
+        let source =
+            Arc::new(Source { address, reached, via, is_from_node, tls, thread, multiplexer });
         // The connection takes the place of the client that has just left, so no limit applies.
         let mut place = registry.register_below(usize::MAX, address);
         let agreement = format!(":{}\r\n", admission.threads);
@@ -135,15 +139,18 @@ impl<H: ConnectionHandler> Port<H> {
     ) {
         let (client, limits) = (registration.client(), self.admission.limits);
         client.set_from_node(source.is_from_node);
+        if let Some(reached) = source.reached {
+            client.reached.get_or_init(|| reached);
+        }
         let mut handler = (self.make_handler)(client.clone(), source.thread);
         if let Some((is_tls, certified)) = &source.tls {
             client.set_tls(*is_tls);
             certified.iter().for_each(|user| handler.on_certificate(user.as_bytes()));
         }
-        if let Some(error) = handler.denial().filter(|_| !source.is_from_node) {
+        if let Some(error) = handler.denial() {
             client.note_loss(PROTECTED);
             handler.on_close();
-            return refuse(stream, error.as_bytes());
+            return refuse(stream, format!("-{error}\r\n").as_bytes());
         }
         let connection = Connection::on(Transport::Shared(stream), handler, registration, limits);
         tasks::spawn(async move { drop((connection.run().await, listing)) });

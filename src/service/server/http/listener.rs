@@ -26,6 +26,7 @@ async fn serve(
     has_request: http::HasRequest,
     site: Arc<Site>,
 ) -> io::Result<()> {
+    let reached = socket.local_addr()?.ip();
     let mut stream = Stream::accept(socket)?;
     let mut certified_user = None;
     if let Some(tls) = &site.tls
@@ -35,7 +36,7 @@ async fn serve(
         stream = tls.endpoint.accept(stream, pending()).await?;
         certified_user = tls.certified_user(&stream);
     }
-    let visitor = Arc::new(Visitor { address, is_tls: stream.is_tls(), certified_user });
+    let visitor = Arc::new(Visitor { address, reached, is_tls: stream.is_tls(), certified_user });
     let service = service_fn(move |request: hyper::Request<_>| {
         let (site, visitor, (head, _)) = (site.clone(), visitor.clone(), request.into_parts());
         async move { Ok::<_, Infallible>(routes::respond(site, &visitor, &head).await) }

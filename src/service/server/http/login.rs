@@ -3,7 +3,7 @@
 //! As on the client port, a request acts as the user that it logs in as, or else as the user that
 //! its certificate names, or else as `default` if that needs no password.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -20,6 +20,8 @@ use crate::server::users::Knowledge;
 /// The other side of a connection.
 pub(super) struct Visitor {
     pub address: SocketAddr,
+    /// The address of this machine that it has connected to.
+    pub reached: IpAddr,
     pub is_tls: bool,
     /// The user that the client's certificate names, if certificates log clients in.
     pub certified_user: Option<String>,

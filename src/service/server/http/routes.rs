@@ -100,6 +100,16 @@ fn admit(
         return Err(text(StatusCode::FORBIDDEN, "this node requires TLS; use https://").into());
     }
     let node = site.node.get().ok_or_else(loading)?;
+    let mode = node.shared.parameters.protected_mode();
+    if mode.is_stranger(visitor.address.ip(), Some(visitor.reached))
+        && let Some(error) = node.shared.denial()
+    {
+        return Err(match error.strip_prefix("LOADING ") {
+            Some(reason) => not_yet(reason),
+            None => text(StatusCode::FORBIDDEN, error),
+        }
+        .into());
+    }
     // A witness has no users. Like its INFO, its metrics are open and name no address.
     if node.backend.membership().own().is_witness() {
         let advice = "a witness cannot check logins; open the status page of another member";

@@ -1,7 +1,6 @@
 //! Connects a session to a real connection and a running node.
 
 use std::collections::VecDeque;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -28,10 +27,6 @@ use crate::server::session::{Log, Session, Step};
 use crate::server::shared::Shared;
 use crate::server::statistics::experience::Wait;
 
-pub(in crate::server) const LOCAL: [IpAddr; 2] =
-    [IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
-const PROTECTED: &str = "-DENIED this server is running in protected mode and has no password, so it \
-    serves only local clients; set requirepass, or `protected-mode no` in a trusted network\r\n";
 /// The largest backlog of a proxy's subscriber that is sent in pieces. The proxy must keep a whole frame, while the
 /// mailboxes share their messages. But a failover could lose a larger backlog that stayed on this node.
 const STAYING_BYTES_MAX: usize = 1 << 20;
@@ -87,6 +82,9 @@ impl SessionHandler {
             Session::new(shared.clone(), client.id(), client.address().to_string(), local)
                 .naming_scripts()
                 .connected(client.clone());
+        if shared.parameters.protected_mode().guards_against(&client) {
+            session.client.login().set_stranger();
+        }
         session.open(None, &*backend);
         let log = Arc::new(LogOfThread { backend: backend.clone(), thread });
         SessionHandler { session, client, backend, log, shared, thread, due_pieces: 0, held: None }
@@ -249,11 +247,8 @@ impl ConnectionHandler for SessionHandler {
     }
 
     fn denial(&self) -> Option<&'static str> {
-        let is_denied = self.shared.parameters.directive("protected-mode").is_some_and(|it| it == "yes")
-            && self.shared.users.current().table.is_open()
-            // As in Redis, the rest of 127.0.0.0/8 is not local.
-            && !LOCAL.contains(&self.client.address().ip().to_canonical());
-        is_denied.then_some(PROTECTED)
+        let is_stranger = self.session.client.login().is_stranger();
+        is_stranger.then(|| self.shared.denial()).flatten()
     }
 
     fn is_authenticated(&self) -> bool {

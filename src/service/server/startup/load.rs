@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::loading_ports::LoadingPorts;
 use super::mode::Mode;
-use super::{Host, addresses, logins_file};
+use super::{Host, addresses, logins_file, protection};
 use crate::command::acl::{PasswordHash, User};
 use crate::command::users::{Seed, has_manager};
 use crate::config::Config;
@@ -24,6 +24,7 @@ use crate::disk::RealDisk;
 use crate::node::startup::{CLUSTER_FILE, OpenedNode, StartError, finish_switch};
 use crate::paxos::{Incarnation, Membership, NodeId};
 use crate::peers::reason_not_to_start;
+use crate::server::clients::strangers::ProtectedMode;
 use crate::server::connection::socket::Socket;
 use crate::server::dumps;
 use crate::server::http::HttpServer;
@@ -62,8 +63,9 @@ pub struct LoadedNode {
     pub(super) ports: LoadingPorts,
     pub(super) http: Option<HttpServer>,
     pub(super) tls: NodeTls,
-    /// The ports that neither loopback nor TLS protects.
+    /// The ports that neither loopback, nor TLS, nor protected mode protects.
     pub(super) exposed: UnauthenticatedPorts,
+    pub(super) protected_mode: ProtectedMode,
     /// The users of the config.
     pub(super) user_seed: Arc<Seed>,
     pub(super) users_marker: UsersMarker,
@@ -85,6 +87,11 @@ pub async fn load(
         Mode::Configured => Arc::new(read_user_seed(&options.config)?),
         Mode::Password(_) | Mode::Redis(_) => Arc::default(),
     };
+    if !matches!(mode, Mode::Redis(_)) {
+        let (copied, has_password) = (options.clone(), matches!(mode, Mode::Password(_)));
+        let seed = user_seed.clone();
+        spawn_blocking(move || protection::check(&copied, &seed, has_password)).await??;
+    }
     let count = options.node().io_threads.map_or_else(io_threads::default_count, usize::from);
     let threads = Arc::new(IoThreads::start(count).context("cannot start the I/O threads")?);
     let directory = &options.node().dir;
@@ -104,14 +111,15 @@ pub async fn load(
         dumps::retire(directory)?;
     }
 
-    let BoundPorts { clients, http, exposed } = bind(&options, &mode, host, &tls).await?;
+    let BoundPorts { clients, http, exposed, protected_mode } =
+        bind(&options, &mode, host, &tls).await?;
     if let Some(clients) = clients.as_ref().filter(|_| options.node().client.ends_with(":0")) {
         options.set_client_address(clients.local_addr()?.to_string());
     }
     let node = options.node();
     let logins = logins_while_loading(&options, &mode, &users_marker, &user_seed);
     sockets.extend(clients.map(Socket::Tcp));
-    let mut ports = LoadingPorts::start(&options, host, &tls, &threads, logins)?;
+    let mut ports = LoadingPorts::start(&options, host, &tls, &threads, logins, protected_mode)?;
     ports.add(sockets)?;
     ports.opens_at = is_restart.then(|| Instant::now() + SILENT_RESTART);
     let (copied, early_stop) = (options.clone(), host.early_stop.clone());
@@ -151,6 +159,7 @@ pub async fn load(
         http,
         tls,
         exposed,
+        protected_mode,
         user_seed,
         users_marker,
         threads,
@@ -194,6 +203,7 @@ struct BoundPorts {
     clients: Option<TcpListener>,
     http: Option<HttpServer>,
     exposed: UnauthenticatedPorts,
+    protected_mode: ProtectedMode,
 }
 
 /// Opens the ports for clients and HTTP, and checks that the others can be opened later.
@@ -216,20 +226,28 @@ async fn bind(
         Mode::Redis(_) => None,
         _ => Some(addresses::listen_for_clients(&node.client, host.limits.clients_max).await?),
     };
-    let http = match &node.http {
-        Some(address) => Some(serve_http(address, tls).await?),
-        None => None,
-    };
-    // These ports stay closed while the node loads, so that their clients try another node at once.
     let mut bound = Vec::from_iter(clients.as_ref().map(TcpListener::local_addr).transpose()?);
+    let mut http = None;
+    if let Some(address) = &node.http {
+        let listener = addresses::listen(address, "HTTP requests").await?;
+        bound.push(listener.local_addr()?);
+        let server = listener.into_std().and_then(|it| HttpServer::start(it, tls.clients.clone()));
+        http = Some(server.with_context(|| format!("cannot serve HTTP on {address}"))?);
+        tracing::info!(address, "serving probes, metrics and the status page");
+    }
+    // These ports stay closed while the node loads, so that their clients try another node at once.
     for (key, address) in node.further_client_ports() {
         bound.push(addresses::listen(address, &format!("{key} clients")).await?.local_addr()?);
     }
     let mut exposed = UnauthenticatedPorts::by_config(&options.config.tls, &bound, peer);
+    let mut protected_mode = ProtectedMode::Off;
     if let Mode::Redis(redis) = mode {
-        exposed.clients = redis.is_exposed(&options.config.tls);
+        (exposed.clients, protected_mode) =
+            (redis.is_exposed(&options.config.tls), redis.protected_mode());
+    } else if exposed.clients && !options.private_network {
+        (exposed.clients, protected_mode) = (false, ProtectedMode::On);
     }
-    Ok(BoundPorts { clients, http, exposed })
+    Ok(BoundPorts { clients, http, exposed, protected_mode })
 }
 
 /// Returns who may log in before the store, which holds the users, is open.
@@ -267,14 +285,6 @@ fn is_as_started(recovered: &ClusterIdentity, started: &Membership) -> bool {
         }
         None => recovered.members == started.names(),
     }
-}
-
-async fn serve_http(address: &str, tls: &NodeTls) -> anyhow::Result<HttpServer> {
-    let listener = addresses::listen(address, "HTTP requests").await?.into_std();
-    let server = listener.and_then(|listener| HttpServer::start(listener, tls.clients.clone()));
-    let server = server.with_context(|| format!("cannot serve HTTP on {address}"))?;
-    tracing::info!(address, "serving probes, metrics and the status page");
-    Ok(server)
 }
 
 /// Returns what the file `cluster` should hold according to the recovered state.
@@ -316,7 +326,8 @@ async fn load_redis_files(
 ) -> anyhow::Result<Vec<Socket>> {
     let Mode::Redis(redis) = mode else { return Ok(Vec::new()) };
     let Some(loading) = redis.loader.take().map(spawn_blocking) else { return Ok(Vec::new()) };
-    let mut ports = LoadingPorts::start(options, host, tls, threads, redis.logins())?;
+    let mut ports =
+        LoadingPorts::start(options, host, tls, threads, redis.logins(), redis.protected_mode())?;
     ports.opens_at = Some(Instant::now() + SILENT_LOAD);
     ports.during(mode, loading).await???;
     Ok(ports.finish().await)

@@ -7,7 +7,6 @@
 
 use std::collections::VecDeque;
 use std::future::Ready;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
@@ -27,7 +26,6 @@ use crate::server::clients::login::{WRONG_PASSWORD, authenticate};
 use crate::server::connection::{ConnectionHandler, Step};
 use crate::server::info;
 use crate::server::parameters::REDIS_VERSION_SETTING;
-use crate::server::session::handler::LOCAL;
 use crate::server::tls::NodeTls;
 use crate::status::process::with_process;
 use crate::status::{NodeInfo, hello};
@@ -37,8 +35,6 @@ pub struct Logins {
     pub users: Arc<UserTable>,
     /// Whether these are all users, and current. Otherwise any other login gets LOADING.
     pub is_complete: bool,
-    /// Whether only local clients can do without a password.
-    pub is_protected: bool,
     /// The commands that `rename-command` has removed.
     pub disabled_commands: Vec<String>,
 }
@@ -59,7 +55,6 @@ impl Logins {
             Ok(seed) => Logins {
                 users: seed.joined_with(&Arc::default()),
                 is_complete: false,
-                is_protected: false,
                 disabled_commands: Vec::new(),
             },
             Err(_) => Logins::among(Vec::new()),
@@ -96,11 +91,10 @@ impl Loading {
         Loading { logins, ..self }
     }
 
-    /// Returns the handler for the client `id` at `address`.
-    pub fn handler(self: Arc<Self>, id: u64, address: IpAddr) -> Visit {
-        let Logins { users, is_complete, is_protected, .. } = &self.logins;
-        let is_barred =
-            *is_protected && users.is_open() && !LOCAL.contains(&address.to_canonical());
+    /// Returns the handler for the client `id`. `is_stranger` says whether protected mode applies to it.
+    pub fn handler(self: Arc<Self>, id: u64, is_stranger: bool) -> Visit {
+        let Logins { users, is_complete, .. } = &self.logins;
+        let is_barred = is_stranger && users.is_open();
         // A certificate may name another user than `default`.
         let is_certified = self.shared.tls.has_certificate_logins && users.has_certificate_users();
         let is_open = *is_complete && users.is_open() && !is_barred && !is_certified;
@@ -259,7 +253,7 @@ mod tests {
         let config = Config::single("127.0.0.1".parse().expect("an address"), 4000, "d".as_ref());
         let membership = config.membership("n1").expect("n1 is listed");
         let loading = Loading::new(&config.cluster, &membership, NodeTls::default());
-        let mut handler = Arc::new(loading).handler(1, LOCAL[0]);
+        let mut handler = Arc::new(loading).handler(1, false);
         let request = |name: &'static str| Request { arguments: vec![Bytes::from(name)] };
         let mut requests = VecDeque::from([request("GET"), request("info")]);
         let mut out = BytesMut::new();

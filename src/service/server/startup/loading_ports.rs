@@ -11,6 +11,7 @@ use super::mode::Mode;
 use super::{CLIENT_SHUTDOWN_TIMEOUT, Host};
 use crate::directory::ServerOptions;
 use crate::server::clients::registry::Client;
+use crate::server::clients::strangers::ProtectedMode;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::socket::Socket;
 use crate::server::threads::io_threads::IoThreads;
@@ -20,6 +21,7 @@ pub(super) struct LoadingPorts {
     sockets: Vec<Socket>,
     listener: ClientListener,
     loading: Arc<Loading>,
+    protected_mode: ProtectedMode,
     /// When the mode for Redis' arguments opens its ports although the node still loads. They stay closed during
     /// a short start, because programs take an open port for a server that is ready.
     pub opens_at: Option<Instant>,
@@ -33,22 +35,24 @@ impl LoadingPorts {
         tls: &NodeTls,
         threads: &Arc<IoThreads>,
         logins: Logins,
+        protected_mode: ProtectedMode,
     ) -> anyhow::Result<LoadingPorts> {
         let loading = Loading::new(&options.config.cluster, &options.membership, tls.clone());
         let loading = Arc::new(loading.with_logins(logins));
         let (tls, own) = (tls.clients.clone(), loading.clone());
-        let handler =
-            move |client: Arc<Client>, _| own.clone().handler(client.id(), client.address().ip());
+        let handler = move |client: Arc<Client>, _| {
+            own.clone().handler(client.id(), protected_mode.guards_against(&client))
+        };
         let listener =
             ClientListener::start_on(Vec::new(), host.limits, tls, threads.clone(), handler)?;
-        Ok(LoadingPorts { sockets: Vec::new(), listener, loading, opens_at: None })
+        Ok(LoadingPorts { sockets: Vec::new(), listener, loading, protected_mode, opens_at: None })
     }
 
     pub fn add(&mut self, sockets: Vec<Socket>) -> anyhow::Result<()> {
         for socket in sockets {
-            let own = self.loading.clone();
+            let (own, protected_mode) = (self.loading.clone(), self.protected_mode);
             let handler = move |client: Arc<Client>, _| {
-                own.clone().handler(client.id(), client.address().ip())
+                own.clone().handler(client.id(), protected_mode.guards_against(&client))
             };
             let added = socket.try_clone().and_then(|it| self.listener.add_socket(it, handler));
             added.context("cannot listen for clients")?;

@@ -17,6 +17,7 @@ pub mod mode;
 pub mod open_files;
 mod own_proxy;
 mod peer_links;
+pub mod protection;
 pub mod redis_ports;
 pub mod supervision;
 mod temporary;
@@ -37,19 +38,20 @@ use self::supervision::Supervision;
 pub use self::temporary::TemporaryServer;
 use crate::config::{Config, Settings};
 use crate::directory::ServerOptions;
+use crate::keyspace::V10;
 use crate::net::tasks;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{
-    EarlyStop, Ended, Handle, Node, Outbox, PeerOutbox, Status, clock, take_use_report,
+    EarlyStop, Ended, Handle, Node, Outbox, PeerMessage, PeerOutbox, Status, clock, take_use_report,
 };
-use crate::paxos::Incarnation;
+use crate::paxos::{Incarnation, NodeId};
 use crate::peers::Profile;
 use crate::proxy::Proxy;
 use crate::server::Backend;
 use crate::server::Shared;
-use crate::server::connection::ImmediateHandler;
+use crate::server::clients::registry::Client;
 use crate::server::connection::listener::ClientListener;
 use crate::server::connection::socket::Socket;
 use crate::server::diagnosis;
@@ -157,6 +159,7 @@ impl Server {
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
         let shared =
             start_shared(&options.config, incarnation, loaded.tls, users, loaded.exposed, host)?;
+        shared.parameters.set_protected_mode(loaded.protected_mode);
         let (stored, marker) = (loaded.stored, loaded.users_marker);
         let listeners = ClusterListeners::new(&options, opened.cluster.as_ref(), stored.clone());
         let callbacks = callbacks::for_node(&options, host, &shared, &listeners, user_seed, marker);
@@ -217,9 +220,15 @@ impl Server {
         shared.set_memory(crate::directory::open::memory_bytes(&options));
         let node_links = listener.node_links().clone();
         tasks::spawn_on(&threads.clients()[0], node_links.clone().accept(from_proxies));
-        let proxy =
-            own_proxy::start(&options, host, node_links, peers.clone(), members.subscribe())
-                .await?;
+        let proxy = own_proxy::start(
+            &options,
+            host,
+            &shared,
+            node_links,
+            peers.clone(),
+            members.subscribe(),
+        )
+        .await?;
         if let Some(proxy) = &proxy {
             shared.proxy.get_or_init(|| proxy.counters());
         }
@@ -347,6 +356,26 @@ fn report_key_use(node: &Handle, status: &Status, peers: &Arc<PeerOutbox>) {
     }
 }
 
+/// Tells the witnesses whether the cluster needs a password. The master does that, or any node while there is none.
+fn inform_witnesses(shared: &Shared, status: &Status, peers: &Arc<PeerOutbox>) {
+    let (members, is_older) =
+        (&status.membership, |id: NodeId| peers.peer_version(id).is_some_and(|it| it < V10));
+    if members.own().is_witness() {
+        // An older master tells nothing, and `status` must work during an upgrade.
+        if status.master.is_some_and(is_older) {
+            *shared.reported_open.lock() = Some(false);
+        }
+    } else if status.master.is_none_or(|it| it == members.own_id())
+        && let Some(is_open) = shared.is_open()
+    {
+        for (id, member) in members.iter() {
+            if member.is_witness() && peers.peer_version(id).is_some_and(|it| it >= V10) {
+                peers.send(id, &PeerMessage::IsOpen(is_open));
+            }
+        }
+    }
+}
+
 /// Returns the settings that this node shows to the others, which compare them with their own.
 fn own_profile(options: &ServerOptions) -> Arc<Profile> {
     let mut profile = profile_of(&options.config);
@@ -416,6 +445,7 @@ fn start_ticker(links: &PeerLinks, backend: &Arc<NodeBackend>, master_events: Ar
         if let Some(status) = own_node.status() {
             counted.pubsub.tick(&status, counted.clock.now_us());
             report_key_use(&own_node, &status, &peers);
+            inform_witnesses(&counted, &status, &peers);
         }
         ticked.backup_source().into_iter().for_each(Source::close_idle_files);
     }));
@@ -482,9 +512,9 @@ fn accept_as_witness(
     shared: &Arc<Shared>,
     backend: &Arc<NodeBackend>,
 ) -> anyhow::Result<ClientListener> {
-    let witness = Arc::new(Witness::new(shared.clone(), backend.clone()));
-    let (tls, handler) =
-        (shared.tls.clients.clone(), move |_, _| ImmediateHandler(witness.clone()));
+    let (tls, shared, backend) = (shared.tls.clients.clone(), shared.clone(), backend.clone());
+    let handler =
+        move |client: Arc<Client>, _| Witness::handler(shared.clone(), backend.clone(), &client);
     ClientListener::start_on(sockets, host.limits, tls, threads.clone(), handler)
         .context("cannot listen for clients")
 }
@@ -499,8 +529,9 @@ fn accept_as_sentinel(
 ) -> std::io::Result<()> {
     let (shared, backend) = (shared.clone(), backend.clone());
     if options.membership.own().is_witness() {
-        let witness = Arc::new(Witness::new(shared, backend));
-        return listener.add_port(socket, move |_, _| ImmediateHandler(witness.clone()));
+        return listener.add_port(socket, move |client: Arc<Client>, _| {
+            Witness::handler(shared.clone(), backend.clone(), &client)
+        });
     }
     listener.add_port(socket, move |client, thread| {
         SessionHandler::new(shared.clone(), client, backend.clone(), thread).on_sentinel_port()

@@ -21,6 +21,7 @@ use crate::command::session::cluster_settings::DISABLED_COMMANDS;
 use crate::command::users::{UserTable, load_form};
 use crate::config::{ClientCertificates, TlsConfig};
 use crate::keyspace::{DATABASES_MIN, Meta, ScriptLimits};
+use crate::server::clients::strangers::ProtectedMode;
 use crate::server::dumps::RedisFiles;
 use crate::server::node_backend::NodeBackend;
 use crate::server::parameters::directives::stored_form;
@@ -74,17 +75,20 @@ impl RedisMode {
     pub(super) fn logins(&self) -> Logins {
         Logins {
             is_complete: true,
-            is_protected: self.directives.get("protected-mode").is_some_and(|it| it == "yes"),
             disabled_commands: self.disabled_commands.clone(),
             ..Logins::among(self.users.iter().map(|user| User::clone(user)).collect())
         }
+    }
+
+    pub(super) fn protected_mode(&self) -> ProtectedMode {
+        ProtectedMode::of_directive(self.directives.get("protected-mode").map_or("", |it| it))
     }
 
     /// Returns whether another machine could connect without a certificate if there were no password.
     pub(super) fn is_exposed(&self, tls: &TlsConfig) -> bool {
         let needs_certificate = tls.client_certificates == ClientCertificates::Required;
         let mut ports = self.ports.tcp.iter().filter(|port| !(port.has_tls && needs_certificate));
-        self.directives.get("protected-mode").is_some_and(|it| it == "no")
+        self.protected_mode() == ProtectedMode::Off
             && ports.any(|port| !port.address.ip().is_loopback())
     }
 }

@@ -16,9 +16,11 @@ use crate::net::AnyStream;
 use crate::net::tasks;
 use crate::node::PeerOutbox;
 use crate::paxos::{Membership, NodeId};
+use crate::proxy::control::OtherMachines;
 use crate::proxy::{self, ClientSideTls, Dialing, Listener, Options, OwnNode, Proxy};
+use crate::server::clients::strangers::ProtectedMode;
 use crate::server::connection::node_links::NodeLinks;
-use crate::server::tls;
+use crate::server::{Shared, tls};
 
 /// The most handshakes for clients that are in progress with one member. They take the same slots as those
 /// of the peers, and a little of that member's consensus thread.
@@ -39,6 +41,7 @@ struct ThisNode {
 pub(super) async fn start(
     options: &ServerOptions,
     host: &Host,
+    shared: &Shared,
     links: NodeLinks,
     peers: Arc<PeerOutbox>,
     mut members: watch::Receiver<Arc<Membership>>,
@@ -61,6 +64,10 @@ pub(super) async fn start(
         node_tls: None,
         login: None,
         client_tls,
+        other_machines: match shared.parameters.protected_mode() {
+            ProtectedMode::Off => OtherMachines::Served,
+            ProtectedMode::On | ProtectedMode::AsInRedis => OtherMachines::Refused,
+        },
         timeout: node.proxy_timeout.unwrap_or(PROXY_TIMEOUT_DEFAULT),
         clients_max: super::open_files::proxy_clients_allowed(host.limits.clients_max),
         memory_bytes: proxy::MEMORY_DEFAULT

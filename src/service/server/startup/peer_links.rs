@@ -20,7 +20,6 @@ use crate::peers::{
 };
 use crate::server::http::reports::ReportInbox;
 use crate::server::{Shared, events};
-use crate::status::exposure::PEER_PORT_WARNING;
 
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
@@ -74,13 +73,11 @@ pub(super) struct PeerLinks {
 
 impl PeerLinks {
     /// Starts listening for peers and connecting to them, unless that has been done or this node is
-    /// standalone and alone.
+    /// standalone.
     pub(super) async fn connect(&self, membership: &Arc<Membership>) -> anyhow::Result<()> {
-        if self.peers.is_set() || (self.address.is_empty() && membership.count() == 1) {
+        if self.peers.is_set() || self.address.is_empty() {
             return Ok(());
         }
-        let address =
-            if self.address.is_empty() { &membership.own().peer_address } else { &self.address };
         let handle = self.handle.clone();
         let standing = move || {
             handle.status().map_or_else(Standing::default, |status| Standing {
@@ -99,14 +96,9 @@ impl PeerLinks {
             profile: self.profile.clone(),
             standing: Arc::new(standing),
         };
-        let (links, address) = (self.clone(), address.clone());
+        let (links, address) = (self.clone(), self.address.clone());
         let started = self.runtime.spawn(async move {
             let listener = addresses::listen(&address, "the other nodes").await?;
-            // A node with a config file has already warned of its ports.
-            if links.address.is_empty() && !listener.local_addr()?.ip().is_loopback() {
-                tracing::warn!("{PEER_PORT_WARNING}");
-                links.shared.exposed.lock().peers = true;
-            }
             let (on_frame, on_other_members) = (links.frame_handler(), links.members_handler());
             anyhow::Ok(Peers::start(
                 config,
@@ -259,6 +251,7 @@ impl PeerLinks {
                         .relay
                         .run_for_message(frame.len(), move || events::expect_users(&receiver));
                 }
+                Some(PeerMessage::IsOpen(is_open)) => *shared.reported_open.lock() = Some(is_open),
                 Some(PeerMessage::KeysUsed { number, keys }) => {
                     let (eviction, now_ms) =
                         (handle.counts().eviction().clone(), handle.stamp_ms());

@@ -9,6 +9,7 @@ use anyhow::{anyhow, bail, ensure};
 
 use crate::cli::{DIR_DEFAULT, ServeArgs};
 use crate::config::{AuthConfig, PasswordSource};
+use crate::directory::is_private_network;
 use crate::directory::users_marker::UsersMarker;
 
 /// The image sets this to the directory of its default command.
@@ -78,21 +79,17 @@ pub fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
             Ok(read?.map(|secret| secret.expose().into()))
         }
         [None, None] => {
-            for name in names.iter().filter(|name| std::env::var_os(name).is_some()) {
-                // Earlier images ignored the variables, so only an existing database starts with them.
-                ensure!(
-                    has_node(&directory(args)),
-                    "{name} is empty, so the new database would demand no password; give the variable a \
-                     value, or remove it to run without a password"
-                );
-                let effect = match UsersMarker::read(&directory(args))?.at_start {
-                    Some(_) => "only the users that are stored with the data decide who can log in",
-                    None => "the node demands no password, and every client can use the data",
-                };
-                tracing::warn!(
-                    "{name} is empty, so {effect}; give the variable a value, or remove it"
-                );
+            if let Some(name) = names.iter().find(|name| std::env::var_os(name).is_some()) {
+                bail!("{name} is empty; give the variable a value, or remove it");
             }
+            // A published port arrives from another address, so protected mode would serve nobody.
+            ensure!(
+                args.bind.is_loopback()
+                    || is_private_network()
+                    || UsersMarker::read(&directory(args))?.at_start.is_some(),
+                "the node needs a password; set {PASSWORD_VARIABLE} or {PASSWORD_FILE_VARIABLE}. If only \
+                 trusted machines can reach it, you can set ARAKOON_PRIVATE_NETWORK=yes instead"
+            );
             Ok(None)
         }
     }

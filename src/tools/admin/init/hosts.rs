@@ -1,6 +1,6 @@
 //! Turns the hosts on the command line of `arakoon init` into nodes with names, zones and ports.
 
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use anyhow::{anyhow, bail};
 
@@ -47,6 +47,15 @@ pub fn parse(plan: &Plan, first_name: Option<&str>) -> anyhow::Result<Vec<Planne
         nodes.push(PlannedNode { name: name.to_owned(), host, zone, port_offset });
     }
     Ok(nodes)
+}
+
+/// Returns whether no other machine can reach any of `hosts`. No name is resolved, because the nodes' machines
+/// may give it another address.
+pub fn are_on_loopback(hosts: &[String]) -> bool {
+    hosts.iter().map(|it| it.trim()).filter(|it| !it.is_empty()).all(|text| {
+        let host = text.split_once('=').map_or(text, |(_, host)| host).trim_matches(['[', ']']);
+        host == "localhost" || host.parse::<IpAddr>().is_ok_and(|it| it.is_loopback())
+    })
 }
 
 pub fn parse_host(text: &str) -> anyhow::Result<String> {

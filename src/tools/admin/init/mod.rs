@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow, bail};
 
 use self::bundle::Bundle;
+pub use self::hosts::are_on_loopback;
 use self::single::SingleNode;
 use super::certificates;
 use crate::config::{AuthConfig, Config, PasswordSource};

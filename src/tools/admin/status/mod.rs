@@ -57,10 +57,10 @@ impl ClusterStatus {
     /// Queries the members that `contact` lists.
     pub(crate) fn of_contact(connector: &Connector, contact: Contact) -> ClusterStatus {
         let Contact { address, mut status } = contact;
-        // A standalone node in a container knows only its address inside.
+        // A standalone node may name an address that is of no use here: one inside its container or behind
+        // a tunnel, or its plain port beside that for TLS.
         if let [only] = &mut status.members[..]
             && only.peer.is_empty()
-            && !only.client.starts_with("127.")
         {
             only.client.clone_from(&address);
         }

@@ -57,6 +57,11 @@ pub fn prepare(
         None => call,
     };
     check_lengths(change, call.args())?;
+    // Redis accepts an empty password, which would end protected mode and protect nothing.
+    let is_empty = change == Change::SetUser && call.args().iter().skip(3).any(|it| it == ">");
+    if is_empty && cx.shared.dumps.get().is_none() {
+        return Err(Reply::error("ERR the password is empty; write it after the >").into());
+    }
     let follows_change = follows_change || alone.is_some();
     let has_certificate_logins = cx.shared.tls.has_certificate_logins;
     let args = users.logged_form(call, follows_change, has_certificate_logins, cx.backend)?;

@@ -5,7 +5,7 @@ use resp::Reply;
 
 use super::Next;
 use crate::command::users::DeniedIn;
-use crate::proxy::control::{Control, OUTDATED_PROXY, Origin};
+use crate::proxy::control::{Control, OUTDATED_PROXY, Origin, OtherMachines};
 use crate::proxy::protocol::Message;
 use crate::server::ClientRefusal;
 use crate::server::clients::forwarded::may_vouch;
@@ -21,8 +21,13 @@ use crate::status::hello::host_and_port;
 
 /// The longest time for which a probe is held back. A client has little more to log in.
 const WAIT_MS_MAX: u32 = 5_000;
-/// Handles a message on a connection that has no client yet.
-pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Result<Next, Wait> {
+/// Handles a message on a connection that has no client yet. `args` is the request that carries it.
+pub fn handle(
+    cx: Context,
+    responder: &mut Responder,
+    control: Control,
+    args: &[Bytes],
+) -> Result<Next, Wait> {
     let (reply, next) = match control {
         Control::AwaitMaster { longest_ms } => {
             if let Err(refusal) = cx.check_master()
@@ -37,7 +42,9 @@ pub fn handle(cx: Context, responder: &mut Responder, control: Control) -> Resul
             }
             (probe(cx), Next::Continue)
         }
-        Control::Origin { origin, login } => match set_origin(cx, origin, login) {
+        Control::Origin { origin, login } => match guard(cx, &origin, Message::trailer(args))
+            .and_then(|()| set_origin(cx, origin, login))
+        {
             Ok(()) => return Ok(Next::Continue),
             Err(error) => (Reply::error(error), Next::Close),
         },
@@ -91,6 +98,24 @@ pub fn log_in_by_certificate(cx: Context) {
             );
         }
     }
+}
+
+/// Applies the protected mode of a proxy to its client. The claim needs no trust, because it grants nothing.
+fn guard(cx: Context, origin: &Origin, others: Option<OtherMachines>) -> Result<(), &'static str> {
+    // A node reports its own proxy itself.
+    let is_separate = || cx.client.connection().is_some_and(|it| !it.is_from_node());
+    match others.unwrap_or(OtherMachines::Served) {
+        _ if !origin.is_other_machine() => (),
+        OtherMachines::Refused => {
+            cx.client.login().set_stranger();
+            return cx.shared.denial_for_proxy().map_or(Ok(()), Err);
+        }
+        OtherMachines::Served if is_separate() && cx.shared.is_open() == Some(true) => {
+            cx.shared.exposed.lock().clients = true;
+        }
+        OtherMachines::Served | OtherMachines::Certified => (),
+    }
+    Ok(())
 }
 
 fn set_origin(

@@ -25,7 +25,9 @@ pub fn handle(cx: Context, responder: &mut Responder, args: &[Bytes]) -> Result<
                 (Reply::OK, Next::Continue)
             }
             Some(Message::Probe) => (control::probe(cx), Next::Continue),
-            Some(Message::Control(message)) => return control::handle(cx, responder, message),
+            Some(Message::Control(message)) => {
+                return control::handle(cx, responder, message, args);
+            }
             // The subscription table may know a subscriber by the id that it would lose.
             Some(Message::Attach { token })
                 if cx.check_master().is_ok()
