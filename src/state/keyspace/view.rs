@@ -165,6 +165,11 @@ impl<'a> View<'a> {
         self.database.space
     }
 
+    /// Returns whether an import is open.
+    pub(crate) fn is_importing(&self) -> bool {
+        self.is_importing
+    }
+
     /// Returns the number of databases.
     pub fn databases(&self) -> Result<usize, StoreError> {
         match self.entry {

@@ -1,4 +1,5 @@
-//! A write that changes nothing stays out of the log, and has the reply that the log would give it.
+//! A write that changes nothing stays out of the log, unless an undo needs it, and has the reply that the log would
+//! give it.
 
 use resp::Reply;
 
@@ -70,17 +71,65 @@ fn forms(line: &str) -> [String; 3] {
     [line.to_owned(), format!("MULTI;EXISTS s;{line};EXEC"), script]
 }
 
+/// Returns whether a call that changes nothing is a poll, a read, or an attempt to take a lock or a name.
+fn is_attempt(line: &str) -> bool {
+    const ATTEMPTS: &str = "SETNX MSETNX RENAME RENAMENX COPY MOVE ZPOPMIN LPOP RPOPLPUSH XAUTOCLAIM XREADGROUP \
+        BITFIELD INCREX JSON.ARRPOP";
+    let words: Vec<&str> = line.split(' ').collect();
+    match words[0] {
+        "SET" | "MSETEX" if words.contains(&"NX") => true,
+        "SET" | "DELEX" => words.contains(&"IFEQ") && words[1] != "no",
+        "DELIFEQ" => words[1] != "no",
+        "GETEX" | "HGETEX" => !words.contains(&"PERSIST"),
+        name => ATTEMPTS.split(' ').any(|it| it == name),
+    }
+}
+
 #[test]
-fn a_write_enters_the_log_exactly_if_it_changes_something() {
+fn a_write_enters_the_log_if_it_changes_something_or_is_the_first_that_an_undo_needs() {
     for (lines, changes) in [(NO_OPS, false), (WRITES, true)] {
-        for form in lines.split(';').flat_map(forms) {
-            // A write behind another one of its pipeline always enters the log.
-            let (_, expected) =
-                send(&mut client(), &format!("SET first 1;{form};SET last 1;{form}"));
-            let mut client = client();
-            let (is_logged, _) = send(&mut client, &form);
-            assert_eq!((is_logged, send(&mut client, &form).1), (changes, expected), "{form}");
+        for line in lines.split(';') {
+            let fails = matches!(send(&mut client(), line).1, Reply::Error(_));
+            for form in forms(line) {
+                // A write behind another one of its pipeline always enters the log.
+                let (_, expected) =
+                    send(&mut client(), &format!("SET first 1;{form};SET last 1;{form}"));
+                let mut client = client();
+                let (first, (second, reply)) =
+                    (send(&mut client, &form).0, send(&mut client, &form));
+                assert_eq!(
+                    (first, reply),
+                    (changes || !fails && !is_attempt(line), expected),
+                    "{form}"
+                );
+                assert!(changes || !second, "{form} is logged twice");
+            }
         }
+    }
+}
+
+#[test]
+fn a_connection_logs_one_write_without_effect_for_each_change_of_a_key() {
+    const ONCE: [bool; 3] = [true, false, false];
+    let crowd: String = (0..2000).map(|number| format!(" {number} v")).collect();
+    for form in ["SADD set m", "SREM set no"].into_iter().flat_map(forms) {
+        let mut client = client();
+        let mut other = client.another();
+        assert_eq!(thrice(&mut client, &form), ONCE, "{form}");
+        assert_eq!(thrice(&mut other, &form), ONCE, "{form}");
+        for (between, expected) in [
+            (format!("MSET{crowd}").as_str(), [false; 3]),
+            ("SADD set more", ONCE),
+            ("RENAME set away;RENAME away set", ONCE),
+            ("COPY set set DB 1;SWAPDB 0 1", ONCE),
+        ] {
+            send(&mut other, between);
+            assert_eq!(thrice(&mut client, &form), expected, "{form} after {between:.40}");
+        }
+    }
+    let mut client = client();
+    for (line, expected) in [("SREM no a", ONCE), ("HDEL no b", [false; 3]), ("DEL no", ONCE)] {
+        assert_eq!(thrice(&mut client, line), expected, "{line}");
     }
 }
 
@@ -219,7 +268,9 @@ fn a_removal_that_finds_nothing_stays_out_of_the_log_above_maxmemory() {
     let mut client = client();
     send(&mut client, "CONFIG SET maxmemory 1");
     assert!(is_error(&send(&mut client, "LINSERT l BEFORE no b").1, "OOM"));
-    assert_eq!(send(&mut client, "LREM l 0 no"), (false, Reply::Integer(0)));
+    for is_logged in [true, false] {
+        assert_eq!(send(&mut client, "LREM l 0 no"), (is_logged, Reply::Integer(0)));
+    }
 }
 
 #[test]
@@ -239,6 +290,8 @@ fn a_check_of_its_own_keeps_a_poll_out_of_the_log_where_a_trial_gives_up() {
     let mut importing = Client::new();
     assert!(!matches!(send(&mut importing, "AK.IMPORT BEGIN 1 first").1, Reply::Error(_)));
     for (mut client, key) in [(importing, "no".to_owned()), (client(), "k".repeat(20_000))] {
+        // An undo needs the first write to each key.
+        send(&mut client, &format!("SMOVE {key} s first"));
         for line in checked.split(';') {
             assert!(!send(&mut client, &line.replace("KEY", &key)).0, "{line}");
         }

@@ -6,7 +6,7 @@ use bytes::{Bytes, BytesMut};
 use resp::Reply;
 
 use super::context::{Context, Wait};
-use super::data::missed_deletions::MissedDeletions;
+use super::data::no_ops::NoOps;
 use super::data::questions::{Asking, Inquiry};
 use super::data::write_streaks::WriteStreaks;
 use super::order::Arrivals;
@@ -96,7 +96,7 @@ pub struct Pipeline {
     pub may_be_audited: bool,
     pub arrivals: Arrivals,
     pub streaks: WriteStreaks,
-    pub deletions: MissedDeletions,
+    pub no_ops: NoOps,
     pub rewind: Rewind,
     pub round: CurrentRound,
     /// It is set if the batch has a WAIT or WAITAOF.

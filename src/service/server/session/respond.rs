@@ -292,10 +292,7 @@ impl Responder<'_> {
                 Err(refusal) => (0, Err(refusal)),
             };
         let (mut submission, named, mut pending) = self.state.pipeline.complete();
-        self.state
-            .pipeline
-            .deletions
-            .settle(outcome.as_ref().ok().and_then(|it| it.outcomes.first()));
+        self.state.pipeline.no_ops.settle(outcome.as_ref().ok().and_then(|it| it.outcomes.first()));
         let interleaving = match self.state.tracking.is_on() {
             true => self.shared.tracking.end_interleaving(self.client.id()),
             false => Vec::new(),

@@ -19,6 +19,7 @@
 
 mod client;
 mod faulty;
+mod no_op;
 pub mod out_of_memory;
 mod script;
 pub mod sealed;

@@ -16,8 +16,7 @@ use crate::store::StoreError;
 /// Longer calls go to the log, because no quota limits the parsing of arguments.
 const ARGUMENT_BYTES_MAX: usize = 16 << 10;
 
-/// A [`DryRun`](crate::command::outcome::DryRun) for any write that runs no script. Do not use it for commands
-/// like DEL, because an undo must see their deletion in the log even if the key was missing.
+/// A [`DryRun`](crate::command::outcome::DryRun) for any write that runs no script.
 pub(in crate::command) fn trial(
     context: &ReadContext,
     args: &[Bytes],

@@ -10,7 +10,6 @@ use resp::Reply;
 
 use super::outcome::Failure;
 use super::parse::{PAIR_BYTES_LIMIT, WRONG_TYPE, integer};
-use crate::command::context::ReadContext;
 use crate::keyspace::{Collection, Elements, Keyspace, Quota, Rules, Type, View};
 
 /// Opens the collection at a key for reading. Returns `None` if the key does not exist, and
@@ -69,18 +68,6 @@ pub(crate) fn all_absent<'k>(
     keys: impl IntoIterator<Item = &'k Bytes>,
 ) -> Result<bool, Failure> {
     holds_for_all(keys, |key| Ok(!view.exists(key)?))
-}
-
-/// The dry run of a command that deletes whole keys. Returns `reply` if they are all missing, and leaves it to the
-/// session to decide whether an undo needs the request.
-pub(super) fn deletes_no_key(
-    view: &ReadContext,
-    keys: &[Bytes],
-    reply: Reply,
-) -> Result<Option<Reply>, Failure> {
-    let note =
-        |key| view.hash_in_journal(key).is_some_and(|it| view.scripts().note_missed_deletion(it));
-    Ok(holds_for_all(keys, |key| Ok(!view.exists(key)? && note(&key[..])))?.then_some(reply))
 }
 
 /// Returns `reply` for a command that would add nothing. It returns `None` above `maxmemory`, where only

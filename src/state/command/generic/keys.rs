@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use crate::command::audit;
-use crate::command::collection::deletes_no_key;
+use crate::command::collection::all_absent;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
@@ -202,7 +202,7 @@ fn delete(keyspace: &mut Keyspace, keys: &[Bytes]) -> Outcome {
 }
 
 fn deletes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    deletes_no_key(view, &args[1..], Reply::Integer(0))
+    Ok(all_absent(view, &args[1..])?.then_some(Reply::Integer(0)))
 }
 
 fn exists(view: &View, args: &[Bytes]) -> Outcome {

@@ -13,7 +13,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, is, parse_db_below};
 use crate::command::spec::access::{CHANGE, INSERT, OVERWRITE, READ, TAKE};
 use crate::command::spec::{
-    Behaviour, Category, Cost, Flag, Group, KeySpec, More, Spec, write_kind,
+    Behaviour, Category, Cost, Flag, Group, KeySpec, More, Purpose, Spec, write_kind,
 };
 use crate::keyspace::{EventClass, Keyspace, Stored};
 
@@ -31,7 +31,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key newkey:key",
         summary: "Renames a key, overwriting any key that has the new name.",
         complexity: "O(N) for a value of N bytes",
-        more: More { dry_run: Some(has_no_source), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(has_no_source), ..More::NONE },
     },
     Spec {
         name: "renamenx",
@@ -45,7 +45,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key newkey:key",
         summary: "Renames a key if no key has the new name.",
         complexity: "O(N) for a value of N bytes",
-        more: More { dry_run: Some(renames_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(renames_nothing), ..More::NONE },
     },
     Spec {
         name: "copy",
@@ -60,6 +60,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Copies a value and its expiry time to another key or database.",
         complexity: "O(N) for a value of N bytes",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(trial),
             behaviours: &[Behaviour::ChangesDatabase],
             ..More::NONE
@@ -78,6 +79,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Moves a key to another database, unless it already exists there.",
         complexity: "O(N) for a value of N bytes",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(trial),
             behaviours: &[Behaviour::ChangesDatabase],
             ..More::NONE

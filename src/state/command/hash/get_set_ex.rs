@@ -13,7 +13,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{TimeFormat, check_pair, integer, is, wrong_arity};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{CHANGE, TAKE, UPDATE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Purpose, Spec, has_word, write_kind};
 use crate::keyspace::{Keyspace, Metering, Type, View};
 
 /// The specs of the commands in this module.
@@ -45,6 +45,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Returns the values of hash fields, and optionally changes their expiry time.",
         complexity: "O(N log M) for N given fields in a hash of M",
         more: More {
+            purpose: |args| Purpose::Attempt.only_if(!has_word(args, "PERSIST")),
             dry_run: Some(only_reads),
             min_version: late_options::min_version,
             ..More::NONE

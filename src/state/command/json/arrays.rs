@@ -13,7 +13,9 @@ use crate::command::admission::trial;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{integer, is, wrong_arity};
 use crate::command::spec::access::{ADD, DROP, READ, TAKE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Values, read_kind, write_kind};
+use crate::command::spec::{
+    Cost, Flag, Group, KeySpec, More, Purpose, Spec, Values, read_kind, write_kind,
+};
 use crate::json::{self, Budget, Kind, Layout, Numbers, Value, are_equal};
 use crate::keyspace::{Keyspace, View};
 
@@ -59,7 +61,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [FORMAT (STRINGS | EXPAND1 | EXPAND)] [path [index]]",
         summary: "Removes and returns one element, by default the last, of the arrays at a path.",
         complexity: "O(N) for a document of N bytes",
-        more: More { dry_run: Some(trial), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(trial), ..More::NONE },
     },
     Spec {
         name: "json.arrtrim",

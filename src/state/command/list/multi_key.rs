@@ -18,7 +18,9 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE};
 use crate::command::spec::access::{ADD, TAKE};
-use crate::command::spec::{Cost, Deprecated, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{
+    Cost, Deprecated, Flag, Group, KeySpec, More, Purpose, Spec, write_kind,
+};
 use crate::keyspace::replica::words;
 use crate::keyspace::{Keyspace, Metering, Type};
 
@@ -36,7 +38,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT)",
         summary: "Moves one element from an end of a list to an end of another, and returns it.",
         complexity: "O(log N) for N elements in both lists",
-        more: More { dry_run: Some(moves_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(moves_nothing), ..More::NONE },
     },
     Spec {
         name: "rpoplpush",
@@ -55,6 +57,7 @@ pub static COMMANDS: &[Spec] = &[
                 since: "6.2.0",
                 instead: "`LMOVE` with the `RIGHT` and `LEFT` arguments",
             }),
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(moves_nothing),
             ..More::NONE
         },
@@ -72,6 +75,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops elements from the first non-empty list among the given keys.",
         complexity: "O(N log M) for N returned elements in a list of M",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::List)),
             ..More::NONE
         },
@@ -89,6 +93,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops from the head of the first non-empty list, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a list of M elements",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
             waits: Some(keys_and_timeout),
             ..More::NONE
@@ -107,6 +112,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops from the tail of the first non-empty list, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a list of M elements",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::List)),
             waits: Some(keys_and_timeout),
             ..More::NONE
@@ -124,7 +130,12 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "source:key destination:key (LEFT | RIGHT) (LEFT | RIGHT) timeout:double",
         summary: "Works like LMOVE, but blocks while the source list is empty.",
         complexity: "O(log N) for N elements in both lists",
-        more: More { dry_run: Some(moves_nothing), waits: Some(source_and_timeout), ..More::NONE },
+        more: More {
+            purpose: |_| Purpose::Attempt,
+            dry_run: Some(moves_nothing),
+            waits: Some(source_and_timeout),
+            ..More::NONE
+        },
     },
     Spec {
         name: "brpoplpush",
@@ -143,6 +154,7 @@ pub static COMMANDS: &[Spec] = &[
                 since: "6.2.0",
                 instead: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
             }),
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(moves_nothing),
             waits: Some(source_and_timeout),
             ..More::NONE
@@ -161,6 +173,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Works like LMPOP, but blocks while all the lists are empty.",
         complexity: "O(N log M) for N returned elements in a list of M",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::List)),
             waits: Some(timeout_and_keys),
             ..More::NONE

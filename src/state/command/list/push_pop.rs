@@ -10,7 +10,7 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{integer, wrong_arity};
 use crate::command::spec::access::{ADD, TAKE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Purpose, Spec, write_kind};
 use crate::keyspace::{Collection, Keyspace, Metering, Type};
 
 /// The specs of the commands in this module.
@@ -83,7 +83,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns elements from the head of a list.",
         complexity: "O(N + log M) for N returned elements in a list of M",
-        more: More { dry_run: Some(pops_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(pops_nothing), ..More::NONE },
     },
     Spec {
         name: "rpop",
@@ -97,7 +97,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns elements from the tail of a list.",
         complexity: "O(N + log M) for N returned elements in a list of M",
-        more: More { dry_run: Some(pops_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(pops_nothing), ..More::NONE },
     },
 ];
 

@@ -612,9 +612,7 @@ impl Admitting for OnView<'_, '_> {
                 }
                 self.context.scripts().note_write();
                 self.may_not_add = false;
-                self.run_on_view(|context| {
-                    call.dry_run().map_or(Ok(None), |dry_run| dry_run(context, args))
-                })
+                self.run_on_view(|context| call.try_on_view(context))
             }
             Action::Read(read) => {
                 self.context.scripts().note_read(spec.keys_of(args));

@@ -12,7 +12,7 @@ use super::used_keys::{Collector, HashedKeys, UsedKey};
 use crate::command::admission::Admitted;
 use crate::command::audit::{AuditedCall, ScriptCall};
 use crate::command::outcome::Outcome;
-use crate::keyspace::{ChannelMessage, ReadBytes, ReplicatedClock, Rules};
+use crate::keyspace::{ChannelMessage, ReadBytes, ReplicatedClock, Rules, Version};
 
 /// The inputs of a request's scripts, and what they have done besides writing rows.
 #[derive(Default)]
@@ -38,16 +38,27 @@ pub struct ScriptState {
     published: RefCell<Vec<ChannelMessage>>,
     read_keys: RefCell<(Vec<Bytes>, ReadBytes)>,
     used_keys: RefCell<Collector>,
-    /// See [`ScriptState::note_missed_deletion`].
-    missed_deletions: RefCell<Vec<u64>>,
+    /// See [`ScriptState::take_unchanged_keys`].
+    unchanged_keys: RefCell<Vec<UnchangedKey>>,
     /// The calls of the latest logged script that the audit trail records.
     audited: RefCell<Vec<ScriptCall>>,
 }
 
 /// The most calls of one script that the audit trail records.
 const AUDITED_MAX: usize = 128;
-/// A request that deletes more missing keys always enters the log.
-const MISSED_DELETIONS_MAX: usize = 64;
+/// A request that leaves more keys unchanged always enters the log.
+const UNCHANGED_KEYS_MAX: usize = 64;
+
+/// A key that a write has found as it wanted it, as SADD finds a set that has the member.
+#[derive(Clone, Copy, PartialEq)]
+pub struct UnchangedKey {
+    /// The hash of its name and its database in the journal of created keys.
+    pub hash: u64,
+    /// Its space, which SWAPDB changes, and its version. It is `None` for a missing key.
+    pub state: Option<(u32, Version)>,
+    /// Whether the write deletes the whole key.
+    pub is_deletion: bool,
+}
 
 impl ScriptState {
     /// Returns the state for scripts on a view, at `time_us` on the replicated clock. `rules` are those
@@ -122,18 +133,19 @@ impl ScriptState {
         self.tried_write.get()
     }
 
-    /// Records that a dry run has deleted a missing key with this hash. Returns false if the request must enter
-    /// the log instead.
-    pub(in crate::command) fn note_missed_deletion(&self, hash: u64) -> bool {
-        let mut missed = self.missed_deletions.borrow_mut();
-        missed.push(hash);
-        missed.len() <= MISSED_DELETIONS_MAX
+    /// Records a key of a dry run. Returns false if the request must enter the log instead.
+    pub(in crate::command) fn note_unchanged_key(&self, key: UnchangedKey) -> bool {
+        let mut keys = self.unchanged_keys.borrow_mut();
+        if !keys.contains(&key) {
+            keys.push(key);
+        }
+        keys.len() <= UNCHANGED_KEYS_MAX
     }
 
-    /// Takes the hashes of the missing keys that the request has deleted in its dry run. An undo must learn of
-    /// those deletions, so the request may stay out of the log only if that has them already.
-    pub fn take_missed_deletions(&self) -> Vec<u64> {
-        self.missed_deletions.take()
+    /// Takes the keys that the request has written without a change in its dry run. An undo must learn of those
+    /// writes, so the request may stay out of the log only if that has such a write for each key already.
+    pub fn take_unchanged_keys(&self) -> Vec<UnchangedKey> {
+        self.unchanged_keys.take()
     }
 
     /// Buffers a message from a script on a view, until it is certain that the script will not be

@@ -15,7 +15,9 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, integer};
 use crate::command::spec::access::{ADD, DROP, INSPECT, READ, TAKE};
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::command::spec::{
+    Cost, Flag, Group, KeySpec, More, Purpose, Spec, Tip, read_kind, write_kind,
+};
 use crate::keyspace::replica::words;
 use crate::keyspace::{Keyspace, Metering, Random, ReadError, Type, View};
 
@@ -119,6 +121,7 @@ pub static COMMANDS: &[Spec] = &[
         complexity: "O(N log M) for N returned members in a set of M",
         more: More {
             tips: &[Tip::NondeterministicOutput],
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(pops_nothing),
             ..More::NONE
         },

@@ -18,7 +18,7 @@ use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, integer, is};
 use crate::command::spec::access::TAKE;
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Purpose, Spec, write_kind};
 use crate::keyspace::replica::words;
 use crate::keyspace::{Collection, Keyspace, Type};
 
@@ -36,7 +36,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns the members with the lowest scores.",
         complexity: "O(N log M) for N returned members in a set of M",
-        more: More { dry_run: Some(pops_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(pops_nothing), ..More::NONE },
     },
     Spec {
         name: "zpopmax",
@@ -50,7 +50,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [count]",
         summary: "Removes and returns the members with the highest scores.",
         complexity: "O(N log M) for N returned members in a set of M",
-        more: More { dry_run: Some(pops_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(pops_nothing), ..More::NONE },
     },
     Spec {
         name: "zmpop",
@@ -65,6 +65,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops members from the first non-empty sorted set among the given keys.",
         complexity: "O(N log M) for N returned members in a set of M",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, MPOP_KEYS, Type::SortedSet)),
             ..More::NONE
         },
@@ -82,6 +83,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops the lowest member of the first non-empty sorted set, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a set of M members",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
             waits: Some(keys_and_timeout),
             ..More::NONE
@@ -100,6 +102,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Pops the highest member of the first non-empty sorted set, blocking while all are empty.",
         complexity: "O(N log M) for N keys and a set of M members",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, BPOP_KEYS, Type::SortedSet)),
             waits: Some(keys_and_timeout),
             ..More::NONE
@@ -118,6 +121,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Works like ZMPOP, but blocks while all the sorted sets are empty.",
         complexity: "O(N log M) for N returned members in a set of M",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(|view, args| nothing_to_pop(view, args, BMPOP_KEYS, Type::SortedSet)),
             waits: Some(timeout_and_keys),
             ..More::NONE

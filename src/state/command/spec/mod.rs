@@ -16,6 +16,7 @@ pub use self::category::{Category, Group};
 pub use self::cost::{Cost, Values};
 pub use self::flag::{Behaviour, Flag, Tip};
 pub use self::keys::{Begin, Find, KeyFlag, KeyFlags, KeySpec, Reach, access};
+pub(crate) use self::purpose::has_word;
 pub use self::purpose::{Purpose, PurposeOf};
 use super::admission::sealed::Sealed;
 use super::audit::SubjectsOf;

@@ -11,7 +11,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, check_pair, integer, integer_argument, is};
 use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{
-    Cost, Flag, Group, KeyFlags, KeySpec, More, Spec, read_kind, write_kind,
+    Cost, Flag, Group, KeyFlags, KeySpec, More, Purpose, Spec, has_word, read_kind, write_kind,
 };
 use crate::keyspace::{EventClass, Keyspace, View};
 
@@ -29,7 +29,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [GET encoding offset | [OVERFLOW (WRAP | SAT | FAIL)] (SET encoding offset value:integer | INCRBY encoding offset increment)] ...",
         summary: "Reads, writes and increments integers of any width inside a string.",
         complexity: "O(N) for N integers",
-        more: More { dry_run: Some(only_reads), ..More::NONE },
+        more: More {
+            purpose: |args| Purpose::Attempt.only_if(!has_word(args, "SET")),
+            dry_run: Some(only_reads),
+            ..More::NONE
+        },
     },
     Spec {
         name: "bitfield_ro",

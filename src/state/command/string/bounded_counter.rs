@@ -10,7 +10,7 @@ use crate::command::admission::trial;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{NOT_AN_INTEGER, SYNTAX, Time, TimeFormat, check_pair, integer, is};
 use crate::command::spec::access::CHANGE;
-use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, write_kind};
+use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Purpose, Spec, write_kind};
 use crate::keyspace::{EventClass, Keyspace, V5};
 
 pub static COMMANDS: &[Spec] = &[Spec {
@@ -25,7 +25,12 @@ pub static COMMANDS: &[Spec] = &[Spec {
     syntax: "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound:string] [UBOUND upperbound:string] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST] [ENX]",
     summary: "Adds to the number at a key within bounds and sets its TTL; returns the number and what was added.",
     complexity: "O(1)",
-    more: More { dry_run: Some(trial), min_version: |_| V5, ..More::NONE },
+    more: More {
+        purpose: |_| Purpose::Attempt,
+        dry_run: Some(trial),
+        min_version: |_| V5,
+        ..More::NONE
+    },
 }];
 
 /// The amount to add, and the least and the greatest result.

@@ -7,7 +7,7 @@ use resp::Reply;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 use super::values::{into_string, string_of};
-use crate::command::collection::deletes_no_key;
+use crate::command::collection::all_absent;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{is, wrong_arity};
@@ -31,7 +31,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key value",
         summary: "Deletes a key if it holds the given string.",
         complexity: "O(N) for a string of N bytes",
-        more: More { dry_run: Some(delifeq_deletes_nothing), ..More::NONE },
+        more: More {
+            purpose: |_| Purpose::Guarded,
+            dry_run: Some(delifeq_deletes_nothing),
+            ..More::NONE
+        },
     },
     Spec {
         name: "delex",
@@ -46,7 +50,10 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Deletes a key, optionally only if its value or digest does or does not match.",
         complexity: "O(N) for a string of N bytes",
         more: More {
-            purpose: |args| Purpose::Delete.only_if(args.len() == 2),
+            purpose: |args| match args.get(2) {
+                None => Purpose::Delete,
+                Some(word) => Purpose::Guarded.only_if(is(word, "IFEQ") || is(word, "IFDEQ")),
+            },
             dry_run: Some(delex_deletes_nothing),
             ..More::NONE
         },
@@ -230,7 +237,7 @@ fn delex(keyspace: &mut Keyspace, call: DelexCall) -> Outcome {
 fn delex_deletes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let call = DelexCall::parse(args)?;
     let Some((kind, operand)) = call.condition else {
-        return deletes_no_key(view, &args[1..], Reply::Integer(0));
+        return Ok(all_absent(view, &args[1..])?.then_some(Reply::Integer(0)));
     };
     let keeps = match (view.find_header(call.key)?, kind) {
         (None, _) => true,

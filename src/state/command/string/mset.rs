@@ -43,7 +43,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "(key value) ...",
         summary: "Sets several string keys atomically, but only if none of them exists.",
         complexity: "O(N) for N keys",
-        more: More { dry_run: Some(sets_nothing), ..More::NONE },
+        more: More { purpose: |_| Purpose::Attempt, dry_run: Some(sets_nothing), ..More::NONE },
     },
     Spec {
         name: "msetex",
@@ -57,7 +57,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "numkeys (key value) ... [NX | XX] [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
         summary: "Sets several string keys with one expiry time, optionally only if all or none exist.",
         complexity: "O(N) for N keys",
-        more: More { dry_run: Some(msetex_sets_nothing), ..More::NONE },
+        more: More { purpose: msetex_purpose, dry_run: Some(msetex_sets_nothing), ..More::NONE },
     },
 ];
 
@@ -170,4 +170,11 @@ fn msetex_sets_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Repl
     call.time.map(|time| time.deadline_ms(view.clock(), "msetex")).transpose()?;
     let sets = holds_for_all(call.pairs.iter().step_by(2), |key| Ok(view.exists(key)? == present))?;
     unless_out_of_memory(view, (!sets).then_some(Reply::Integer(0)))
+}
+
+/// The options follow the pairs, whose keys and values may be any word.
+fn msetex_purpose(args: &[Bytes]) -> Purpose {
+    let pairs = integer(&args[1]).and_then(|count| usize::try_from(count).ok());
+    let mut options = args.iter().skip(2).skip(pairs.unwrap_or(0).saturating_mul(2));
+    Purpose::Attempt.only_if(options.any(|option| is(option, "NX")))
 }

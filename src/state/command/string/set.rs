@@ -50,6 +50,7 @@ pub static COMMANDS: &[Spec] = &[
         summary: "Sets a key to a string if the key does not exist.",
         complexity: "O(1)",
         more: More {
+            purpose: |_| Purpose::Attempt,
             dry_run: Some(setnx_sets_nothing),
             deprecated: Some(Deprecated { since: "2.6.12", instead: "`SET` with `NX`" }),
             ..More::NONE
@@ -111,10 +112,12 @@ pub static COMMANDS: &[Spec] = &[
 ];
 
 fn set_purpose(args: &[Bytes]) -> Purpose {
-    let is_condition = |option: &Bytes| {
-        matches!(&option.to_ascii_uppercase()[..], b"NX" | b"XX" | [b'I', b'F', ..])
+    let of_condition = |option: &Bytes| match option {
+        _ if is(option, "NX") => Some(Purpose::Attempt),
+        _ if is(option, "IFEQ") || is(option, "IFDEQ") => Some(Purpose::Guarded),
+        _ => ["XX", "IFNE", "IFDNE"].iter().any(|it| is(option, it)).then_some(Purpose::Edit),
     };
-    Purpose::Overwrite.only_if(!args[3..].iter().any(is_condition))
+    args[3..].iter().find_map(of_condition).unwrap_or(Purpose::Overwrite)
 }
 
 /// Returns the version of command semantics ("level") that a node must support to apply this SET.

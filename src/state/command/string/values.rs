@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::collection::deletes_no_key;
+use crate::command::collection::all_absent;
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{
@@ -14,7 +14,8 @@ use crate::command::parse::{
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{ADD, CHANGE, INSPECT, READ, TAKE, UPDATE};
 use crate::command::spec::{
-    Cost, Deprecated, Flag, Group, KeySpec, More, Purpose, Spec, Tip, Values, read_kind, write_kind,
+    Cost, Deprecated, Flag, Group, KeySpec, More, Purpose, Spec, Tip, Values, has_word, read_kind,
+    write_kind,
 };
 use crate::keyspace::{EventClass, Keyspace, Stored, Type, View};
 
@@ -48,7 +49,7 @@ pub static COMMANDS: &[Spec] = &[
         complexity: "O(1)",
         more: More {
             purpose: |_| Purpose::Delete,
-            dry_run: Some(|view, args| deletes_no_key(view, &args[1..], Reply::Null)),
+            dry_run: Some(|view, args| Ok(all_absent(view, &args[1..])?.then_some(Reply::Null))),
             ..More::NONE
         },
     },
@@ -64,7 +65,11 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
         summary: "Returns the string stored at a key, and optionally changes its expiry time.",
         complexity: "O(1)",
-        more: More { dry_run: Some(only_reads), ..More::NONE },
+        more: More {
+            purpose: |args| Purpose::Attempt.only_if(!has_word(args, "PERSIST")),
+            dry_run: Some(only_reads),
+            ..More::NONE
+        },
     },
     Spec {
         name: "mget",

@@ -65,8 +65,7 @@ pub struct UndoArgs {
     /// What was written since gets this prefix before its name. Stop the writers first.
     #[arg(long, value_name = "PREFIX", requires = "undo", conflicts_with_all = ["until", "keep_both"], value_parser = NonEmptyStringValueParser::new())]
     rewind: Option<String>,
-    /// Exit with 1 if an old value does not come back, and split no transaction or move. Also keep
-    /// values under other names if they may be the last copy of deleted data.
+    /// Split no transaction or move, even if --by-command, --match or --db selects only a part.
     #[arg(long, requires = "undo", conflicts_with = "until")]
     strict: bool,
 }
@@ -74,6 +73,7 @@ pub struct UndoArgs {
 /// Shows what the writes have changed, asks, and sets it back.
 pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
     let mut backup = backup::open_with(&args.from.read()?, &args.private_key.read()?)?;
+    backup.accept_wrong_snapshot(args.snapshot.accept_wrong_snapshot);
     let mut master = args.cluster.find()?.master_to_change()?;
     if let Some(mismatch) = super::other_cluster(&backup, &master) {
         anyhow::bail!(
@@ -123,13 +123,17 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
         print(&advice.explain(left, "is"))?;
     }
     let left = left.as_ref().unwrap_or(plan.remainder());
-    // Scripts rely on exit code 0 if all keys are set back that no other client has written.
-    let fails =
-        *strict && left.incomplete() > 0 || left.reasons.keys().any(|reason| reason.is_of_group());
+    if args.dry_run || code != ExitCode::SUCCESS {
+        return Ok(code);
+    }
     anyhow::ensure!(
-        !fails || args.dry_run || code != ExitCode::SUCCESS,
+        left.incomplete() == 0,
         "the undo is incomplete for {}; continue with a command from above",
         KEYS.amount(left.incomplete())
+    );
+    anyhow::ensure!(
+        !undo.lacks_indexes(),
+        "the keys are set back, but the search indexes that are named above are not; create them with FT.CREATE"
     );
     Ok(code)
 }

@@ -23,7 +23,7 @@ pub fn on_view(call: Admitted, context: &ReadContext) -> Option<Outcome> {
     if !is_script {
         context.scripts().note_write();
     }
-    match call.dry_run()?(context, call.args()).transpose()? {
+    match call.try_on_view(context).transpose()? {
         Ok(reply) => Some(context.charge_reply(Ok(reply), bytes_left)),
         // A command that exceeds its work limit is retried with a higher limit, or else is executed
         // through the log. A script that exceeds every limit gets an error instead, because
@@ -88,9 +88,9 @@ fn run(
                 .filter(|_| !scripts.must_log_messages() || cx.lacks_disk_space())
                 // The write's own entry expires the key, so it needs no clock entry before it.
                 .filter(|_| !view.saw_due_key() || is_script || call.spec().more.waits.is_some());
-            let (deletions, first) = (&mut data.pipeline.deletions, &mut data.first_deletion);
+            let (no_ops, first) = (&mut data.pipeline.no_ops, &mut data.first_no_op);
             if let Some(tried) = &reply
-                && deletions.need_log(rows, &scripts, is_script, || tried.clone(), first)?
+                && no_ops.need_log(rows, &scripts, is_script, || tried.clone(), first)?
             {
                 reply = None;
             }

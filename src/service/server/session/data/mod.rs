@@ -7,7 +7,7 @@
 mod ahead;
 pub(crate) mod dry_run;
 pub(crate) mod long_read;
-pub(crate) mod missed_deletions;
+pub(crate) mod no_ops;
 mod paging;
 pub(crate) mod questions;
 pub mod read;
@@ -33,8 +33,15 @@ pub struct DataContext<'a> {
     pub tracking: &'a mut ClientTracking,
     /// How the request gets its answers if it enters the log.
     pub asking: questions::Asking,
-    /// It is set if the request enters the log only because it deletes missing keys.
-    pub first_deletion: Option<Box<missed_deletions::FirstDeletion>>,
+    /// It is set if the request enters the log only because an undo must see it.
+    pub first_no_op: Option<Box<no_ops::FirstNoOp>>,
+}
+
+impl DataContext<'_> {
+    /// Returns whether the request enters the log although its dry run has changed nothing.
+    pub fn is_no_op(&self) -> bool {
+        self.first_no_op.is_some() || self.pipeline.arrivals.is_no_op()
+    }
 }
 
 /// Sorts the memtables so that they can be scanned, unless they are already sorted. This can take a

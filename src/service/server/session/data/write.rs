@@ -44,7 +44,7 @@ pub fn try_script(data: &mut DataContext, call: Admitted, check: Check) -> Handl
         }
         return handled;
     }
-    if !data.pipeline.arrivals.is_no_op() {
+    if !data.is_no_op() {
         scripts::remember_writer(data.cx, call);
     }
     run(data, call, check)
@@ -94,7 +94,7 @@ fn run_marked(
             Some(Err(Wait::Park(Reason::ColdRows, _))) if data.reader.is_followed() => None,
             handled => handled.transpose()?,
         };
-        let is_no_op = response.is_some() || data.pipeline.arrivals.is_no_op();
+        let is_no_op = response.is_some() || data.is_no_op();
         data.pipeline.streaks.record(call, is_no_op);
         if let Some(response) = response {
             return Ok(response);
@@ -115,7 +115,7 @@ fn run_marked(
     data.pipeline.mark_returnable(cx, data.asking, seed, data.tracking.caching());
     data.tracking.track_in_log(data.pipeline.count());
     data.pipeline.push_command(cx, call, data.asking, seed, once, estimate);
-    data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
+    data.pipeline.no_ops.expect(data.first_no_op.take(), data.pipeline.count());
     // A later EVALSHA must see the flush, because the stored scripts decide how it is logged.
     let is_last = spec.does(Behaviour::RepliesLater)
         || spec.does(Behaviour::FlushesScripts)

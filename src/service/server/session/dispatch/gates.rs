@@ -121,14 +121,7 @@ pub fn resume_blocked(cx: Context, state: &mut SessionState, call: Admitted) -> 
     state.accounting.begin_command(cx, *call);
     let SessionState { pipeline, reader, tracking, parking, .. } = state;
     Err(Stop(blocked::run(
-        &mut DataContext {
-            cx,
-            pipeline,
-            reader,
-            tracking,
-            asking: Asking::No,
-            first_deletion: None,
-        },
+        &mut DataContext { cx, pipeline, reader, tracking, asking: Asking::No, first_no_op: None },
         parking,
         call,
     )))

@@ -135,7 +135,7 @@ fn run(
         used_keys,
         ..
     } = state;
-    let data = &mut DataContext { cx, pipeline, reader, tracking, asking, first_deletion: None };
+    let data = &mut DataContext { cx, pipeline, reader, tracking, asking, first_no_op: None };
     let spec = call.spec();
     let batch_tentatively = |data: &mut DataContext| {
         transaction.has_no_watches().then(|| tentative::batch(data, call, lookahead))?

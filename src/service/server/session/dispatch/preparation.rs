@@ -90,14 +90,7 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
     };
     let SessionState { pipeline, reader, tracking, .. } = state;
     match write::run(
-        &mut DataContext {
-            cx,
-            pipeline,
-            reader,
-            tracking,
-            asking: Asking::No,
-            first_deletion: None,
-        },
+        &mut DataContext { cx, pipeline, reader, tracking, asking: Asking::No, first_no_op: None },
         logged,
         check,
     )? {

@@ -102,7 +102,7 @@ fn push_whole(
         Layout::of_batched(data.cx, &mut data.pipeline.waits, transaction.calls());
     data.tracking.track_in_log(data.pipeline.count());
     data.pipeline.push_transaction(data.cx, exec, item, calls.into_iter(), layout);
-    data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
+    data.pipeline.no_ops.expect(data.first_no_op.take(), data.pipeline.count());
 }
 
 /// Returns whether no command reads data, or must run in the session.
@@ -201,7 +201,7 @@ fn run_queued(
         .flatten()
         .transpose()?;
     if may_be_no_op && transaction.any(Spec::is_write) {
-        let is_no_op = response.is_some() || data.pipeline.arrivals.is_no_op();
+        let is_no_op = response.is_some() || data.is_no_op();
         data.pipeline.streaks.record(exec, is_no_op);
     }
     if let Some(response) = response {
@@ -254,7 +254,7 @@ fn run_queued(
             let calls = calls.iter().map(|(db, args)| (*db, &args[..]));
             data.tracking.track_in_log(data.pipeline.count());
             data.pipeline.push_transaction(cx, exec, item, calls, layout);
-            data.pipeline.deletions.expect(data.first_deletion.take(), data.pipeline.count());
+            data.pipeline.no_ops.expect(data.first_no_op.take(), data.pipeline.count());
             data.pipeline.change_on_success(settings);
             Response::Batched { is_last: true }
         }

@@ -105,12 +105,12 @@ pub(super) fn run(
             observed: Observed::default(),
         };
         let viewed = job.run(&mut views).and_then(|viewed| {
-            let (deletions, first) = (&mut data.pipeline.deletions, &mut data.first_deletion);
+            let (no_ops, first) = (&mut data.pipeline.no_ops, &mut data.first_no_op);
             let Viewed::Parts(parts) = &viewed else { return Ok(viewed) };
             let reply = || Reply::Array(parts.iter().filter_map(|it| it.reply.clone()).collect());
             let has_script = transaction.calls().any(|call| call.spec().runs_lua());
             if let Some(write) = transaction.calls().find(|call| call.spec().is_write())
-                && deletions.need_log(rows, &views.scripts, has_script, reply, first)?
+                && no_ops.need_log(rows, &views.scripts, has_script, reply, first)?
             {
                 return Ok(Viewed::Writes(write));
             }
@@ -160,7 +160,7 @@ pub(super) fn run(
         }
         Ok(Viewed::Aborted(reply)) => Some(Ok(reply.into())),
         Ok(Viewed::Writes(call)) => {
-            if call.spec().runs_lua() {
+            if call.spec().runs_lua() && !data.is_no_op() {
                 scripts::remember_writer(cx, call);
             }
             None

@@ -18,7 +18,9 @@ impl Advice<'_> {
     pub fn explain(&self, left: &Remainder, verb: &str) -> String {
         let mut text = String::new();
         for (reason, count) in &left.reasons {
-            text += &format!("Left alone, {}: {}.\n", KEYS.amount(*count), describe(*reason));
+            let fate =
+                if *reason == Reason::Overtaken { "To be written again" } else { "Left alone" };
+            text += &format!("{fate}, {}: {}.\n", KEYS.amount(*count), describe(*reason));
         }
         if left.incomplete() == 0 {
             return text;
@@ -111,6 +113,7 @@ impl Advice<'_> {
         line.extend(writes.by_key.iter().map(|it| option("--by-key", it)));
         line.extend(args.renew_ttls.then_some(" --renew-ttls"));
         line.extend(args.skip_failed_commands.then_some(" --skip-failed-commands"));
+        line.extend(args.snapshot.accept_wrong_snapshot.then_some(" --accept-wrong-snapshot"));
         line.extend(writes.strict.then_some(" --strict"));
         line.extend(args.spool_dir.iter().map(|it| option("--spool-dir", it.display())));
         line.extend(args.memory.map(|it| option("--memory", format!("{}MiB", it >> 20))));
@@ -172,6 +175,7 @@ fn describe(reason: Reason) -> &'static str {
         Reason::Overwritten => "overwritten by a later write",
         Reason::Rewritten => "already set back by an earlier undo, but written or deleted since",
         Reason::KeptBoth => "not set back; any old value has the prefix of --keep-both",
+        Reason::Overtaken => "set back just after a write that changed nothing",
         Reason::InUse => "written by others since",
         Reason::PartnerInUse => "changed together with a key that others have written since",
         Reason::PartnerNotSelected => "changed together with a key that --match or --db leaves out",

@@ -74,6 +74,8 @@ pub enum Reason {
     Overwritten,
     /// An earlier run has set it back, and a client has written it after that.
     Rewritten,
+    /// It is set back, although a write that changed nothing had come just before.
+    Overtaken,
     /// Others have built on what the selected writes left.
     InUse,
     /// Another key of its group is in use.

@@ -44,6 +44,10 @@ pub(super) struct Effects {
     pub indexes: Names,
     /// If it is set, it collects the keys that an undo has restored just after a client deleted them.
     pub revived: Option<Vec<(u8, Bytes, Version)>>,
+    /// Those that it has set back just after another write which changed nothing. They are collected with `revived`.
+    pub overtaken: Vec<(u8, Bytes)>,
+    /// Whether the selection has all writes of its user, and so also those that a connection has not logged.
+    pub selects_whole_user: bool,
     latest: Selected,
     /// The prefix of a rewind.
     pub rewind: Option<Bytes>,
@@ -65,6 +69,8 @@ impl Effects {
             feeds,
             indexes,
             revived: None,
+            overtaken: Vec::new(),
+            selects_whole_user: false,
             latest: Selected::default(),
             rewind: None,
             emptied: Vec::new(),
@@ -89,8 +95,9 @@ impl Effects {
             let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
             self.latest = Selected { write, group, ..Selected::default() };
         }
-        let (group, mut omitted) = (self.latest.group, None);
+        let (group, mut omitted, mut has_change) = (self.latest.group, None, false);
         difference.each_key(&mut |key| {
+            has_change = true;
             let owned = || (key.db, Bytes::copy_from_slice(key.name));
             let is_selected = self.selection.contains(key.db, key.name);
             if key.is_feed {
@@ -111,6 +118,12 @@ impl Effects {
             }
             self.add_changed(write, group, &key)
         })?;
+        if !has_change && !self.selects_whole_user {
+            for &(db, name, if_existing) in &intent.targets {
+                self.ledger
+                    .edit(db, name, |it| it.may_hide_writes |= it.is_concerned(if_existing))?;
+            }
+        }
         if self.latest.stores {
             self.add_inputs(intent, difference)?;
             self.ledger.groups.get(group).is_cut |= is_split;
@@ -185,7 +198,9 @@ impl Effects {
                 ..Record::new(write, source.group)
             },
             // What another write has stored in between is lost now, so that write settles nothing.
-            Some(known) => Record { later: known.later.min(Later::Edited), ..known },
+            Some(known) => {
+                Record { later: known.later.min(Later::Edited), may_hide_writes: false, ..known }
+            }
         };
         record.new = key.after.map(|header| NewValue::of(header, key.before.clock()));
         record.group = self.ledger.groups.join(record.group, group);
@@ -212,6 +227,15 @@ impl Effects {
                     self.losses.note_use(it);
                 }
                 it.note_deletion(write);
+            })?;
+        }
+        for &(db, name, if_existing) in intent.targets.iter().filter(|_| !is_undo) {
+            self.ledger.edit(db, name, |it| {
+                if it.is_concerned(if_existing) {
+                    self.losses.note_use(it);
+                    it.first_other.get_or_insert(write);
+                    it.is_named = true;
+                }
             })?;
         }
         for (db, range) in &intent.ranges {
@@ -265,12 +289,20 @@ impl Effects {
                 if header.is_some_and(|it| it.version.index != write.0) {
                     continue;
                 }
-                if let (Some(revived), Some(header)) = (&mut self.revived, header)
-                    && record.later >= Later::Deleted
+                if let Some(revived) = &mut self.revived
                     && marker.undone == record.first
-                    && !self.ledger.groups.get(record.group).moves
                 {
-                    revived.push((*db, Bytes::copy_from_slice(marker.name), header.version));
+                    let name = Bytes::copy_from_slice(marker.name);
+                    let is_deleted = record.later >= Later::Deleted;
+                    match header {
+                        Some(header)
+                            if is_deleted && !self.ledger.groups.get(record.group).moves =>
+                        {
+                            revived.push((*db, name, header.version));
+                        }
+                        None if is_deleted => {}
+                        _ => self.overtaken.extend(record.is_named.then_some((*db, name))),
+                    }
                 }
                 record.note_undo(marker.undone, header.map(|it| NewValue::of(it, after.clock())));
             }

@@ -15,6 +15,8 @@ use crate::keyspace::{Elements, KeyRange, ReadError, ReadStream, StreamGroup, Ty
 pub(super) struct Intent<'a> {
     /// What it does to the keys that it names. [`Later::Nothing`] stands for a poll of a stream.
     pub named: BTreeMap<(u8, &'a [u8]), Later>,
+    /// The keys that it writes even if they stay unchanged. Each comes with whether that holds for an existing key.
+    pub targets: Vec<(u8, &'a [u8], bool)>,
     /// The ranges that it deletes, in one database or in all.
     pub ranges: Vec<(Option<u8>, KeyRange)>,
     /// The inputs of the commands that copy from some keys to another.
@@ -61,8 +63,13 @@ impl<'a> Intent<'a> {
     }
 
     fn add_write(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
-        let effect = match (spec.more.purpose)(args) {
-            Purpose::Edit => Later::Edited,
+        let purpose = (spec.more.purpose)(args);
+        if purpose.counts_without_change(false) {
+            let if_existing = purpose.counts_without_change(true);
+            self.targets.extend(spec.targets_of(args).map(|key| (db, &key[..], if_existing)));
+        }
+        let effect = match purpose {
+            Purpose::Edit | Purpose::Attempt | Purpose::Guarded => Later::Edited,
             Purpose::Delete => Later::Deleted,
             Purpose::Overwrite => Later::Overwritten,
             Purpose::Poll => Later::Nothing,

@@ -115,8 +115,8 @@ impl Plan {
 /// The choices that [`Options`] lacks, and that must be known before the writes are traced.
 #[derive(Default)]
 pub struct Mode {
-    /// Whether transactions are selected as a whole. The undo then also renames the values that may be
-    /// the last copy of some data, splits no move, and begins none that needs several transactions.
+    /// Whether transactions are selected as a whole. The undo then also splits no move, and begins none
+    /// that needs several transactions.
     pub is_strict: bool,
     /// If it is set, all keys are set back, also those that were created since in a flushed range.
     /// What others have written gets this prefix.
@@ -142,6 +142,7 @@ pub struct WriteUndo {
     may_mark: bool,
     /// The streams of the cluster's feeds.
     feeds: Names,
+    lacks_indexes: bool,
     warnings: Vec<String>,
     /// It is the last field, so that it is removed after the stores are closed.
     _scratch: Scratch,
@@ -210,13 +211,7 @@ impl WriteUndo {
         let mut warnings = Vec::new();
         progress.set_total(0);
         if tracer.effects.keys > 0 {
-            let failure = tracer.begin_following(master, &progress)?;
-            if let (Some(failure), Some(_)) = (&failure, &mode.rewind) {
-                anyhow::bail!(
-                    "{failure}. A rewind needs those writes; extend the backup, or grant AK.BACKUP"
-                );
-            }
-            warnings.extend(failure);
+            tracer.begin_following(master, &progress)?;
         }
         let parts = Parts::new(tracer.effects.ledger.sort()?);
         if tracer.applier.applied().skipped.is_some() && !replay.skips_failed_commands {
@@ -244,7 +239,9 @@ impl WriteUndo {
             ));
         }
         warnings.extend(feeds.iter().map(|(db, it)| definitions::describe_feed(*db, it)));
-        warnings.extend(definitions::missing_indexes(master, indexes)?);
+        let missing_indexes = definitions::missing_indexes(master, indexes)?;
+        let lacks_indexes = !missing_indexes.is_empty();
+        warnings.extend(missing_indexes);
         let feeds = definitions::feed_streams(master, &tracer.state.replayed.store.freeze())?;
         let may_mark = !matches!(master.call(&["AK.VERSION", staging::PREFIX])?, Reply::Error(_));
         if !may_mark {
@@ -266,6 +263,7 @@ impl WriteUndo {
             names_max: mode.names_max,
             may_mark,
             feeds,
+            lacks_indexes,
             warnings,
             _scratch: scratch,
         })
@@ -286,6 +284,22 @@ impl WriteUndo {
     /// Returns whether a selected write is a flush or a range deletion.
     pub fn has_flush(&self) -> bool {
         !self.tracer.lock().effects.emptied.is_empty()
+    }
+
+    /// Returns whether the cluster still lacks a search index that the writes have dropped.
+    pub fn lacks_indexes(&self) -> bool {
+        self.lacks_indexes
+    }
+
+    /// Fails if there may be later writes that only the log shows, unless the operator discards later writes.
+    fn check_following(&self, tracer: &Tracer) -> anyhow::Result<()> {
+        match tracer.failure.as_ref().filter(|_| !self.policy().discards()) {
+            None => Ok(()),
+            Some(failure) => anyhow::bail!(
+                "{failure}, so the undo could revert some. Extend the backup, or grant AK.BACKUP; \
+                 otherwise copy the keys with --until, or discard the later writes with only --replace"
+            ),
+        }
     }
 
     fn is_rewind_disturbed(&self) -> bool {

@@ -20,6 +20,11 @@ pub(super) struct Record {
     /// The first other write after that.
     pub first_other: Option<WriteId>,
     pub later: Later,
+    /// Whether another write has named the key, even if that changed nothing.
+    pub is_named: bool,
+    /// Whether the last selected write that named the key changed nothing. The log then lacks the later such
+    /// writes of that connection, which need not be mistakes.
+    pub may_hide_writes: bool,
     /// Whether the selected writes have only copied from the key.
     pub is_source: bool,
     /// Whether an undo has set the key back. `later` then counts from that undo.
@@ -80,6 +85,8 @@ impl Record {
             first,
             first_other: None,
             later: Later::Nothing,
+            is_named: false,
+            may_hide_writes: false,
             is_source: false,
             is_undone: false,
             is_copied: false,
@@ -89,6 +96,12 @@ impl Record {
     /// Returns whether only a rewind concerns the key, which others have created since a flush.
     pub fn is_created_since(&self) -> bool {
         self.group == ALONE && self.old.is_none()
+    }
+
+    /// Returns whether setting the key back could revert a write that leaves it unchanged. `if_existing` is false
+    /// for a write that counts only for a missing key.
+    pub fn is_concerned(&self, if_existing: bool) -> bool {
+        !self.is_source && !self.is_undone && (if_existing || self.new.is_none())
     }
 
     /// Notes that another write has changed the key.
@@ -108,6 +121,8 @@ impl Record {
     pub fn note_undo(&mut self, undone: WriteId, new: Option<NewValue>) {
         if self.first_other.is_none_or(|other| undone <= other) {
             (self.is_undone, self.later, self.new) = (undone <= self.first, Later::Nothing, new);
+            self.is_named = false;
+            self.may_hide_writes &= !self.is_undone;
         }
     }
 
@@ -133,6 +148,7 @@ impl Record {
                 new.index == version.index && new.position.is_none_or(|it| it == version.position)
             }
         };
-        self.later.max(if is_as_left { Later::Nothing } else { Later::Edited })
+        let is_unused = is_as_left && !self.is_named && !self.may_hide_writes;
+        self.later.max(if is_unused { Later::Nothing } else { Later::Edited })
     }
 }

@@ -106,6 +106,7 @@ impl<'a> Observer<'a> {
         // The log is read second, so that it explains each of those versions.
         let mut tracer = undo.tracer.lock();
         tracer.follow(master, progress)?;
+        undo.check_following(&tracer)?;
         let now_ms = self.clock.now_ms();
         let has_loss = tracer.effects.losses.has_any;
         let has_lost_read = tracer.effects.losses.has_lost_read(now_ms) || !tracer.is_following();
@@ -238,10 +239,8 @@ impl WriteUndo {
 
     /// Returns whether `step` keeps the present value because it may be a last copy.
     pub(super) fn keeps_last_copy(&self, decided: &Decided, key: &Observed, step: Step) -> bool {
-        let policy = self.policy();
-        let is_cautious = policy.keeps_both || policy.is_strict && !policy.replaces;
         removes_mistake(key, step)
-            && (decided.has_lost_source || is_cautious && decided.may_be_last_copy)
+            && (decided.has_lost_source || decided.may_be_last_copy && !self.policy().discards())
     }
 
     /// Returns the name under which `step` keeps a second value of the key.
@@ -325,12 +324,13 @@ fn risks_of(
             "--replace discards the later writes of others, even if they have changed further keys too",
         ),
         (
-            removes_copy && discards,
+            removes_copy,
             "--replace may remove the only copy of data whose source is gone; add --keep-both",
         ),
         (
-            removes_copy && !discards,
-            "this may remove the only copy of data that was deleted since, unless you add --strict",
+            key.record.may_hide_writes && matches!(step, Step::Leave(_) | Step::Copy),
+            "a selected write changed nothing, and the log omits the later such writes of its connection, \
+             so its keys count as written since",
         ),
         (
             drops && key.has_expired(),

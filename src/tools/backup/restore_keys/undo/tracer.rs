@@ -45,6 +45,8 @@ pub(super) struct Tracer {
     pub spared: u64,
     /// While the cluster's log is followed: when that began, and how much time it has taken.
     following: Option<(Instant, Duration)>,
+    /// Why it is not followed, with the index that was reached.
+    pub failure: Option<String>,
     /// It comes after `applier`, so that its files are removed after the store is closed.
     pub state: BackupState,
 }
@@ -53,9 +55,11 @@ impl Tracer {
     pub fn new(
         state: BackupState,
         writes: Writes,
-        effects: Effects,
+        mut effects: Effects,
         is_strict: bool,
     ) -> anyhow::Result<Tracer> {
+        effects.selects_whole_user =
+            writes.filter.user.is_some() && writes.filter.commands.is_empty();
         let start = &state.replayed;
         let users = Arc::new(UserTable::read(&start.store.read())?);
         let applier = Applier::new(start.store.clone(), start.applied, users.clone());
@@ -69,6 +73,7 @@ impl Tracer {
             selected: 0,
             implied: 0,
             following: None,
+            failure: None,
             state,
         })
     }
@@ -136,15 +141,16 @@ impl Tracer {
         })
     }
 
-    /// Begins to follow the cluster's log. Returns a warning if it cannot.
+    /// Begins to follow the cluster's log, or sets [`Tracer::failure`].
     pub fn begin_following(
         &mut self,
         master: &mut Master,
         progress: &Progress,
-    ) -> anyhow::Result<Option<String>> {
+    ) -> anyhow::Result<()> {
         let failure = self.catch_up(master, progress, &|| progress.add(1))?;
         self.following = Some((Instant::now(), Duration::ZERO));
-        Ok(failure.map(|reason| self.stop_following(&reason)))
+        self.stop_following(failure);
+        Ok(())
     }
 
     pub fn is_following(&self) -> bool {
@@ -160,20 +166,18 @@ impl Tracer {
             false => self.catch_up(master, progress, &|| ())?,
         };
         self.following = Some((since, spent + began.elapsed()));
-        if let Some(reason) = failure {
-            progress.note(&format!("WARNING: {}", self.stop_following(&reason)));
-        }
+        self.stop_following(failure);
         Ok(())
     }
 
-    fn stop_following(&mut self, reason: &str) -> String {
+    fn stop_following(&mut self, reason: Option<String>) {
+        let Some(reason) = reason else { return };
         self.following = None;
-        format!(
-            "cannot read the cluster's writes after index {} ({}), so a missing key returns even if it \
-             was deleted since then, and any key that was written or set back counts as in use",
+        self.failure = Some(format!(
+            "cannot read the cluster's writes after index {} ({})",
             self.reached(),
             reason.replace(char::is_control, " ")
-        )
+        ));
     }
 
     /// Continues with the cluster's log, up to its present end. Returns the reason if it cannot.

@@ -68,6 +68,17 @@ impl WriteUndo {
         self.parts.each_batch(&mut |parts| writer.write_all(parts))?;
         self.tracer.lock().follow(writer.master, &writer.tally.progress)?;
         writer.delete_revived()?;
+        self.check_following(&self.tracer.lock())?;
+        // No assertion can see a write that changes nothing, so only the log shows them.
+        let overtaken = std::mem::take(&mut self.tracer.lock().effects.overtaken);
+        for (db, name) in overtaken.into_iter().filter(|_| !self.policy().replaces) {
+            writer.tally.progress.note(&format!(
+                "The {} was set back just after a write that changed nothing. Repeat that write, which \
+                 `arakoon history --key` lists.",
+                describe_key(db.into(), &name)
+            ));
+            *writer.left.reasons.entry(Reason::Overtaken).or_default() += 1;
+        }
         if let Some(warning) = describe_kept(writer.kept, "has kept") {
             writer.tally.progress.note(&format!("WARNING: {warning}"));
         }

@@ -68,13 +68,17 @@ fn nothing_is_kept_that_cannot_be_a_last_copy() {
 }
 
 #[test]
-fn without_strict_the_plan_warns_and_no_key_is_added() {
+fn only_a_plain_replace_discards_what_may_be_a_last_copy() {
     let cluster = Cluster::single_node();
-    run(&cluster, "SET a 1");
-    let undo = undo_after(&cluster, "RPUSH b 1").replace(" --strict", "");
-    run(&cluster, "DEL a");
-    arakoon(&cluster, &undo).succeeds_with(&["the only copy", "unless you add --strict"]);
-    assert_eq!(shown(&cluster, "DBSIZE"), ":0");
+    for (option, text, keys) in
+        [("", "has kept 1 value", ":1"), (" --replace", "the only copy", ":0")]
+    {
+        run(&cluster, "FLUSHALL; SET a 1");
+        let undo = undo_after(&cluster, "RPUSH b 1").replace(" --strict", option);
+        run(&cluster, "DEL a");
+        arakoon(&cluster, &undo).succeeds_with(&[text]);
+        assert_eq!(shown(&cluster, "DBSIZE"), keys);
+    }
 }
 
 #[test]

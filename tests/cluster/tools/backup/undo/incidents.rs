@@ -98,13 +98,13 @@ fn the_undo_of_a_later_deletion_spares_an_earlier_undo() {
 }
 
 #[test]
-fn a_key_in_use_fails_only_a_strict_undo_unless_it_holds_back_another() {
+fn a_key_in_use_fails_every_undo() {
     let cluster = Cluster::single_node();
     run(&cluster, "MSET a 1 b 2 c 3");
     let (deletion, rename) = (undo_after(&cluster, "DEL a"), undo_after(&cluster, "RENAME b c"));
     run(&cluster, "INCR a; INCR b");
     arakoon(&cluster, &deletion).fails_with(&["INCOMPLETE"]);
-    arakoon(&cluster, &deletion.replace(" --strict", "")).succeeds_with(&["INCOMPLETE"]);
+    arakoon(&cluster, &deletion.replace(" --strict", "")).fails_with(&["INCOMPLETE"]);
     arakoon(&cluster, &rename.replace(" --strict", "")).fails_with(&["INCOMPLETE"]);
 }
 
@@ -134,7 +134,7 @@ fn a_deleted_key_does_not_return_with_its_group() {
 }
 
 #[test]
-fn a_repeated_deletion_counts_after_the_mistake_and_a_removal_of_no_element_does_not() {
+fn a_repeated_deletion_and_a_removal_of_no_element_count_after_the_mistake() {
     let cluster = Cluster::single_node();
     let mut poller = cluster.connect(0).expect("connect");
     let mut poll = || (0..3).for_each(|_| drop(poller.call(&["DEL", "polled"]).expect("a reply")));
@@ -143,10 +143,9 @@ fn a_repeated_deletion_counts_after_the_mistake_and_a_removal_of_no_element_does
     let undo = undo_after(&cluster, "DEL polled expired; SREM set a");
     poll();
     run(&cluster, "EXPIRE expired 0");
-    // Behind another write, this removal enters the log.
-    run(&cluster, "SET other 1; SREM set a");
-    arakoon(&cluster, &undo).fails_with(&["2 keys: deleted", "Restored 1 key."]);
-    assert_eq!(shown(&cluster, "EXISTS polled expired; SCARD set"), ":0 :2");
+    run(&cluster, "SREM set a");
+    arakoon(&cluster, &undo).fails_with(&["2 keys: deleted", "1 key: written by others"]);
+    assert_eq!(shown(&cluster, "EXISTS polled expired; SCARD set"), ":0 :1");
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod invariants;
 mod large;
 mod limits;
 mod model;
+mod no_ops;
 mod queues;
 mod splits;
 
@@ -66,15 +67,11 @@ fn keys_that_others_have_written_since_are_listed_and_left_alone() {
         &cluster,
         "ACL SETUSER restorer on >sesame ~* +info +time +select +@read +@write +@transaction",
     );
-    arakoon(
-        &cluster,
-        &format!("{undo} --user restorer --pass sesame --match cart:4 --match crat*"),
-    )
-    .succeeds_with(&[
-        "cannot read the cluster's writes",
-        "'crat*' selects no key",
-        "Restored 1 key.",
-    ]);
+    let blind = format!("{undo} --user restorer --pass sesame --match cart:4 --match crat*");
+    arakoon(&cluster, &blind)
+        .fails_with(&["cannot read the cluster's writes", "Nothing was changed"]);
+    arakoon(&cluster, &format!("{blind} --replace"))
+        .succeeds_with(&["'crat*' selects no key", "Restored 1 key."]);
     let outcome = arakoon(&cluster, &undo);
     outcome.fails_with(&[
         "1 write changed 4 keys",
@@ -86,7 +83,7 @@ fn keys_that_others_have_written_since_are_listed_and_left_alone() {
     let read = "MGET cart:1 cart:2 cart:3 cart:4 session balance";
     assert_eq!(shown(&cluster, read), r#"["a", "new", null, "d", null, "101"]"#);
     arakoon(&cluster, &undo.replace(" --strict", ""))
-        .succeeds_with(&["INCOMPLETE for 2 keys", "Nothing was changed"]);
+        .fails_with(&["INCOMPLETE for 2 keys", "Nothing was changed"]);
     arakoon(&cluster, &format!("{undo} --replace")).succeeds_with(&["discards the later writes"]);
     assert_eq!(shown(&cluster, read), r#"["a", "b", "c", "d", null, "101"]"#);
 }
@@ -120,7 +117,12 @@ fn feeds_see_the_restored_keys_and_lost_indexes_are_named() {
         let before = shown(&cluster, "XRANGE feed - +");
         let notes =
             ["feed in database 0 is the stream", "lacks the index catalog", "Restored 1 key."];
-        arakoon(&cluster, line).succeeds_with(&notes);
+        let outcome = arakoon(&cluster, line);
+        assert!(
+            outcome.has(&notes) && outcome.succeeded == (*line == by_moment),
+            "{}",
+            outcome.text
+        );
         let after = shown(&cluster, "XRANGE feed - +");
         let news = after.strip_prefix(&before[..before.len() - 1]).expect(&after);
         assert!(news.contains(r#""doc:1", "event", "set""#), "{after}");
@@ -130,7 +132,7 @@ fn feeds_see_the_restored_keys_and_lost_indexes_are_named() {
     assert!(outcome.has(&["--match typo selects no key"]) && !outcome.has(&["catalog"]));
     run(&cluster, "FT.DROPINDEX catalog DD");
     arakoon(&cluster, &undo_of(&cluster, "--command ft.dropindex"))
-        .succeeds_with(&["lacks the index catalog", "Restored 1 key."]);
+        .fails_with(&["lacks the index catalog", "Restored 1 key."]);
 }
 
 #[test]
@@ -329,7 +331,7 @@ fn a_script_is_found_and_undone_by_a_key_that_it_has_not_declared() {
     ]);
     arakoon(&cluster, &format!("{history} --no-replay")).succeeds_with(&["No write matches"]);
     arakoon(&cluster, &format!("{history} --spool-dir cluster.toml"))
-        .succeeds_with(&["WARNING: the list may lack scripts"]);
+        .fails_with(&["the list may lack scripts"]);
     let outcome = arakoon(&cluster, &undo);
     outcome.succeeds_with(&["3 writes changed 3 keys", "a transaction is undone as a whole"]);
     assert!(!outcome.has(&["only in part"]));

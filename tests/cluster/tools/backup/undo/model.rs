@@ -40,6 +40,10 @@ struct Undone {
     is_superseded: bool,
     /// Whether others have only named it in a DEL while it was missing.
     is_deleted_again: bool,
+    /// Whether others have named it in an RPUSH, even one that failed.
+    is_pushed: bool,
+    /// Whether the last selected write that named it changed no key.
+    is_repeated: bool,
 }
 
 /// What a command or a transaction has asked for.
@@ -47,6 +51,7 @@ struct Undone {
 struct Request {
     commands: Vec<&'static str>,
     set: Vec<Key>,
+    pushed: Vec<Key>,
     deleted: Vec<Key>,
     flushed: Vec<Key>,
 }
@@ -76,6 +81,7 @@ impl Model {
                 format!("{name} {text}")
             }
             "rpush" => {
+                request.pushed.push(key);
                 if let (Reply::Array(list), written) =
                     data.entry(key).or_insert((Reply::Array(Vec::new()), 0))
                 {
@@ -138,13 +144,17 @@ impl Model {
                     !is_changed && (it.is_deleted_again || is_named && !it.is_written);
                 it.is_superseded |= is_deleted || is_changed && request.set.contains(key);
                 it.is_written |= is_changed || is_deleted;
+                it.is_pushed |= request.pushed.contains(key);
             }
             return;
+        }
+        for key in request.pushed.iter().chain(&request.deleted).filter(|_| changed.is_empty()) {
+            self.undone.entry(*key).and_modify(|it| it.is_repeated = true);
         }
         for key in &changed {
             let first = Undone { old: before.get(key).cloned(), ..Undone::default() };
             let it = self.undone.entry(*key).or_insert(first);
-            (it.is_superseded, it.is_deleted_again) = (false, false);
+            (it.is_superseded, it.is_deleted_again, it.is_repeated) = (false, false, false);
         }
         if !request.commands.iter().all(|it| ["flushdb", "ak.delprefix"].contains(it)) {
             let mut moves =
@@ -194,7 +204,8 @@ impl Model {
             let (keys, moves) = self.groups.iter().find(|it| it.0.contains(key)).unwrap_or(&alone);
             let is_in_use = |key: &Key| {
                 let it = &self.undone[key];
-                it.is_written && (*moves || !it.is_superseded && differs(key))
+                (it.is_written || it.is_pushed || it.is_repeated)
+                    && (*moves || !it.is_superseded && differs(key))
             };
             let is_settled = if replaces { it.is_deleted_again } else { it.is_superseded };
             if is_settled && !moves {

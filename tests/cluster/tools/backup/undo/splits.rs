@@ -22,8 +22,12 @@ fn a_filter_restores_what_it_selects_unless_the_undo_is_strict() {
         run(&cluster, "INCR n");
         arakoon(&cluster, &strict).fails_with(&["Without --strict", "Nothing was changed"]);
         let undo = strict.replace(" --strict", "");
-        arakoon(&cluster, &undo).succeeds_with(&["WARNING: this splits", "Restored 2 keys"]);
-        arakoon(&cluster, &undo).succeeds_with(&["Nothing was changed"]);
+        // The whole script is selected, and its key `n` is in use.
+        let is_whole = filter != "--by-command eval";
+        for parts in [&["WARNING: this splits", "Restored 2 keys"][..], &["Nothing was changed"]] {
+            let outcome = arakoon(&cluster, &undo);
+            assert!(outcome.has(parts) && outcome.succeeded == is_whole, "{}", outcome.text);
+        }
         assert_eq!(shown(&cluster, "MGET a b n; DBSIZE"), r#"["1", "2", "102"] :3"#, "{undo}");
     }
 }
@@ -54,7 +58,9 @@ fn a_split_keeps_the_values_that_it_removes() {
         run(&cluster, "FLUSHALL; SET a only");
         let undo = undo_after(&cluster, mistake).replace(" --strict", filter);
         run(&cluster, later);
-        arakoon(&cluster, &undo).succeeds_with(&["this splits", "has kept 1 value"]);
+        let outcome = arakoon(&cluster, &undo);
+        assert!(outcome.has(&["this splits", "has kept 1 value"]), "{}", outcome.text);
+        assert_eq!(outcome.succeeded, later == "PING", "{}", outcome.text);
         assert_eq!(
             shown(&cluster, &format!("MGET b {}", kept_name(&cluster))),
             r#"[null, "only"]"#

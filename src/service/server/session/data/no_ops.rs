@@ -1,0 +1,141 @@
+//! Decides whether a write that changes nothing enters the log.
+//!
+//! An undo must not revert such a write, like the DEL of a key that the mistake had removed, or the SADD of a member
+//! that it had added. One such write in the log tells it to leave the key alone. So a connection logs the first, and
+//! no other until the key has changed. The version shows that, or for a missing key the journal of WATCH. Other
+//! connections log their own, because an undo may select only the writes of this one.
+
+use std::collections::BTreeMap;
+
+use resp::Reply;
+
+use crate::command::apply::{Ending, ItemOutcome};
+use crate::command::scripting::state::{ScriptState, UnchangedKey};
+use crate::keyspace::{Version, created_since};
+use crate::store::{Rows, StoreError};
+
+/// A connection forgets its keys once it has more.
+const KEYS_MAX: usize = 256;
+/// It forgets the missing ones if the journal has grown by more pages, whose search would cost about as much as a
+/// log entry.
+const JOURNAL_PAGES_MAX: u64 = 16;
+/// A request with a larger reply always enters the log.
+const REPLY_BYTES_MAX: usize = 16 << 10;
+
+/// A request that enters the log only for an undo, with the reply of its dry run.
+pub struct FirstNoOp {
+    keys: Vec<UnchangedKey>,
+    has_script: bool,
+    reply: Reply,
+}
+
+/// What the log has for a key in one state.
+struct Logged {
+    /// See [`UnchangedKey::state`].
+    state: Option<(u32, Version)>,
+    by_command: Strength,
+    /// The logged run of a script may have taken another branch than its dry run, so only scripts rely on it.
+    by_any: Strength,
+}
+
+/// A deletion holds against more options of an undo than an edit, so an edit cannot stand in for it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Strength {
+    Nothing,
+    Edit,
+    Deletion,
+}
+
+impl Strength {
+    fn of(key: &UnchangedKey) -> Strength {
+        if key.is_deletion { Strength::Deletion } else { Strength::Edit }
+    }
+}
+
+/// The keys for which a connection has logged a write that changed nothing.
+#[derive(Default)]
+pub struct NoOps {
+    /// By [`UnchangedKey::hash`].
+    logged: BTreeMap<u64, Logged>,
+    /// The length of the journal up to which its creations have been removed from `logged`.
+    journal_length: u64,
+    /// The first item of the current batch.
+    in_batch: Option<Box<FirstNoOp>>,
+}
+
+impl NoOps {
+    /// Returns whether a request whose dry run on `rows` has changed nothing must enter the log nevertheless.
+    /// `first` then gets what [`NoOps::expect`] needs.
+    pub fn need_log(
+        &mut self,
+        rows: &dyn Rows,
+        scripts: &ScriptState,
+        has_script: bool,
+        reply: impl FnOnce() -> Reply,
+        first: &mut Option<Box<FirstNoOp>>,
+    ) -> Result<bool, StoreError> {
+        let keys = scripts.take_unchanged_keys();
+        if keys.iter().any(|key| key.state.is_none()) {
+            self.forget_created(rows)?;
+        }
+        let is_logged = |key: &UnchangedKey| {
+            self.logged.get(&key.hash).is_some_and(|it| {
+                let strength = if has_script { it.by_any } else { it.by_command };
+                it.state == key.state && strength >= Strength::of(key)
+            })
+        };
+        if keys.iter().all(is_logged) {
+            return Ok(false);
+        }
+        let reply = Some(reply()).filter(|it| it.memory_bytes() <= REPLY_BYTES_MAX);
+        *first = reply.map(|reply| Box::new(FirstNoOp { keys, has_script, reply }));
+        Ok(true)
+    }
+
+    /// Forgets the missing keys that may have existed since their write.
+    fn forget_created(&mut self, rows: &dyn Rows) -> Result<(), StoreError> {
+        let pages_max = if self.logged.is_empty() { 0 } else { JOURNAL_PAGES_MAX };
+        let (length, created) = created_since(rows, self.journal_length, pages_max)?;
+        self.journal_length = length;
+        let Some(created) = created else {
+            self.logged.retain(|_, it| it.state.is_some());
+            return Ok(());
+        };
+        for hash in created {
+            if self.logged.get(&hash).is_some_and(|it| it.state.is_none()) {
+                self.logged.remove(&hash);
+            }
+        }
+        Ok(())
+    }
+
+    /// Records the request that has just joined the batch, which now has `count` items.
+    pub fn expect(&mut self, first: Option<Box<FirstNoOp>>, count: u32) {
+        if count == 1 {
+            self.in_batch = first;
+        }
+    }
+
+    /// Takes the outcome of the batch's first item. A script that replies otherwise than in its dry run may not
+    /// have reached its writes.
+    pub fn settle(&mut self, outcome: Option<&ItemOutcome>) {
+        let Some(first) = self.in_batch.take() else { return };
+        if !outcome
+            .is_some_and(|it| matches!(&it.ending, Ending::Applied(reply) if *reply == first.reply))
+        {
+            return;
+        }
+        if self.logged.len() + first.keys.len() > KEYS_MAX {
+            self.logged.clear();
+        }
+        for key in first.keys {
+            let known = self.logged.remove(&key.hash).filter(|it| it.state == key.state);
+            let (by_command, by_any) = known
+                .map_or((Strength::Nothing, Strength::Nothing), |it| (it.by_command, it.by_any));
+            let strength = Strength::of(&key);
+            let by_command = if first.has_script { by_command } else { by_command.max(strength) };
+            let by_any = by_any.max(strength);
+            self.logged.insert(key.hash, Logged { state: key.state, by_command, by_any });
+        }
+    }
+}
