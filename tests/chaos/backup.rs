@@ -73,7 +73,11 @@ impl RunningBackup {
         kill_process(Pid::from_child(process), Signal::TERM)?;
         let exit = retry(|| process.try_wait()?.context("the backup does not stop on SIGTERM"))?;
         self.process = None;
-        ensure!(exit.success(), "the backup failed ({exit}); see backup.log");
+        // A fault may keep it from asking the master for the last write.
+        let log = std::fs::read_to_string(self.directory.join("backup.log"))?;
+        let is_in_doubt =
+            log.lines().last().is_some_and(|it| it.contains("may lack the latest writes"));
+        ensure!(exit.success() || is_in_doubt, "the backup failed ({exit}); see backup.log");
         Ok(())
     }
 }

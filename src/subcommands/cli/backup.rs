@@ -52,7 +52,7 @@ pub struct BackupArgs {
     #[arg(long, conflicts_with_all = ["verify", "list"])]
     follow: bool,
     /// Remove the files that are only needed for moments older than this, such as 7d or 36h.
-    /// Without it, nothing is removed.
+    /// Without it, nothing is removed. A shorter time than the backup has had so far needs --yes.
     #[arg(
         long,
         value_name = "DURATION",
@@ -60,6 +60,9 @@ pub struct BackupArgs {
         value_parser = humantime::parse_duration
     )]
     keep: Option<Duration>,
+    /// Let --keep shorten the backup's history.
+    #[arg(long, short = 'y', requires = "keep", conflicts_with_all = ["verify", "list"])]
+    yes: bool,
     /// Take a new snapshot when the last one is this old. Much new log also causes one.
     #[arg(
         long,
@@ -116,6 +119,14 @@ pub struct KeyArgs {
     /// The file from `age-keygen` with the private key of an encrypted backup.
     #[arg(long, value_name = "FILE", value_parser = path_parser())]
     pub decrypt_with: Option<PathBuf>,
+}
+
+/// The option of the subcommands that restore a backup's data.
+#[derive(Args, Debug)]
+pub struct SnapshotArgs {
+    /// Continue even if the moment needs a snapshot from a node whose data has proved wrong.
+    #[arg(long)]
+    pub accept_wrong_snapshot: bool,
 }
 
 impl KeyArgs {
@@ -176,15 +187,15 @@ fn list(location: &Location) -> anyhow::Result<()> {
     }
 }
 
-/// Fails if the backup has lost its manifest, or files that its last moment needs.
+/// Fails if the backup has lost its manifest, or if its last moment needs a lost file or a wrong snapshot.
 fn check_whole(backup: &Backup) -> anyhow::Result<()> {
     backup.check_end()?;
     anyhow::ensure!(
         backup.rebuilt_because().is_none(),
-        "the backup has no usable manifest. `arakoon restore` works without one, and `arakoon \
-         backup --to` writes a new one"
+        "the backup has no usable manifest. `arakoon restore` works without one if it gets --until, \
+         and `arakoon backup --to` writes a new one"
     );
-    Ok(())
+    Ok(backup.check_last_snapshot()?)
 }
 
 /// Describes the ranges of moments that a backup covers.
@@ -206,12 +217,16 @@ fn describe(backup: &Backup) -> String {
             format!("The backup has lost {count} of its files; these ranges do not need them.\n")
         }
     };
+    let wrong = backup.wrong_snapshots().map(|index| {
+        format!("The snapshot at index {index} has proved wrong, and so have the moments up to the next one.\n")
+    });
+    let wrong: String = wrong.collect();
     let encryption = match backup.recipients() {
         none if none.is_empty() => String::new(),
         recipients => format!("It is encrypted to {recipients}.\n"),
     };
     format!(
-        "The backup of the cluster {:?} in {} covers:\n{}{}{losses}{encryption}",
+        "The backup of the cluster {:?} in {} covers:\n{}{}{losses}{wrong}{encryption}",
         backup.cluster_id(),
         backup.location().display(),
         table::render(&["from", "to", "first index", "last index", "snapshots", "size"], &rows),
@@ -249,22 +264,33 @@ fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
     let options = write::Options {
         follows: args.follow,
         keep: args.keep,
+        may_shorten: args.yes,
         snapshot_every: args.snapshot_every,
         commit_every: args.commit_every,
         on_started: notify::started,
     };
-    let Written { backup, fetched_bytes, doubt } =
+    let Written { backup, fetched_bytes, doubt, refused_keep } =
         write::run_watched(connector, addresses, location, recipients, options, watchdog)?;
-    let verdict = match (args.follow, doubt) {
-        (false, None) => "The backup is complete and verified.".to_owned(),
-        (true, None) => "The backup has every write up to the stop.".to_owned(),
-        (false, Some(doubt)) => format!("The files are verified, but the backup {doubt}."),
-        (true, Some(doubt)) => format!("The backup {doubt}."),
+    let whole = doubt.map_or_else(
+        || Ok(backup.check_last_snapshot()?),
+        |doubt| {
+            Err(anyhow::anyhow!(
+                "the backup {doubt}; see `arakoon status`, and run the command again"
+            ))
+        },
+    );
+    let verdict = match (args.follow, whole.is_ok()) {
+        (false, true) => "The backup is complete and verified.",
+        (true, true) => "The backup has every write up to the stop.",
+        (false, false) => "The files are saved and verified.",
+        (true, false) => "The files are saved.",
     };
     print(&format!(
         "{}Fetched {} in {:.1} s. {verdict}\n",
         describe(&backup),
         Unit::Bytes.amount(fetched_bytes),
         started.elapsed().as_secs_f64(),
-    ))
+    ))?;
+    whole?;
+    refused_keep.filter(|_| !args.follow).map_or(Ok(()), |refusal| Err(anyhow::anyhow!(refusal)))
 }

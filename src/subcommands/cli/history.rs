@@ -124,12 +124,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         printed => printed.context("cannot write the output")?,
     }
     drop(progress);
-    if let Some(error) = read? {
-        print_line(&format!(
-            "WARNING: the list may lack scripts that have changed undeclared keys, because the replay has \
-             failed: {error:#}"
-        ));
-    }
+    let replay_failure = read?;
     let ranges = backup.describe_coverage();
     print_line(&match first {
         None => format!("No write matches. The backup covers {ranges}."),
@@ -170,9 +165,13 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         ));
         print_line(&command);
     }
-    if first.is_some() && backup.coverage().len() > 1 {
-        print_line(&format!("WARNING: the backup lacks the writes between its ranges, {ranges}"));
+    if let Some(error) = replay_failure {
+        anyhow::bail!(
+            "the list may lack scripts that have changed undeclared keys, because the replay has failed: \
+             {error:#}. With --no-replay, only the declared keys count"
+        );
     }
+    backup.check_history(&filter)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -26,7 +26,7 @@ pub struct ReportArgs {
     cluster: ClusterArgs,
 }
 
-/// Writes the report. It succeeds if any node has answered, because a report is most needed when some do not.
+/// Writes the report if any node has answered, because it is most needed when some do not. It then still fails.
 pub fn run(args: &ReportArgs) -> anyhow::Result<ExitCode> {
     let cluster = args.cluster.find()?;
     let status = cluster.status()?;
@@ -48,5 +48,9 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<ExitCode> {
             "Wrote {name}. It has the nodes' addresses and paths, but no passwords, keys or values.\n"
         ))?;
     }
+    anyhow::ensure!(
+        gaps.is_empty(),
+        "the report lacks the parts that are named above; attach it with the logs of those nodes"
+    );
     Ok(ExitCode::SUCCESS)
 }

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
-use super::backup::{KeyArgs, location_parser};
+use super::backup::{KeyArgs, SnapshotArgs, location_parser};
 use super::{owner, path_parser};
 use crate::admin::{first_start, new_cluster};
 use crate::backup::restore::{self, Restored};
@@ -58,6 +58,8 @@ pub struct RestoreArgs {
     /// Continue even if the commands that panic now differ from those that the cluster skipped.
     #[arg(long)]
     skip_failed_commands: bool,
+    #[command(flatten)]
+    snapshot: SnapshotArgs,
     /// Leave out the users and passwords. The config's `[auth]` table then seeds them again.
     #[arg(long)]
     reset_users: bool,
@@ -80,6 +82,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         &options,
         args.until,
         args.skip_failed_commands,
+        args.snapshot.accept_wrong_snapshot,
         args.reset_users,
     )?;
     print(&format!(

@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use clap::builder::{OsStringValueParser, TypedValueParser};
 use clap::{ArgGroup, Args};
 
-use super::backup::{KeyArgs, location_parser};
+use super::backup::{KeyArgs, SnapshotArgs, location_parser};
 use super::cluster_args::ClusterArgs;
 use super::import::spool_dir;
 use super::path_parser;
@@ -105,6 +105,8 @@ pub struct RestoreKeysArgs {
     #[arg(long)]
     skip_failed_commands: bool,
     #[command(flatten)]
+    snapshot: SnapshotArgs,
+    #[command(flatten)]
     writes: undo::UndoArgs,
     /// The cluster that gets the keys.
     #[command(flatten)]
@@ -129,6 +131,7 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
         return undo::run(args);
     }
     let mut backup = BackupState::open_backup(&args.from, &args.private_key.read()?, args.until)?;
+    backup.accept_wrong_snapshot(args.snapshot.accept_wrong_snapshot);
     let mut master = args.cluster.find()?.master_to_change()?;
     if let Some(mismatch) = other_cluster(&backup, &master) {
         print_line(&format!("WARNING: {mismatch}"));

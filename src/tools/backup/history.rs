@@ -88,6 +88,24 @@ pub(super) type PositionedWrite = (WritePosition, LoggedWrite);
 type Amend<'a> = &'a mut dyn FnMut(&Entry, &mut [PositionedWrite]);
 
 impl Backup {
+    /// Fails if writes between the times of `filter` may be missing after the backup's first moment.
+    pub fn check_history(&self, filter: &Filter) -> Result<(), BackupError> {
+        let ranges = self.coverage();
+        let goes_beyond = |end: Moment| filter.until.is_none_or(|it| it.compare(end).is_gt());
+        let has_gap = ranges
+            .windows(2)
+            .any(|pair| goes_beyond(pair[0].to) && !filter.is_before(pair[1].from));
+        let lacks_end = self.rebuilt_because().is_some() || self.check_end().is_err();
+        if has_gap || lacks_end && ranges.last().is_some_and(|last| goes_beyond(last.to)) {
+            return Err(BackupError::Refused(format!(
+                "the list may be incomplete, because the backup has only the writes from {}; keep \
+                 --since and --until within one range",
+                self.describe_coverage()
+            )));
+        }
+        Ok(())
+    }
+
     pub(super) fn amended_history(
         &self,
         filter: &Filter,

@@ -208,6 +208,7 @@ impl Manifest {
             cluster_id: self.cluster_id.clone(),
             cluster_identity: self.cluster_identity.clone(),
             writer: self.writer.clone(),
+            keep_ms: self.keep_ms,
             recipients: self.recipients.clone(),
             chains: self.chains.iter().flat_map(Chain::usable_parts).collect(),
         }

@@ -40,6 +40,9 @@ pub(super) struct Manifest {
     /// The writer that last took over the backup in an object store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writer: Option<String>,
+    /// How long the operator has chosen to keep moments. It is `None` if that is not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_ms: Option<u64>,
     /// The keys that all files are encrypted to.
     #[serde(skip)]
     pub recipients: Recipients,
@@ -88,6 +91,9 @@ pub(super) struct SnapshotFile {
     /// See [`super::losses`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lost: bool,
+    /// Whether it may come from a node whose data has proved wrong.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub wrong: bool,
 }
 
 /// A file with the records of consecutive entries. Anything after `bytes` is not part of the backup.

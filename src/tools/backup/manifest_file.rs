@@ -34,6 +34,8 @@ struct Body {
     cluster_id: String,
     cluster_identity: Option<String>,
     writer: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    keep_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Recipients::is_empty")]
     recipients: Recipients,
     lists: Vec<ListFile>,
@@ -145,6 +147,7 @@ impl Stored {
                 cluster_id: manifest.cluster_id.clone(),
                 cluster_identity: manifest.cluster_identity.clone(),
                 writer: manifest.writer.clone(),
+                keep_ms: manifest.keep_ms,
                 recipients: manifest.recipients.clone(),
                 lists: lists.iter().map(|list| list.file.clone()).collect(),
                 items: items.split_off(listed(&lists)),
@@ -276,7 +279,7 @@ fn decode(
     }
     let unfit = || damaged(path, "the files that it lists do not fit together");
     let (manifest, lists) = if version >= VERSION_WITH_LISTS {
-        let Body { cluster_id, cluster_identity, writer, recipients, lists, items } =
+        let Body { cluster_id, cluster_identity, writer, keep_ms, recipients, lists, items } =
             serde_json::from_str(body).map_err(|why| damaged(path, why))?;
         if recipients.is_empty() != (version == VERSION_WITH_LISTS) {
             return Err(damaged(path, "its version does not fit its content"));
@@ -292,7 +295,7 @@ fn decode(
         let lists: Vec<List> = lists.collect::<Result<_, _>>()?;
         let listed = lists.iter().flat_map(|list| list.items.iter().cloned());
         let chains = chains_of(listed.chain(items)).ok_or_else(unfit)?;
-        (Manifest { cluster_id, cluster_identity, writer, recipients, chains }, lists)
+        (Manifest { cluster_id, cluster_identity, writer, keep_ms, recipients, chains }, lists)
     } else {
         let manifest: Manifest = serde_json::from_str(body).map_err(|why| damaged(path, why))?;
         if version != manifest.version() {

@@ -43,6 +43,8 @@ pub struct Backup {
     held: HashMap<String, StoredFile>,
     /// See [`Backup::decrypt_with`].
     pub(super) keys: PrivateKeys,
+    /// See [`Backup::accept_wrong_snapshot`].
+    pub(super) accepts_wrong_snapshot: bool,
 }
 
 impl Backup {
@@ -88,6 +90,7 @@ impl Backup {
             rebuilt_because: None,
             held: HashMap::new(),
             keys: PrivateKeys::default(),
+            accepts_wrong_snapshot: false,
         }
     }
 
@@ -110,6 +113,17 @@ impl Backup {
             self.keys = keys.fitting(self.recipients(), self.location())?;
         }
         Ok(())
+    }
+
+    /// Sets whether a replay may begin at a snapshot that has proved wrong.
+    pub fn accept_wrong_snapshot(&mut self, accepts: bool) {
+        self.accepts_wrong_snapshot = accepts;
+    }
+
+    /// Returns the indexes of the snapshots that have proved wrong.
+    pub fn wrong_snapshots(&self) -> impl Iterator<Item = u64> + '_ {
+        let snapshots = self.manifest.chains.iter().flat_map(|chain| &chain.snapshots);
+        snapshots.filter(|it| it.wrong).map(|it| it.index)
     }
 
     pub(super) fn missing_key(&self) -> BackupError {

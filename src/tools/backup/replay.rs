@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::error::BackupError;
-use super::manifest::Chain;
+use super::manifest::{Chain, SnapshotFile};
 use super::moment::{Moment, Until};
 use super::reader::{Backup, in_snapshot};
 use super::snapshot_file::OpenSnapshot;
@@ -186,6 +186,13 @@ impl Backup {
     pub(super) fn locate(&self, until: Option<Until>) -> Result<(&Chain, Until), BackupError> {
         if until.is_none() {
             self.check_end()?;
+            if let Some(cause) = self.rebuilt_because() {
+                return Err(BackupError::Refused(format!(
+                    "{cause}, so the backup may have lost its end too; to use what its files have, pass \
+                     --until {}",
+                    self.last_index()
+                )));
+            }
         }
         let until = until.unwrap_or(Until::Index(self.last_index()));
         let covers = |chain: &&Chain| {
@@ -203,6 +210,24 @@ impl Backup {
         Ok((chain, until))
     }
 
+    /// Fails if a replay to the end would begin at a snapshot that has proved wrong.
+    pub fn check_last_snapshot(&self) -> Result<(), BackupError> {
+        let (chain, until) = self.locate(None)?;
+        self.check_trusted(&chain.snapshots[snapshot_for(chain, until)])
+    }
+
+    fn check_trusted(&self, snapshot: &SnapshotFile) -> Result<(), BackupError> {
+        if !snapshot.wrong || self.accepts_wrong_snapshot {
+            return Ok(());
+        }
+        Err(BackupError::Refused(format!(
+            "the moment needs the snapshot at index {}, which may come from a node whose data has proved \
+             wrong. Let `arakoon backup --to` take a new one, choose another moment, or pass \
+             --accept-wrong-snapshot to `restore` or `restore-keys`",
+            snapshot.index
+        )))
+    }
+
     /// Loads the newest intact snapshot that is not after `until`, and returns its position.
     fn load_snapshot(
         &self,
@@ -213,6 +238,7 @@ impl Backup {
     ) -> Result<Position, BackupError> {
         let mut number = snapshot_for(chain, until);
         let reader = loop {
+            self.check_trusted(&chain.snapshots[number])?;
             match self.verified_snapshot(&chain.snapshots[number]) {
                 Err(error @ (BackupError::Expired(_) | BackupError::Storage(_))) => {
                     return Err(error);

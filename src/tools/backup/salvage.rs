@@ -81,7 +81,8 @@ pub(super) fn extend(
     if manifest.chains.is_empty() {
         let index = segments.peek().map_or(last_named, |it| it.0.saturating_sub(1));
         let (hash, tag) = (String::new(), None);
-        let snapshots = vec![SnapshotFile { index, time_ms: 0, bytes: 0, hash, tag, lost: true }];
+        let snapshots =
+            vec![SnapshotFile { index, time_ms: 0, bytes: 0, hash, tag, lost: true, wrong: false }];
         manifest.chains.push(Chain { snapshots, last_index: index, ..Chain::default() });
     }
     for segment in segments {
@@ -149,6 +150,7 @@ fn add_snapshot(
         hash: outline.hash,
         tag,
         lost: false,
+        wrong: false,
     });
     Ok(())
 }

@@ -63,7 +63,9 @@ impl BackupState {
             }
             attempts += 1;
             print_line("A running backup has removed old files, so the replay starts again.");
+            let accepts = backup.accepts_wrong_snapshot;
             *backup = super::open_with(&backup.storage, &backup.keys)?;
+            backup.accept_wrong_snapshot(accepts);
             backup.prepare_replay(replay.until)?;
         }
     }

@@ -39,8 +39,7 @@ impl Operator<'_> {
         let outcome = self.repeat(Check::Effect, |operator| {
             let cluster = operator.connect_anyhow();
             let outcome = operator.run(&format!("backup --to extended {cluster}"))?;
-            let is_complete = !outcome.text.contains("may lack the latest writes");
-            expect(outcome.succeeded && is_complete, || outcome.to_string()).map(|()| outcome)
+            outcome.expect_success().map(|()| outcome)
         })?;
         // This needs no cluster, so no fault excuses a failure.
         let export = self.run(&format!("{EXPORT} --from extended"))?;

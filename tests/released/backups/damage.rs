@@ -6,7 +6,7 @@ use arakoon_state::disk::RealDisk;
 use arakoon_tools::backup::Backup;
 use arakoon_tools::backup::storage::Directory;
 
-use super::{BACK_UP, RESTORE};
+use super::{BACK_UP, RESTORE, advised_until};
 use crate::common::{ask, files, unpack_backup};
 use crate::tool::{fails, succeeds};
 
@@ -133,6 +133,8 @@ fn a_backup_without_its_manifest_is_restored() {
         let (_, time) = moment.trim().split_once(' ').expect("an index and a time");
         let early = format!("restore --from backup --dir early --until {time}");
         succeeds(&cluster, &early, &["WARNING", "manifest", "Restored 5 keys"]);
-        succeeds(&cluster, "restore --from backup --dir last", &["Restored 1 key "]);
+        let last = "restore --from backup --dir last";
+        let until = advised_until(&cluster, last);
+        succeeds(&cluster, &format!("{last} {until}"), &["Restored 1 key "]);
     }
 }

@@ -3,7 +3,7 @@
 //! `SET after deletion`. A build before the release d479a79f wrote it, and `version_4/` has an
 //! encrypted backup of that release.
 
-use super::RESTORE;
+use super::{RESTORE, advised_until};
 use crate::common::keys::{KEYS, write_keys};
 use crate::common::{ask, unpack_backup};
 use crate::tool::{fails, succeeds};
@@ -34,7 +34,8 @@ fn a_backup_of_format_4_needs_one_of_its_keys() {
     succeeds(&cluster, export, &["Exported 3 keys"]);
     std::fs::remove_file(directory.join("manifest")).expect("remove");
     fails(&cluster, RESTORE, &["manifest is missing", "--decrypt-with"]);
-    succeeds(&cluster, &format!("{RESTORE} --decrypt-with key1.txt"), &["3 keys"]);
+    let restore = format!("{RESTORE} --decrypt-with key1.txt");
+    succeeds(&cluster, &format!("{restore} {}", advised_until(&cluster, &restore)), &["3 keys"]);
     cluster.start_all();
     assert_eq!(ask(&cluster, "GET after"), "deletion");
     assert_eq!(ask(&cluster, "HGET hash field"), "value");

@@ -45,3 +45,10 @@ fn entries_of_older_cluster_versions_replay_as_they_ran() {
         assert!(!before.is_empty() && dumps(&cluster) == before, "{fixture}");
     }
 }
+
+/// Returns the option without which `restore` refuses a backup that has lost its manifest.
+#[track_caller]
+fn advised_until(cluster: &test_support::Cluster, restore: &str) -> String {
+    let text = crate::tool::fails(cluster, restore, &["may have lost its end"]);
+    text[text.rfind("--until ").expect(&text)..].trim().to_owned()
+}

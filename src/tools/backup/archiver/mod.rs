@@ -8,6 +8,7 @@ mod recovery;
 mod refetch;
 mod refuted;
 mod removal;
+mod retention;
 mod strays;
 
 use std::collections::BTreeSet;
@@ -16,7 +17,6 @@ use resp::Reply;
 
 pub use self::recovery::Findings;
 use self::refetch::Refetch;
-use self::refuted::Refuted;
 use super::error::{BackupError, at};
 use super::files::Files;
 use super::manifest::{Chain, Coverage, Manifest, SnapshotFile, Tag, snapshot_name};
@@ -95,7 +95,10 @@ pub struct Archiver {
     checks: usize,
     /// See [`Archiver::pause_snapshots`].
     pauses_snapshots: bool,
-    refuted: Refuted,
+    /// See [`Archiver::take_warnings`].
+    warnings: Vec<String>,
+    /// The retention that commits record; see [`Archiver::settle_retention`].
+    chosen_keep_ms: Option<u64>,
     fetching: Fetching,
 }
 
@@ -242,6 +245,7 @@ impl Archiver {
             return Ok(());
         }
         self.expire(now_ms)?;
+        self.manifest.keep_ms = self.chosen_keep_ms.or(self.manifest.keep_ms);
         if let Some((tail, chain)) =
             self.fetching.tail.as_mut().zip(self.manifest.chains.last_mut())
         {
@@ -344,7 +348,7 @@ impl Archiver {
         let least = first.index.max(chain.skips_index).max(self.fetching.refetch.given_up_index);
         let newest = chain.snapshots.iter().rfind(|it| !it.lost).filter(|it| it.index >= least);
         let Some(newest) = newest else { return Some(Index(least)) };
-        if self.refuted.contains(newest) {
+        if newest.wrong {
             return Some(Index(newest.index).next());
         }
         let since = chain.segments.iter().filter(|it| it.first_index > newest.index);
@@ -530,6 +534,7 @@ impl Archiver {
             hash,
             tag,
             lost: false,
+            wrong: false,
         };
         match chain.snapshots.binary_search_by_key(&snapshot.index, |it| it.index) {
             Ok(lost) => {

@@ -94,7 +94,8 @@ impl Archiver {
             damaged_files: BTreeSet::new(),
             checks: 0,
             pauses_snapshots: false,
-            refuted: Default::default(),
+            warnings: Vec::new(),
+            chosen_keep_ms: None,
             fetching: Fetching::default(),
         }
     }

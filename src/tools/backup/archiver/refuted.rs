@@ -1,37 +1,22 @@
 //! Handles the snapshots of a backup that came from a node whose data has since proved wrong.
 //!
 //! The log is not in doubt. So such a snapshot is dropped if an earlier one and the log lead to the same
-//! moments. Otherwise it stays, because nearly all of its data is right and nothing else has those
-//! moments, and a new snapshot is taken for the later ones.
+//! moments. Otherwise it stays with a mark, because nearly all of its data is right and nothing else has
+//! those moments, and a new snapshot is taken for the later ones.
 
 use super::Archiver;
 use crate::backup::losses::read_intact_part;
-use crate::backup::manifest::{Chain, Segment, SnapshotFile};
+use crate::backup::manifest::{Chain, Segment};
 use crate::backup::reader::verify_snapshot;
 use crate::backup::storage::Storage;
 use crate::node::backup::protocol::SourceStatus;
 use crate::paxos::Index;
 
-/// What an archiver knows of wrong snapshots.
-#[derive(Default)]
-pub(super) struct Refuted {
-    /// The indexes of those that the backup must keep.
-    kept: Vec<u64>,
-    /// What the operator has not been told yet.
-    warnings: Vec<String>,
-}
-
-impl Refuted {
-    pub fn contains(&self, snapshot: &SnapshotFile) -> bool {
-        self.kept.contains(&snapshot.index)
-    }
-}
-
 /// Returns whether the moments from the snapshot at `position` on can be restored without it. The files
 /// that take its place are read, because damage to them may have gone unnoticed.
-fn is_covered(storage: &dyn Storage, chain: &Chain, position: usize, refuted: &Refuted) -> bool {
+fn is_covered(storage: &dyn Storage, chain: &Chain, position: usize) -> bool {
     let index = chain.snapshots[position].index;
-    let earlier = chain.snapshots[..position].iter().rfind(|it| !it.lost && !refuted.contains(it));
+    let earlier = chain.snapshots[..position].iter().rfind(|it| !it.lost && !it.wrong);
     let is_intact = |it: &Segment| {
         let part = read_intact_part(storage, &it.name(), Index(it.first_index));
         !it.lost && matches!(part, Ok(Some(part)) if part.last_index >= it.last_index.min(index))
@@ -48,10 +33,10 @@ fn is_covered(storage: &dyn Storage, chain: &Chain, position: usize, refuted: &R
 impl Archiver {
     /// Returns what has been found out about wrong snapshots since the last call.
     pub(crate) fn take_warnings(&mut self) -> Vec<String> {
-        std::mem::take(&mut self.refuted.warnings)
+        std::mem::take(&mut self.warnings)
     }
 
-    /// Drops or notes the snapshots that `status` names as wrong.
+    /// Drops or marks the snapshots that `status` names as wrong.
     pub(super) fn handle_refuted(&mut self, status: &SourceStatus) {
         // The manifest of an encrypted backup does not have the hashes of the rows.
         let knows_hashes = self.files.recipients.is_empty();
@@ -62,23 +47,20 @@ impl Archiver {
         if transfer.is_some_and(|offer| is_named(offer.index.0, Some(&offer.hash))) {
             self.abandon_transfer();
         }
-        let refuted = &mut self.refuted;
         for chain in &mut self.manifest.chains {
             while let Some(position) = chain.snapshots.iter().position(|it| {
-                !it.lost
-                    && !refuted.contains(it)
-                    && is_named(it.index, knows_hashes.then_some(&it.hash))
+                !it.lost && !it.wrong && is_named(it.index, knows_hashes.then_some(&it.hash))
             }) {
                 let index = chain.snapshots[position].index;
-                let consequence = if is_covered(&*self.files.storage, chain, position, refuted) {
+                let consequence = if is_covered(&*self.files.storage, chain, position) {
                     chain.snapshots.remove(position);
-                    self.has_news = true;
                     "it is removed, and an earlier snapshot and the log take its place"
                 } else {
-                    refuted.kept.push(index);
-                    "a restore to a moment between it and the next snapshot can have wrong data"
+                    chain.snapshots[position].wrong = true;
+                    "a restore to a moment between it and the next snapshot needs --accept-wrong-snapshot"
                 };
-                refuted.warnings.push(format!(
+                self.has_news = true;
+                self.warnings.push(format!(
                     "the snapshot at index {index} may come from a node whose data has proved wrong; {consequence}"
                 ));
             }

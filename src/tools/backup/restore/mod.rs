@@ -52,6 +52,7 @@ pub fn run(
     options: &ServerOptions,
     until: Option<Until>,
     skips_failed_commands: bool,
+    accepts_wrong_snapshot: bool,
     resets_users: bool,
 ) -> anyhow::Result<Restored> {
     if options.membership.own().is_witness() {
@@ -61,6 +62,7 @@ pub fn run(
         );
     }
     let mut backup = BackupState::open_backup(from, keys, until)?;
+    backup.accept_wrong_snapshot(accepts_wrong_snapshot);
     let (disk, directory): (Arc<dyn Disk>, _) = (Arc::new(RealDisk), &options.node().dir);
     data_directory::create(&*disk, directory)?;
     check_empty(directory)?;

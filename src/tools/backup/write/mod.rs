@@ -57,6 +57,8 @@ pub struct Options {
     pub follows: bool,
     /// Files that only older moments need are removed. `None` keeps everything.
     pub keep: Option<Duration>,
+    /// Whether `keep` may be shorter than what the backup has kept so far.
+    pub may_shorten: bool,
     /// The age of the last snapshot at which a new one is taken.
     pub snapshot_every: Duration,
     /// How often [`Options::follows`] commits what was fetched.
@@ -73,6 +75,8 @@ pub struct Written {
     pub fetched_bytes: u64,
     /// Why the backup may lack the latest writes, if it may.
     pub doubt: Option<Doubt>,
+    /// Why [`Options::keep`] was not followed, and what to do, if it was not.
+    pub refused_keep: Option<String>,
 }
 
 /// Writes or extends the backup at `location`. `addresses` has at least one node of the cluster.
@@ -112,7 +116,7 @@ fn write(
     options: Options,
     watchdog: Arc<Watchdog>,
 ) -> anyhow::Result<Written> {
-    let Options { follows, keep, snapshot_every, on_started, .. } = options;
+    let Options { follows, keep, may_shorten, snapshot_every, on_started, .. } = options;
     let (nodes, stop) = (Nodes::new(connector, addresses), stop_signals::watch()?);
     if follows {
         watchdog.start(&nodes, location)?;
@@ -157,6 +161,15 @@ fn write(
         snapshot_warned_at: None,
     };
     run.open()?;
+    let refused_keep = run.archiver.settle_retention(follows, may_shorten).map(|kept| {
+        format!(
+            "--keep would shorten this backup's history, so it goes on keeping {kept}. Pass the --keep that it \
+             had so far, or add --yes to remove the older moments"
+        )
+    });
+    if let Some(refusal) = refused_keep.as_ref().filter(|_| follows) {
+        run.note(&format!("WARNING: {refusal}"));
+    }
     run.served_at = Instant::now();
     let (backup, doubt) = if follows {
         let doubt = run.catch_up()?;
@@ -167,7 +180,7 @@ fn write(
     } else {
         run.write_once(&storage)?
     };
-    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt })
+    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt, refused_keep })
 }
 
 fn start_progress() -> Progress {
@@ -295,6 +308,7 @@ impl Run {
             let is_refused = self.is_refused && self.nodes.have_all_failed();
             let waits = never_gives_up || self.served_at.elapsed() < NODES_PATIENCE;
             if step.is_none() && (is_refused || !waits) {
+                self.commit()?;
                 bail!("no node serves the backup ({})", describe_failures(self.nodes.failures()));
             }
             if self.retries.is_paused() && self.archiver.restorable().is_none() && !never_gives_up {

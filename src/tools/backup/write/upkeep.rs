@@ -207,7 +207,7 @@ impl Run {
                 _ => false,
             };
             let text = match error.is_full() {
-                true => format!("{error}; free some space there, or lower --keep"),
+                true => format!("{error}; free some space there, or lower --keep with --yes"),
                 false => error.cause(),
             };
             self.watchdog.note_failure(&text);

@@ -260,3 +260,23 @@ fn the_undo_of_a_time_that_occurred_twice_leaves_out_the_writes_between() {
     let line = "history --from backup --since 2031-05-17T14:02Z --until 2031-05-17T14:03Z";
     arakoon(&scene.cluster, line).succeeds_with(&["--undo 2-3,7-8 --strict\n"]);
 }
+
+#[test]
+fn a_snapshot_that_has_proved_wrong_is_restored_only_on_request() {
+    let mut scene = Scene::new(NEVER, None);
+    // The backup begins with this snapshot, so nothing can take its place.
+    scene.node.write();
+    scene.node.compacted_index = 1;
+    scene.back_up();
+    scene.minutes(1);
+    scene.node.refute(1);
+    scene.minutes(1);
+    let restore =
+        |options: &str| arakoon(&scene.cluster, &format!("restore --from backup {options}"));
+    restore("--dir wrong --until 2").fails_with(&["index 1", "proved wrong"]);
+    arakoon(&scene.cluster, "export --from backup --file dump.rdb --until 2")
+        .fails_with(&["proved wrong"]);
+    restore("--dir wrong --until 2 --accept-wrong-snapshot").succeeds_with(&["Restored 1 key "]);
+    restore("--dir last").succeeds_with(&["index 3"]);
+    arakoon(&scene.cluster, "backup --list backup").succeeds_with(&["index 1 has proved wrong"]);
+}

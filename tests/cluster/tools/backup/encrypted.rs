@@ -79,7 +79,8 @@ fn following_repair_and_retention_need_no_private_key_and_reveal_nothing() {
 
     eventually("retention drops the old moments", || {
         ask(&cluster, &["SET", "resumed", "2"]);
-        arakoon(&cluster, &format!("{again} --keep 1ms --snapshot-every 1ms")).succeeds_with(&[]);
+        arakoon(&cluster, &format!("{again} --keep 1ms --yes --snapshot-every 1ms"))
+            .succeeds_with(&[]);
         export(followed).has(&["does not cover"]).then_some(())
     });
     restore(&mut cluster, "--decrypt-with key1.txt");

@@ -12,6 +12,7 @@ mod plaintext;
 mod procedure;
 mod remains;
 mod restore_keys;
+mod retention;
 mod scripted;
 mod service;
 mod unavailable;
@@ -132,11 +133,15 @@ fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
     });
     ask(&cluster, &["SET", "key", "after"]);
     arakoon(&cluster, BACK_UP).succeeds_with(&["GAP IN THE BACKUP", "cannot be restored"]);
+    let history = "history --from backup --key key";
+    arakoon(&cluster, history).fails_with(&["Listed ", "the list may be incomplete"]);
+    arakoon(&cluster, &format!("{history} --until {before}")).succeeds_with(&["Listed 1 write."]);
     let in_gap = format!("restore --from backup --dir other --until {}", before + 2);
     arakoon(&cluster, &in_gap).fails_with(&["does not cover index", ", and "]);
     let earlier = format!("restore --from backup --dir other --until {before}");
     arakoon(&cluster, &earlier).succeeds_with(&["Restored 1 key ", "arakoon serve --dir other"]);
-    arakoon(&cluster, &format!("{BACK_UP} --keep 1ms --snapshot-every 1ms")).succeeds_with(&[]);
+    arakoon(&cluster, &format!("{BACK_UP} --keep 1ms --yes --snapshot-every 1ms"))
+        .succeeds_with(&[]);
     arakoon(&cluster, &earlier).fails_with(&["does not cover index"]);
     assert!(!cluster.file().with_file_name("backup/00000000000000000000.snapshot").exists());
     restore(&mut cluster, "");

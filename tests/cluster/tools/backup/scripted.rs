@@ -15,6 +15,8 @@ pub struct ScriptedNode {
     pub stamp_ms: u64,
     /// The node provides no entry and no snapshot before this index.
     pub compacted_index: usize,
+    /// The index and the hash of each snapshot that has proved wrong.
+    refuted: Vec<Reply>,
     ahead_ms: i64,
     /// Each entry's record, and its time of day. A snapshot without rows has no clock offset, so
     /// that time is also its replicated clock.
@@ -36,6 +38,12 @@ impl ScriptedNode {
         encode_real_time(&mut item, ahead_ms);
         self.ahead_ms = ahead_ms;
         self.log(item);
+    }
+
+    /// Reports from now on that the snapshot at `index` has proved wrong.
+    pub fn refute(&mut self, index: u64) {
+        let hash = Reply::bulk(self.write_snapshot(index));
+        self.refuted.push(Reply::Array(vec![Reply::Integer(index as i64), hash]));
     }
 
     /// Adds the record of an entry with one item, as `docs/internals/formats.md` specifies it.
@@ -68,7 +76,7 @@ impl ScriptedNode {
                 Reply::Null,
                 Reply::Array(Vec::new()),
                 number(1),
-                Reply::Array(Vec::new()),
+                Reply::Array(self.refuted.clone()),
             ],
             ("SNAPSHOT", Some("0")) if self.compacted_index == 0 => {
                 vec![number(0), Reply::bulk(BALLOT), number(0), number(0), Reply::bulk("")]

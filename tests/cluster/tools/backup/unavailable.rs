@@ -150,8 +150,15 @@ fn a_backup_without_the_master_does_not_claim_to_be_complete() {
         matches!(reply, Reply::Array(_)).then_some(())
     });
     let outcome = arakoon(&cluster, &from(&cluster, replica));
-    outcome.succeeds_with(&["may lack the latest writes, because the master could not be reached"]);
+    let doubt = "may lack the latest writes, because the master could not be reached";
+    outcome.fails_with(&["saved and verified", doubt]);
     assert!(!outcome.has(&["complete"]), "{}", outcome.text);
+    arakoon(&cluster, "backup --verify backup").succeeds_with(&[]);
+    let follower = Follower::start(&cluster, &format!("{} --follow", from(&cluster, replica)));
+    follower.wait_for("following the log");
+    follower.signal(rustix::process::Signal::TERM);
+    super::restore_keys::finish(follower)
+        .fails_with(&["The files are saved", "may lack the latest"]);
 }
 
 #[test]

@@ -325,9 +325,11 @@ fn many_commits_leave_few_objects_and_retention_removes_them() {
     let restored = format!("Restored {keys} keys");
     tools.run("restore --from s3://bucket/demo --dir all").succeeds_with(&[&restored]);
 
-    tools.run(&format!("{BACK_UP} --keep 1ms --snapshot-every 1ms")).succeeds_with(&["verified"]);
+    tools
+        .run(&format!("{BACK_UP} --keep 1ms --yes --snapshot-every 1ms"))
+        .succeeds_with(&["verified"]);
     eventually("the old objects are removed", || {
-        tools.run(&format!("{BACK_UP} --keep 1ms")).succeeds_with(&["verified"]);
+        tools.run(&format!("{BACK_UP} --keep 1ms --yes")).succeeds_with(&["verified"]);
         let left = minio.objects("demo");
         left.iter().all(|it| it == "manifest" || !objects.contains(it)).then_some(())
     });

@@ -26,7 +26,7 @@ fn each_kind_of_request_may_be_refused_for_a_moment() {
             if *attempt == 1 { Fate::Answered(status, code) } else { Fate::Passes }
         });
         ask(&cluster, &["SET", &number.to_string(), "1"]);
-        let line = format!("{BACK_UP} --snapshot-every 1ms --keep 1ms");
+        let line = format!("{BACK_UP} --snapshot-every 1ms --keep 1ms --yes");
         Tools(&cluster, &address).run(&line).succeeds_with(&["complete and verified"]);
     }
     Tools(&cluster, &minio.address).run(RESTORE).succeeds_with(&["Restored 4 keys"]);
