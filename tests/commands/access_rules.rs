@@ -308,7 +308,7 @@ fn files_are_read_as_people_save_them() {
 fn a_bad_file_is_refused_with_line_and_cause_but_no_password() {
     for (text, line, cause) in [
         ("\r\n\r\nuser u >secret ~* +@cuckoo", 3, "\"+@cuckoo\", is invalid: Unknown command"),
-        ("user u on +cf.add", 1, "Remove the rules for the commands of Redis modules"),
+        ("user u on +cf.add", 1, "remove the rule if this server lacks that command"),
         ("user u on secret", 1, "rule 2 after the user's name is invalid: Syntax error"),
         ("user u >my -secret", 1, "rule 2"),
         (

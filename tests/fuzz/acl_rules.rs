@@ -112,7 +112,10 @@ fn check_calls(rng: &mut Rng, user: &User, specs: &[&Spec]) {
         assert!(!(is_denied && user.is_unrestricted()), "{call:?}");
     }
     let name = random::name(rng);
-    assert!(user.may_read_key(&name) || name.is_empty() || !user.may_read_all_keys(), "{name:?}");
+    assert!(
+        user.may_read_key(Some(0), &name) || name.is_empty() || !user.may_read_all_keys(),
+        "{name:?}"
+    );
     assert!(user.may_use_channel(&name, rng.bool()) || !user.is_unrestricted(), "{name:?}");
 }
 

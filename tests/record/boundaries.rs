@@ -46,7 +46,7 @@ fn fits(recorder: &mut Recorder, calls: &[Call], [write, read]: Filler) -> bool 
 }
 
 fn search(recorder: &mut Recorder, specs: &[&'static Spec]) {
-    let unsuitable = [Behaviour::Scans, Behaviour::ReportsUse];
+    let unsuitable = [Behaviour::Scans, Behaviour::ReportsUse, Behaviour::ReportsPolls];
     let suitable = specs.iter().filter(|spec| {
         // A command that chooses at random has another cost in each attempt.
         let is_random = spec.name.contains("rand") || spec.name == "spop";

@@ -56,6 +56,28 @@ fn a_changed_flag_takes_effect_even_without_an_administrator() {
 }
 
 #[test]
+fn a_config_of_valkey_takes_effect() {
+    let site = Site::new();
+    let lines = [
+        "user default on nopass sanitize-payload ~* &* alldbs +@all -cluster|flushslot",
+        "user team on >word ~team:* resetchannels db=5 +@all",
+        "commandlog-execution-slower-than 777",
+        "hide-user-data-from-log yes",
+        "notify-keyspace-events Exm",
+    ];
+    site.write("redis.conf", lines.join("\n"));
+    let node = site.start("");
+    site.expect("CONFIG GET notify* slowlog-log*", r#""xE", "slowlog-log-slower-than", "777""#);
+    site.expect("AUTH team word; GET team:1", "-NOPERM No permissions to access database");
+    site.expect("AUTH team word; SELECT 5; GET first-secret", "-NOPERM");
+    site.expect("CONFIG SET hide-user-data-from-log no", "+OK");
+    site.expect("AUTH team word; SELECT 5; GET second-secret", "-NOPERM");
+    drop(site.await_line(node, "second-secret"));
+    assert!(!site.read("output").contains("first-secret"));
+    assert!(site.read("output").contains("the class m has no effect"));
+}
+
+#[test]
 fn saved_users_survive_a_restart() {
     let site = Site::new();
     site.write("users.acl", "");

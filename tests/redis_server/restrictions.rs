@@ -101,9 +101,9 @@ fn neither_the_proxy_nor_a_setting_enables_a_counterpart() {
     let _proxy = proxied.spawn(isolated_command(program()).args(line.split(' ')));
     eventually("it listens", || std::net::TcpStream::connect(("127.0.0.1", proxied.port)).ok());
     for site in [&site, &proxied] {
-        site.expect("SET k v; AK.DELPREFIX ''", "rename-command has disabled");
-        site.expect("AK.ONCE id AK.DELPREFIX ''", "rename-command has disabled");
-        site.expect("MULTI; AK.DELPREFIX ''; EXEC", "-EXECABORT");
+        site.expect("SET k v; AK.DELPREFIX k", "rename-command has disabled");
+        site.expect("AK.ONCE id AK.DELPREFIX k", "rename-command has disabled");
+        site.expect("MULTI; AK.DELPREFIX k; EXEC", "-EXECABORT");
         site.expect("CONFIG SET script-disabled-commands flushdb", "change the directive");
         site.expect(&script("AK.DELPREFIX ''"), "Unknown Redis command");
         site.expect(&script("AK.PREFIX ''"), r#"["k"]"#);

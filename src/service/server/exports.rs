@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 
 use super::clients::registry::Client;
 use super::dumps::{RedisFiles, Sending};
+use super::log_level::for_log;
 use crate::export::{self, Control, ExportError, Options, Summary, Target};
 use crate::node::snapshot::SnapshotDirectory;
 use crate::store::Rows;
@@ -67,7 +68,7 @@ pub(super) fn write_first_fit(
             Err(ExportError::Unsupported(_)) => {}
             result => {
                 for what in result.iter().flat_map(|summary| &summary.dropped) {
-                    tracing::warn!("the RDB file lacks {what}");
+                    tracing::warn!("the RDB file lacks {}", for_log(what));
                 }
                 return result;
             }
@@ -148,7 +149,7 @@ impl Exports {
             drop(permit);
             match &result {
                 Ok(it) => tracing::info!(index = it.index, keys = it.keys, "export finished"),
-                Err(reason) => tracing::warn!(reason, "export failed"),
+                Err(reason) => tracing::warn!(reason = for_log(reason), "export failed"),
             }
             // This fails only if the client is gone or stalled. The result is logged above.
             let _ = queue.push(Part::End(result));

@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep};
 use crate::node::Handle;
 use crate::server::Shared;
 use crate::server::clients::strangers::ProtectedMode;
+use crate::server::log_level::for_log;
 use crate::server::node_backend::NodeBackend;
 use crate::server::users::Knowledge;
 use crate::status::exposure::{CLIENT_PORT_WARNING, PEER_PORT_WARNING};
@@ -48,7 +49,7 @@ pub async fn trouble(backend: Arc<NodeBackend>) {
         if began.elapsed() >= next_after || is_new {
             match began.elapsed() < STARTUP_GRACE && backend.waits_for_first_leader() {
                 true => tracing::info!("node is not ready: {trouble}"),
-                false => tracing::warn!("node is degraded: {trouble}"),
+                false => tracing::warn!("node is degraded: {}", for_log(&trouble)),
             }
             next_after = began.elapsed() + began.elapsed().clamp(FIRST_LOG_DELAY, LOG_INTERVAL_MAX);
             logged = Some(trouble);

@@ -1,4 +1,6 @@
-//! The setting `loglevel`. A process has one log, which belongs to the program around the server.
+//! The settings `loglevel` and `hide-user-data-from-log`. A process has one log, which belongs to the program around the server.
+
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 
@@ -22,6 +24,30 @@ pub fn control_with(at_start: Option<&str>, set_filter: impl Fn(&str) + Send + '
 
 pub(super) fn get() -> String {
     CONTROL.lock().as_ref().map_or(DEFAULT, |(setting, _)| setting).to_owned()
+}
+
+/// The setting that keeps the names of keys and channels out of the log.
+pub const HIDE_USER_DATA: &str = "hide-user-data-from-log";
+
+static HIDES_USER_DATA: AtomicBool = AtomicBool::new(false);
+
+pub(super) fn hides_user_data() -> bool {
+    HIDES_USER_DATA.load(Ordering::Relaxed)
+}
+
+pub(super) fn hide_user_data(hides: bool) {
+    HIDES_USER_DATA.store(hides, Ordering::Relaxed);
+}
+
+/// Returns a text as the log may show it. The text must name keys only in double quotes.
+pub(super) fn for_log(text: &str) -> String {
+    // A name may itself contain quotes.
+    match text.find('"').zip(text.rfind('"')).filter(|_| hides_user_data()) {
+        Some((first, last)) if first < last => {
+            format!("{}(redacted){}", &text[..first], &text[last + 1..])
+        }
+        _ => text.to_owned(),
+    }
 }
 
 fn filter_of(setting: &str) -> &str {

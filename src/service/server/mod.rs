@@ -33,6 +33,7 @@ mod logins;
 mod long_reads;
 pub mod node_backend;
 pub mod parameters;
+mod polls;
 mod protected_mode;
 pub(crate) mod pubsub;
 mod query_cursors;

@@ -237,6 +237,7 @@ enum Change {
     ClientMemory,
     OutputLimits,
     LogLevel,
+    HideUserData,
     RedisVersion,
     ReplicaTarget,
 }
@@ -403,6 +404,11 @@ static SETTINGS: &[Setting] = &[
     encoding::<1>("hash-max-listpack-value"),
     encoding::<0>("hash-max-ziplist-entries"),
     encoding::<1>("hash-max-ziplist-value"),
+    Setting {
+        name: log_level::HIDE_USER_DATA,
+        value: |sources| if log_level::hides_user_data() { yes(sources) } else { no(sources) },
+        change: Change::HideUserData,
+    },
     encoding::<2>("hll-sparse-max-bytes"),
     number("hz", 0, i32::MAX as i64, |sources| sources.parameters.hz().to_string(), |it| &it.hz),
     immutable("io-threads", |sources| {
@@ -459,7 +465,7 @@ static SETTINGS: &[Setting] = &[
     fixed("min-slaves-to-write", replicas_to_write),
     fixed("no-appendfsync-on-rewrite", no),
     // CONFIG SET changes these settings on all nodes through a log entry, not through this table.
-    fixed("notify-keyspace-events", |sources| sources.node.events.to_string()),
+    fixed("notify-keyspace-events", |sources| sources.node.events.sent().to_string()),
     fixed("once-ttl-seconds", |sources| sources.settings.once_ttl_seconds.to_string()),
     fixed("oom-score-adj", no),
     immutable("pidfile", nothing),
@@ -575,6 +581,7 @@ enum Validated {
     ClientMemory(ClientMemory),
     OutputLimits(OutputLimits),
     LogLevel(String),
+    HideUserData(bool),
     RedisVersion(String),
     ReplicaTarget(Target),
 }
@@ -677,6 +684,7 @@ impl Parameters {
             }
             Change::Switch(_) => Ok(Validated::Switch(setting, directives::switch(value)?)),
             Change::LogLevel => Ok(Validated::LogLevel(log_level::parse(value)?)),
+            Change::HideUserData => directives::switch(value).map(Validated::HideUserData),
             Change::RedisVersion => redis_version(value).map(Validated::RedisVersion),
             Change::ReplicaTarget => replica_target(value).map(Validated::ReplicaTarget),
             Change::Percentiles => percentiles(value).map(Validated::Percentiles),
@@ -707,6 +715,7 @@ impl Parameters {
             Validated::Same => (),
             Validated::Directive(name, value) => self.set_directive(name, value),
             Validated::LogLevel(level) => log_level::set(level),
+            Validated::HideUserData(hides) => log_level::hide_user_data(hides),
             Validated::RedisVersion(version) => *self.redis_version.lock() = version,
             Validated::ReplicaTarget(target) => *self.replica_target.lock() = target,
             Validated::Number(setting, value) => {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::acl::{DenialReason, User};
+use crate::command::acl::User;
 use crate::command::admission::{Admitted, Origin, Reason, Rejection, Resolved, admit};
 use crate::command::connection::Connection;
 use crate::command::generic::rename_copy::check_databases;
@@ -57,10 +57,8 @@ impl Restrictions {
         let escapes = |spec: &Spec| {
             let mut args: Vec<Bytes> = spec.name.split('|').map(Bytes::from).collect();
             args.resize(args.len().max(spec.arity.unsigned_abs() as usize), "0".into());
-            let is_denied_to = |user: &User| {
-                let checked = Resolved::find(&args).map(|call| user.check(&call));
-                matches!(checked, Some(Err(denial)) if denial.reason == DenialReason::Command)
-            };
+            let is_denied_to =
+                |user: &User| Resolved::find(&args).is_some_and(|call| !user.has_command(&call));
             let is_granted = !self.is_disabled(&args[0]) && names(user, spec.name);
             is_denied_to(&self.user) && !is_denied_to(user) && !is_granted
         };

@@ -19,6 +19,7 @@ use super::exports::Exports;
 use super::long_reads::LongReads;
 use super::parameters::Parameters;
 use super::parameters::rewrite::Rewriter;
+use super::polls::Polls;
 use super::pubsub::broker::Broker;
 use super::pubsub::tracking::Tracking;
 use super::query_cursors::QueryCursors;
@@ -88,6 +89,7 @@ pub struct Shared {
     pub(super) long_reads: Arc<LongReads>,
     pub(super) query_cursors: QueryCursors,
     pub(super) pause: Pause,
+    pub(super) polls: Polls,
     pub(super) scripts: Scripts,
     pub(super) cursors: Mutex<Cursors>,
     /// The figures of the node's own proxy, if it has one.
@@ -137,6 +139,7 @@ impl Shared {
             long_reads: Arc::default(),
             query_cursors: QueryCursors::new(seed),
             pause: Pause::default(),
+            polls: Polls::default(),
             scripts: Scripts::default(),
             proxy: Default::default(),
             cursors: Mutex::new(Cursors::new(seed)),

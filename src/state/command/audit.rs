@@ -94,12 +94,7 @@ pub(super) fn import_mode(args: &[Bytes]) -> Option<Vec<Bytes>> {
     Some(args[4..].to_vec())
 }
 
-/// Records AK.DELPREFIX only if it empties a database.
-pub(super) fn empty_prefix(args: &[Bytes]) -> Option<Vec<Bytes>> {
-    args[1].is_empty().then(Vec::new)
-}
-
 /// Records AK.DELRANGE only if it empties a database.
 pub(super) fn unbounded_range(args: &[Bytes]) -> Option<Vec<Bytes>> {
-    (matches!(&args[1][..], b"-" | b"[") && args[2] == "+").then(Vec::new)
+    (args[1] == "-" && args[2] == "+").then(Vec::new)
 }

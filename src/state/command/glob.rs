@@ -12,11 +12,57 @@ pub fn steps(pattern: &[u8], text: &[u8]) -> u64 {
     (pattern.len() as u64).saturating_mul(text.len() as u64) / COMPARISONS_PER_STEP
 }
 
-/// Returns whether a subscription's pattern matches a channel. Long names never match, which bounds the
-/// cost of trying every pattern on every message. The limit is part of cluster version 5.
+/// The longest pattern for channels. It bounds the cost of trying every pattern on every message, and is part of
+/// cluster version 5.
+pub(crate) const CHANNEL_PATTERN_BYTES_MAX: usize = 1024;
+
+/// Returns whether a subscription's pattern matches a channel, in a time that is linear in the channel's length.
 pub fn matches_channel(pattern: &[u8], channel: &[u8]) -> bool {
-    const NAME_BYTES_MAX: usize = 1024;
-    pattern.len().max(channel.len()) <= NAME_BYTES_MAX && matches(pattern, channel)
+    // Backtracking is faster for all usual patterns.
+    let mut budget = (1 << 16) + 4 * channel.len() as u64;
+    pattern.len() <= CHANNEL_PATTERN_BYTES_MAX
+        && (matches_within(pattern, channel, &mut budget)
+            || budget == 0 && matches_in_one_pass(pattern, channel))
+}
+
+/// Works like [`matches_channel`] below cluster version 10, where a long channel matches no pattern.
+pub(crate) fn matches_short_channel(pattern: &[u8], channel: &[u8]) -> bool {
+    channel.len() <= CHANNEL_PATTERN_BYTES_MAX && matches_channel(pattern, channel)
+}
+
+/// Matches by the Shift-And algorithm. Bit `n` of the state is set if the text so far can end behind `n` elements
+/// of the pattern, not counting stars.
+fn matches_in_one_pass(mut pattern: &[u8], text: &[u8]) -> bool {
+    let words = pattern.len() / 64 + 1;
+    // For each byte the elements that accept it, and the elements before which a star stands.
+    let (mut accepting, mut stars, mut count) =
+        (vec![vec![0u64; words]; 256], vec![0u64; words], 0);
+    while let Some(first) = pattern.first() {
+        let (word, bit) = (count / 64, 1u64 << (count % 64));
+        if *first == b'*' {
+            stars[word] |= bit;
+            pattern = &pattern[1..];
+            continue;
+        }
+        for byte in (0..=u8::MAX).filter(|byte| match_element(pattern, *byte).0) {
+            accepting[usize::from(byte)][word] |= bit;
+        }
+        pattern = &pattern[match_element(pattern, 0).1..];
+        count += 1;
+    }
+    let mut state = vec![0u64; words];
+    state[0] = 1;
+    for byte in text {
+        let mut carry = 0;
+        for ((state, accepting), stars) in
+            state.iter_mut().zip(&accepting[usize::from(*byte)]).zip(&stars)
+        {
+            let advancing = *state & accepting;
+            *state = advancing << 1 | carry | *state & stars;
+            carry = advancing >> 63;
+        }
+    }
+    state[count / 64] >> (count % 64) & 1 == 1
 }
 
 /// Returns whether the pattern matches all of `text`.
@@ -229,6 +275,7 @@ mod tests {
         fn agrees_with_plain_recursion(pattern in r"[ab*?\[\]\\^-]{0,10}", text in "[ab]{0,10}") {
             let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
             prop_assert_eq!(matches(pattern, text), plain(pattern, text));
+            prop_assert_eq!(matches_in_one_pass(pattern, text), plain(pattern, text));
         }
 
         #[test]

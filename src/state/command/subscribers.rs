@@ -9,11 +9,12 @@ use super::apply::{Ending, ItemOutcome};
 use super::batch::{Batch, BatchError, Item};
 use super::connection::Connection;
 use super::context::ReadContext;
-use super::glob::matches_channel;
+use super::glob::{matches_channel, matches_short_channel};
+use super::limits::limit_error;
 use super::outcome::Outcome;
 use super::parse::is;
 use super::scopes;
-use crate::keyspace::subscribers::{Kind, Scope, Summary, Table, literal_prefix};
+use crate::keyspace::subscribers::{Kind, Scope, Summary, Table, literal_prefix, may_be_cut};
 use crate::keyspace::{ChannelMessage, View};
 use crate::store::StoreError;
 
@@ -71,6 +72,13 @@ fn counting(view: &View, scopes: &[Scope]) -> Result<Option<Summary>, StoreError
     Ok(Table::of(view).summary()?.filter(counts))
 }
 
+fn matches(view: &View, pattern: &[u8], channel: &[u8]) -> bool {
+    match view.rules().matches_long_channels {
+        true => matches_channel(pattern, channel),
+        false => matches_short_channel(pattern, channel),
+    }
+}
+
 /// Returns the number of deliveries of a logged message, if the table counts. Like the delivery itself,
 /// this is not charged.
 pub(super) fn count_receivers(
@@ -85,7 +93,7 @@ pub(super) fn count_receivers(
     let lengths = summary.patterns.keys().filter(|_| !message.sharded);
     for prefix in lengths.filter_map(|length| channel.get(..usize::from(*length))) {
         table.visit_counts(Kind::Pattern, prefix, |pattern, count| {
-            total += if matches_channel(pattern, channel) { count } else { 0 };
+            total += if matches(view, pattern, channel) { count } else { 0 };
             true
         })?;
     }
@@ -138,9 +146,10 @@ fn pubsub(context: &ReadContext, args: &[Bytes]) -> Outcome {
         }
         Query::Names(kind, pattern) => {
             let prefix = pattern.map_or(&[][..], |it| literal_prefix(it));
-            let (mut visited, mut spent) = (0u64, Ok(()));
+            let (mut visited, mut spent, mut has_cut) = (0u64, Ok(()), false);
             table.visit_counts(kind, prefix, |name, _| {
-                if pattern.is_none_or(|pattern| matches_channel(pattern, name)) {
+                has_cut |= may_be_cut(name);
+                if pattern.is_none_or(|pattern| matches(view, pattern, name)) {
                     replies.push(Reply::Bulk(Bytes::copy_from_slice(name)));
                 }
                 spent = view.spend(visited.is_multiple_of(NAMES_PER_STEP).into());
@@ -148,6 +157,12 @@ fn pubsub(context: &ReadContext, args: &[Bytes]) -> Outcome {
                 spent.is_ok()
             })?;
             spent?;
+            if has_cut && view.rules().matches_long_channels {
+                return Err(limit_error(
+                    "a script or transaction cannot list a channel of more than 1 KiB (send PUBSUB alone, or \
+                     begin its pattern with a prefix that leaves the channel out)",
+                ));
+            }
         }
     }
     Ok(Reply::Array(replies))

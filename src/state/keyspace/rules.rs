@@ -65,6 +65,10 @@ rules! {
     lists_deleted_names: V6,
     /// WATCH ignores an edit of a stream that neither adds nor removes entries.
     watches_only_entries: V6,
+    /// WATCH of a missing key fails if the journal has lost events, or its database was swapped.
+    aborts_uncertain_watches: V10,
+    /// DBSIZE does not count the keys of an unfinished range deletion.
+    omits_deleted_ranges: V10,
 
     // Budgets and charges.
     /// Each item has a budget that replaces the limits of single commands, and can be rolled back.
@@ -141,6 +145,8 @@ rules! {
     has_subscription_table: V6,
     /// That table may lack the names of a logged PUBSUB, which then rolls its transaction back.
     has_subscription_scopes: V7,
+    /// Patterns match channels of any length. PUBSUB refuses a long pattern, and to list a name that the table cuts.
+    matches_long_channels: V10,
     /// A key is not idle if it was written after the master measured its idle time.
     checks_idle_times: V6,
 
@@ -213,6 +219,8 @@ rules! {
     schedules_claims: V6,
     /// Released entries are claimed and dumped in the order of their release instead of by id.
     orders_releases: V7,
+    /// XINFO asks the master about the polls of consumers that are not in the log.
+    asks_for_polls: V10,
 
     // Users and rights.
     /// The users record whether `default` left the cluster open, and a later seed may close it.

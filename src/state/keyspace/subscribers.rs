@@ -30,7 +30,7 @@ const ABANDONED_ROW: [u8; 6] = [0, 0, 0, 0, b'p', 3];
 const SCOPES_ROW: [u8; 6] = [0, 0, 0, 0, b'p', 4];
 /// The length of the prefix of a group's rows, and of a count's row before its name.
 const PREFIX_BYTES: usize = ROW.len() + 3;
-/// A long name is stored as this many of its bytes and its hash. No pattern matches such a name.
+/// A long name is stored as this many of its bytes and its hash. No pattern is that long.
 const NAME_BYTES_KEPT: usize = 1024;
 const LITERAL_BYTES_MAX: usize = 128;
 const ROWS_PER_CHANGE: u64 = 3;
@@ -267,6 +267,11 @@ pub fn stored_name((kind, name): &Name) -> Name {
         return (*kind, name.clone());
     }
     (*kind, [&name[..NAME_BYTES_KEPT], &blake3::hash(name).as_bytes()[..]].concat().into())
+}
+
+/// Returns whether a result of [`stored_name`] may differ from the real name.
+pub fn may_be_cut(name: &[u8]) -> bool {
+    name.len() == NAME_BYTES_KEPT + blake3::OUT_LEN
 }
 
 fn literal_length((kind, name): &Name) -> u8 {

@@ -41,6 +41,8 @@ pub struct View<'a> {
     pub(super) database: Database,
     /// The number of that database, unless the view belongs to a log entry.
     pub(super) number: Option<u8>,
+    /// See [`View::db`].
+    db: u8,
     clock_ms: u64,
     /// The offset by which the replicated clock is ahead of real time.
     ahead_ms: i64,
@@ -81,13 +83,13 @@ impl<'a> View<'a> {
         now_ms: u64,
         seed: u64,
     ) -> Result<View<'a>, StoreError> {
-        let number = Some(database);
+        let db = database;
         let ViewMeta { clock, is_importing, is_configured, database, deletions } =
             Meta::read_for_view(rows, database)?;
         let deletions = RangeDeletion::read_all(rows, deletions)?;
         let mut view = View::of(rows, database, clock, now_ms, seed, &deletions);
         (view.is_importing, view.is_configured) = (is_importing, is_configured);
-        (view.number, view.meter.pace) = (number, rows.pace());
+        (view.number, view.db, view.meter.pace) = (Some(db), db, rows.pace());
         Ok(view)
     }
 
@@ -115,6 +117,7 @@ impl<'a> View<'a> {
             rows,
             database,
             number: None,
+            db: 0,
             clock_ms,
             ahead_ms,
             now_ms,
@@ -147,7 +150,7 @@ impl<'a> View<'a> {
             }
             None => View::open(self.rows, database, self.now_ms, self.seed.get())?,
         };
-        (other.latest, other.rules) = (self.latest, self.rules);
+        (other.latest, other.rules, other.db) = (self.latest, self.rules, database);
         other.is_importing = self.is_importing;
         (other.meter.outer, other.meter.stop) = (self.item_meter(), self.meter.stop);
         other.meter.allow(self.meter.left());
@@ -158,6 +161,16 @@ impl<'a> View<'a> {
             self.meter.refuse(limit);
         }
         Ok(result)
+    }
+
+    /// Returns the number by which clients select this database.
+    pub fn db(&self) -> u8 {
+        self.db
+    }
+
+    /// Returns the view of a log entry with the result of [`View::db`] set.
+    pub(super) fn with_db(self, db: u8) -> View<'a> {
+        View { db, ..self }
     }
 
     /// Returns the number that identifies the keys of this database, also after SWAPDB.
@@ -304,6 +317,32 @@ impl<'a> View<'a> {
     /// deletion count until their rows are deleted.
     pub fn keys(&self) -> u64 {
         self.database.keys
+    }
+
+    /// Like [`View::keys`], without those that a range deletion hides. It reads the rows that are left of each
+    /// such range.
+    pub(crate) fn undeleted_keys(&self) -> Result<u64, ReadError> {
+        let (space, mut hidden) = (self.database.space, 0);
+        for (position, deletion) in self.deletions.iter().enumerate() {
+            let Some((from, to)) = deletion.range.rows(space) else { continue };
+            if let (Some(deleted), Some(meter)) = (self.deleted_rows, self.item_meter()) {
+                deleted.charge_scan(&from, &to, meter);
+            }
+            let mut counted = Ok(());
+            self.rows.scan_part(&from, Some(&to), false, Part::Prefix, &mut |row, value| {
+                counted = self.spend(1).and_then(|()| {
+                    let Some(value) = value else { return Ok(()) };
+                    let (key, header) = (&row[PREFIX_BYTES..], Header::decode(&value.bytes)?);
+                    // Ranges can overlap.
+                    let first = hiding_deletion(&self.deletions, space, key, &header);
+                    hidden += u64::from(first == Some(position));
+                    Ok(())
+                });
+                counted.is_ok()
+            })?;
+            counted?;
+        }
+        Ok(self.keys().saturating_sub(hidden))
     }
 
     /// Returns whether a read found a key or field that has expired by the current time

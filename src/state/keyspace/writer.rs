@@ -320,6 +320,7 @@ impl<'a> Keyspace<'a> {
         View::of(rows, database, self.clock(), clock_ms, seed, &self.deletions)
             .with_latest(self.rules().bounds_key_versions.then_some(self.version))
             .with_rules(self.rules)
+            .with_db(self.database as u8)
             .with_entry_meta(&self.meta, &self.deletions)
     }
 
@@ -705,7 +706,7 @@ impl<'a> Keyspace<'a> {
         keeps_detached: bool,
     ) -> Result<(), StoreError> {
         self.changes += 1;
-        self.effects.note_changed(key);
+        self.effects.note_changed(self.database as u8, key);
         let mut continued = old.filter(|_| self.rules().records_creation);
         clear_if_planted(Bug::OverwrittenKeyIsNew, &mut continued);
         header.created = continued
@@ -813,7 +814,7 @@ impl<'a> Keyspace<'a> {
         key: &[u8],
         header: &Header,
     ) -> Result<(), StoreError> {
-        self.effects.note_changed(key);
+        self.effects.note_changed(database as u8, key);
         self.indexer().update_key(database, key, Some(header), None)?;
         self.list_deletion(database, key, header)?;
         self.feed_writer().record_deletion(database, key, header);

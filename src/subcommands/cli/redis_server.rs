@@ -14,6 +14,7 @@ use clap::Args;
 
 use super::{journal, logging, make_new_files_private, owner, serve};
 use crate::redis_server::{Plan, first_start, reader};
+use crate::server::log_level::HIDE_USER_DATA;
 use crate::server::startup::mode::Mode;
 use crate::status::hello::REDIS_VERSION;
 use crate::terminal::progress::print_line;
@@ -73,6 +74,11 @@ pub fn run(args: &RedisServerArgs, log: Option<&str>) -> anyhow::Result<ExitCode
     let umask = make_new_files_private();
     let mut plan = Plan::new(&reader::read(arguments, &input)?, umask)?;
     plan.mode.prefers_valkey = is_called(VALKEY_NAME);
+    if plan.mode.prefers_valkey {
+        // That is Valkey's default.
+        let parameters = &mut plan.options.config.cluster.parameters;
+        parameters.entry(HIDE_USER_DATA.to_owned()).or_insert_with(|| "yes".to_owned());
+    }
     let is_daemon = std::env::var_os(DAEMON_VARIABLE).is_some();
     if is_daemon {
         rustix::process::setsid().context("cannot leave the terminal")?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context, anyhow, ensure};
 
 use super::reader::Directives;
-use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::command::acl::{DEFAULT_USER, PasswordHash, User, parse_user};
 use crate::command::users::Seed;
 use crate::config::{AuthConfig, ClientCertificates, ClientTlsMode, Config, KeyPairFiles};
 use crate::server::startup::redis_ports::{RedisPort, RedisPorts};
@@ -85,8 +85,7 @@ pub fn users(
         let (name, rules) =
             line.values.split_first().ok_or_else(|| line.error("it has no name"))?;
         ensure!(names.insert(name), line.error("this user is defined twice; merge the lines"));
-        let invalid = |_| line.error("the name or a rule is invalid; ACL SETUSER tells which");
-        users.push(User::new(name).with_rules(rules).map_err(invalid)?);
+        users.push(parse_user(name, rules).map_err(|why| line.error(why))?);
     }
     ensure!(
         users.iter().all(|it| it.name() != STARTUP_USER),

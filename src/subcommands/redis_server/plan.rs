@@ -14,6 +14,7 @@ use crate::config::{Allowed, Config, Engine, parse_listening_address};
 use crate::directory::ServerOptions;
 use crate::keyspace::{DATABASES_MIN, EventClasses};
 use crate::server::dumps::{RedisFiles, SAVE_DEFAULT, save_points};
+use crate::server::log_level::HIDE_USER_DATA;
 use crate::server::parameters::directives::{Class, check_parameter, stored_form, switch};
 use crate::server::parameters::rewrite::RedisConf;
 use crate::server::startup::mode::RedisMode;
@@ -27,6 +28,12 @@ const STORED_DEFAULTS: [(&str, &str); 4] = [
     ("maxmemory", "0"),
     ("maxmemory-policy", "noeviction"),
     ("notify-keyspace-events", ""),
+];
+
+/// Valkey's new names for settings of Redis.
+const VALKEY_NAMES: [(&str, &str); 2] = [
+    ("commandlog-execution-slower-than", "slowlog-log-slower-than"),
+    ("commandlog-slow-execution-max-len", "slowlog-max-len"),
 ];
 
 /// The directives that CONFIG GET shows as they were given, with their defaults.
@@ -187,6 +194,12 @@ impl Sorted {
             self.disabled_commands.push(command);
             return Ok(());
         }
+        // With an invalid value, such a directive is ignored like Valkey's other ones about that log.
+        let is_alias = |(theirs, own): &(&str, &str)| {
+            theirs == name && check_parameter(own, &directive.joined()).is_ok()
+        };
+        let own_name = VALKEY_NAMES.into_iter().find(is_alias).map(|(_, own)| own.to_owned());
+        let name = own_name.as_ref().unwrap_or(name);
         let (mut value, invalid) = (directive.joined(), |why: String| directive.error(why));
         let mut note = |reason| self.notes.push(format!("{place}: {name} has no effect: {reason}"));
         let is_password = values.len() == 1 && (name.ends_with("pass") || name.ends_with("auth"));
@@ -223,6 +236,10 @@ impl Sorted {
                     let bytes = memory_bytes(value.as_bytes()).map(|it| it.to_string());
                     value = bytes.unwrap_or(value);
                 }
+                // Any value has started 0.9.0, so a doubtful one takes the safe side.
+                if name == HIDE_USER_DATA && !value.eq_ignore_ascii_case("no") {
+                    value = "yes".to_owned();
+                }
                 check_parameter(name, &value).map_err(invalid)?;
                 let parameters = &mut self.parameters;
                 if let ("client-output-buffer-limit", Some(earlier)) = (name.as_str(), parameters.get(name)) {
@@ -238,7 +255,13 @@ impl Sorted {
                         let count = self.few_databases.map(|_| DATABASES_MIN as u64);
                         count.or(memory_bytes(value.as_bytes())).map(|it| it.to_string())
                     }
-                    "notify-keyspace-events" => EventClasses::parse(value.as_bytes()).map(|it| it.to_string()),
+                    "notify-keyspace-events" => {
+                        let classes = EventClasses::parse(value.as_bytes());
+                        if classes.is_some_and(|it| it.sent() != it) {
+                            self.notes.push(format!("{place}: the class m has no effect: this server sends no keymiss events"));
+                        }
+                        classes.map(|it| it.sent().to_string())
+                    }
                     _ => memory_bytes(value.as_bytes()).map(|it| it.to_string()),
                 };
                 let value = respelled.unwrap_or(value);

@@ -175,7 +175,9 @@ fn a_large_range_stays_deleted_when_the_master_dies() {
     let found = ask(&mut client, &["AK.PREFIX", "large:", "LIMIT", "1"]);
     assert_eq!(found, Reply::Array(Vec::new()));
     eventually("the new master removes the rows", || {
-        (ask(&mut client, &["DBSIZE"]) == Reply::Integer(0)).then_some(())
+        assert_eq!(ask(&mut client, &["DBSIZE"]), Reply::Integer(0));
+        let stored = test_support::text::of(&ask(&mut client, &["INFO", "keyspace"]));
+        (!stored.contains("db0")).then_some(())
     });
 }
 

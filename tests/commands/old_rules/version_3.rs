@@ -21,16 +21,16 @@ use crate::support::map::{MapRows, apply_entry};
 use crate::support::node::OneNode;
 
 /// A node with three sessions, and a replica that has only the log.
-struct Nodes {
-    master: OneNode,
+pub(super) struct Nodes {
+    pub master: OneNode,
     replica: MapRows,
     shared: Arc<Shared>,
     sessions: [Session; 3],
 }
 
-const ADMIN: usize = 0;
-const APP: usize = 1;
-const LISTENER: usize = 2;
+pub(super) const ADMIN: usize = 0;
+pub(super) const APP: usize = 1;
+pub(super) const LISTENER: usize = 2;
 
 fn words(line: &str) -> Vec<Bytes> {
     resp::split_words(line.as_bytes()).expect("the quotes are balanced")
@@ -46,7 +46,7 @@ impl Nodes {
     }
 
     /// Starts at cluster version `version`, with the user `app` that has these rules.
-    fn new(version: u16, rules: &str) -> Nodes {
+    pub fn new(version: u16, rules: &str) -> Nodes {
         let mut nodes = Nodes::without_users(version);
         nodes.expect(ADMIN, &format!("acl setuser app on nopass {rules}"), "+OK");
         nodes.expect(APP, "auth app x", "+OK");
@@ -55,7 +55,7 @@ impl Nodes {
 
     /// Sends a request, and checks how the first reply or pending message begins.
     #[track_caller]
-    fn expect(&mut self, client: usize, line: &str, expected: &str) {
+    pub fn expect(&mut self, client: usize, line: &str, expected: &str) {
         let (session, mut out) = (&mut self.sessions[client], BytesMut::new());
         let mut requests = VecDeque::from([Request { arguments: words(line) }]);
         session.deliver(&mut out);
@@ -73,7 +73,7 @@ impl Nodes {
         assert!(reply.starts_with(expected), "{line}: {reply}");
     }
 
-    fn assert_replica_is_equal(&self) {
+    pub fn assert_replica_is_equal(&self) {
         let all = |rows: &MapRows| {
             let mut all = Vec::new();
             let scanned = rows.scan(b"", None, false, &mut |row, value| {
@@ -87,7 +87,7 @@ impl Nodes {
 }
 
 /// Returns a call of a script that enters the log, and returns the reply of `call`.
-fn logged(call: &str) -> String {
+pub(super) fn logged(call: &str) -> String {
     format!("eval \"redis.call('incr', 'n') return redis.pcall({call})\" 0")
 }
 

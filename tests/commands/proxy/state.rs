@@ -61,6 +61,18 @@ fn a_client_whose_login_cannot_be_repeated_is_closed() {
 }
 
 #[test]
+fn a_client_keeps_its_database_in_a_failover_or_is_closed() {
+    let mut cluster = Cluster::new();
+    cluster.direct("ACL SETUSER ann on >pw ~* +@all db=5; ACL SETUSER bob on >pw ~* +@all db=0,5");
+    let logins =
+        ["ann", "bob"].map(|name| format!("AUTH {name} pw; SELECT 5; WATCH w; INCR {name}"));
+    let clients = logins.map(|line| cluster.connect(&line));
+    cluster.direct("ACL SETUSER bob db=0");
+    cluster.fail_over();
+    assert_eq!(clients.map(|it| cluster.ask(it, "INCR ann")), [":2", "closed"]);
+}
+
+#[test]
 fn a_pipeline_that_logs_in_again_survives_a_cut_after_any_request() {
     for arrivals in 0..7 {
         let mut cluster = Cluster::new();

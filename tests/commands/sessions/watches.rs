@@ -1,5 +1,6 @@
 //! WATCH of changes that are undone before EXEC.
 
+use arakoon_state::keyspace::{V9, V10};
 use resp::Reply;
 
 use crate::support::client::{Client, request};
@@ -52,7 +53,6 @@ fn other_changes_do_not_abort_it() {
         ("SET k 1; DEL k", "SET a 1; DEL a k; FLUSHALL"),
         ("SET k 1; DEL k", &create("a", 1000)),
         ("PING", "SELECT 1; SET k 1; DEL k"),
-        ("SET a 1", "SWAPDB 0 1"),
         ("SET k 1; SWAPDB 0 1", "SET a 1"),
         ("SWAPDB 0 1; SET k 1", "SWAPDB 0 0; SWAPDB 1 2"),
     ] {
@@ -66,10 +66,29 @@ fn other_changes_do_not_abort_it() {
 }
 
 #[test]
-fn the_journal_of_created_keys_is_bounded() {
+fn a_swap_aborts_it_because_it_may_have_brought_the_key_in() {
+    for between in ["SWAPDB 0 1; DEL k", "SWAPDB 0 1; SWAPDB 0 2; SWAPDB 2 3"] {
+        assert!(!commits(V10, "SET k 1; MOVE k 1", between), "{between}");
+    }
+    let mut client = Client::at_version(V9);
+    for line in ["WATCH k", "SWAPDB 0 1", "MULTI", "SET x 1"] {
+        client.run(line);
+    }
+    assert_eq!(client.run("EXEC"), Reply::Array(vec![Reply::OK]));
+}
+
+#[test]
+fn the_journal_of_created_keys_is_bounded_and_its_overflow_aborts() {
     let (mut client, many) = (Client::new(), create("a", 10_000));
-    for (rounds, expected) in [(27, Reply::Array(vec![Reply::OK])), (26, Reply::NullArray)] {
-        for line in ["WATCH k", "SET k 1"].into_iter().chain([&*many, "FLUSHALL"].repeat(rounds)) {
+    let (runs, aborts) = (Reply::Array(vec![Reply::OK]), Reply::NullArray);
+    for (version, first, rounds, expected) in [
+        (V9, "SET k 1", 27, runs.clone()),
+        (V10, "SET k 1", 27, aborts.clone()),
+        (V10, "SET k 1", 26, aborts),
+        (V10, "SET b 1", 26, runs),
+    ] {
+        client.node.set_version(version);
+        for line in ["WATCH k", first].into_iter().chain([&*many, "FLUSHALL"].repeat(rounds)) {
             assert_eq!(client.run(line), Reply::OK);
         }
         client.run("MULTI");

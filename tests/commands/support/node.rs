@@ -298,6 +298,11 @@ impl OneNode {
         let mut items = BytesMut::new();
         batch::encode_level(&mut items, batch::LEVEL_BOUNDED);
         batch::encode_command(&mut items, 0, args);
+        self.reply_to_item(items)
+    }
+
+    /// Like [`OneNode::replay`], for an encoded item.
+    pub fn reply_to_item(&self, items: BytesMut) -> Reply {
         ItemOutcome::replies(&self.apply_item(items)).remove(0)
     }
 

@@ -1,6 +1,6 @@
 //! Strings and documents of several KiB that have a TTL, and so are detached from their headers.
 
-use arakoon_state::keyspace::{CLUSTER_VERSION, V7};
+use arakoon_state::keyspace::{CLUSTER_VERSION, V7, V9};
 use resp::Reply;
 use test_support::text;
 
@@ -122,7 +122,7 @@ fn no_call_on_a_renewed_value_is_charged_more_than_at_version_7() {
 
 #[test]
 fn a_range_deletion_counts_the_detached_values_towards_its_portion() {
-    let [old, new] = [V7, CLUSTER_VERSION].map(|version| {
+    let [old, new] = [V7, V9].map(|version| {
         let mut client = Client::at_version(version);
         for number in 0..20 {
             run(&mut client, &format!("JSON.SET j{number} $ {}", document("a", 500_000)));

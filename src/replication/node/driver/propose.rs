@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 
 use super::proposals::LARGE_BATCH_BYTES;
+use super::users::SEED_NEEDS_VERSION;
 use super::{Driver, UNAPPLIED_ENTRIES_MAX};
 use crate::command::batch;
 use crate::node::apply::AppliedCounts;
@@ -55,7 +56,14 @@ impl Driver {
             return;
         }
         // Both come before client writes, which are applied with the rights of the stored users.
+        let awaits_version = self.seed_awaits_version();
         self.propose_raise(environment);
+        if awaits_version {
+            if self.versions.gate.due(self.cluster_version()).is_none() {
+                self.proposals.refuse_queued(&SEED_NEEDS_VERSION);
+            }
+            return;
+        }
         self.propose_seed(environment);
         self.proposals.script_slots.get_or_insert_default();
         // During a write stall, a job that adds data gets its turn together with the clients.

@@ -11,24 +11,49 @@ use crate::command::users::Seed;
 use crate::keyspace::Seeded;
 use crate::node::environment::Environment;
 use crate::node::message::PeerMessage;
+use crate::node::refusal::Refusal;
 use crate::paxos::{Incarnation, Message, NodeId, Value};
+
+pub(super) const SEED_NEEDS_VERSION: Refusal = Refusal::TryAgain(
+    "the users of [auth] need a newer cluster version; upgrade and connect all members, or remove the rules \
+     about databases and Valkey's commands from the users file",
+);
 
 /// The users of this node's config, and what has been reported about them.
 pub(super) struct UserSeeding {
     seed: Arc<Seed>,
     /// The parts that `seed` fills, which are compared in every step.
     parts: Seeded,
+    /// The cluster version that `seed` needs.
+    version: u16,
     /// Whether the server has been told that the cluster has no users.
     has_reported_none: bool,
 }
 
 impl UserSeeding {
     pub(super) fn new(seed: Arc<Seed>) -> UserSeeding {
-        UserSeeding { parts: seed.parts(), seed, has_reported_none: false }
+        UserSeeding {
+            parts: seed.parts(),
+            version: seed.min_version(),
+            seed,
+            has_reported_none: false,
+        }
     }
 }
 
 impl Driver {
+    /// Returns whether the config's users must wait for a cluster version, and asks for that. Older nodes could
+    /// not read their rules.
+    pub(super) fn seed_awaits_version(&mut self) -> bool {
+        let version = self.users.version.min(self.versions.gate.highest());
+        let awaits =
+            self.cluster_version() < version && !self.applied.seeded.covers(self.users.parts);
+        if awaits {
+            self.versions.gate.request(version);
+        }
+        awaits
+    }
+
     /// Proposes the config's users unless they are seeded. The caller has checked that this node is
     /// the master, and has proposed no client's write yet: sessions already name these users, and an
     /// earlier script would run with the rights of an open `default`.

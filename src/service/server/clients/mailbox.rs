@@ -263,10 +263,10 @@ impl Mailbox {
         *self.user.lock() = user;
     }
 
-    /// Returns whether a message to this client may name `key`.
-    pub fn may_name(&self, key: &[u8]) -> bool {
+    /// Returns whether a message to this client may name `key`. `db` is its database, if that is known.
+    pub fn may_name(&self, db: Option<u8>, key: &[u8]) -> bool {
         let user = self.user.lock();
-        user.as_ref().is_some_and(|user| user.is_unrestricted() || user.may_read_key(key))
+        user.as_ref().is_some_and(|user| user.is_unrestricted() || user.may_read_key(db, key))
     }
 
     /// Returns the size of the pending messages in bytes.

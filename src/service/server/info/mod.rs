@@ -370,6 +370,7 @@ fn stats(facts: &Facts, add: Add) {
     add("acl_access_denied_cmd", &acl_log.total(Some(DenialReason::Command)));
     add("acl_access_denied_key", &acl_log.total(Some(DenialReason::Key)));
     add("acl_access_denied_channel", &acl_log.total(Some(DenialReason::Channel)));
+    add("acl_access_denied_db", &acl_log.total(Some(DenialReason::Database)));
     add("total_error_replies", &counters.errors_total());
     add("total_reads_processed", &reads);
     add("total_writes_processed", &writes);

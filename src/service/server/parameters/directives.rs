@@ -58,7 +58,7 @@ const CLASSES: &[(&str, Class)] = &[
          socket-mark-id=0 syslog-enabled=no stream-idmp-duration=100 \
          stream-idmp-maxsize=100 shutdown-on-sig*=default locale-collate= locale-collate=c \
          replicaof= slaveof= tls-ca-cert-dir= tls-cipher*= tls-key-file-pass= tls-protocols= \
-         unixsocketgroup=",
+         unixsocketgroup= lua-enable-*-api=no",
         Class::Harmless("this server behaves so anyway"),
     ),
     (
@@ -139,7 +139,7 @@ const CLASSES: &[(&str, Class)] = &[
     ),
     (
         "always-show-logo commandlog-* crash-* debug-context extended-redis-compatibility \
-         hide-user-data-from-log ignore-warnings key-memory-histograms log-format \
+         ignore-warnings key-memory-histograms log-format \
          log-timestamp-format proc-title-template set-proc-title slowlog-entry-* syslog-* \
          watchdog-period",
         Class::Harmless(
@@ -148,7 +148,8 @@ const CLASSES: &[(&str, Class)] = &[
     ),
     (
         "*cpulist active-defrag-* active-expire-effort activedefrag activerehashing array-* \
-         disable-thp dynamic-hz events-per-io-thread hash-seed io-threads io-threads-do-reads \
+         disable-thp dynamic-hz events-per-io-thread hash-seed io-threads io-threads-* \
+         key-load-delay loading-process-events-interval-bytes min-*-avoid-copy-reply* \
          jemalloc-bg-thread lazyfree-lazy-* lfu-decay-time lfu-log-factor list-max-ziplist-* \
          lookahead lua-replicate-commands max-new-*-per-cycle maxmemory-eviction-tenacity mptcp \
          oom-score-adj oom-score-adj-values prefetch-batch-max-size rdma-* tcp-backlog \
@@ -210,6 +211,7 @@ pub fn switch(value: &[u8]) -> Result<bool, String> {
 pub fn check_parameter(name: &str, value: &str) -> Result<(), String> {
     match name {
         "loglevel" => log_level::check(value.as_bytes()).map(drop).map_err(str::to_owned),
+        log_level::HIDE_USER_DATA => switch(value.as_bytes()).map(drop),
         _ => Parameters::default().configure(name, value, Some(&ClientRegistry::new(1))),
     }
 }
@@ -282,6 +284,7 @@ impl Parameters {
         let customized = |name: &str| {
             let default = match name {
                 "loglevel" => log_level::DEFAULT.to_owned(),
+                log_level::HIDE_USER_DATA => "no".to_owned(),
                 "maxclients" => allowed.min(ConnectionLimits::default().clients_max).to_string(),
                 // These are older names of other settings.
                 _ if name == "lua-time-limit" || name.contains("ziplist") => return None,

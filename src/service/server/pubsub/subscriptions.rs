@@ -327,15 +327,21 @@ impl Delivery<'_> {
             Published::ScriptsFlushed => 0,
             // Most nodes have no subscribers, and need not build the event's messages.
             Published::Event(_) if channels.is_empty() && patterns.is_empty() => 0,
-            Published::Event(event) => {
-                event.messages().map(|it| self.post(&it, Some(event.key()), audience)).sum()
-            }
+            Published::Event(event) => event
+                .messages()
+                .map(|it| self.post(&it, Some((event.db(), event.key())), audience))
+                .sum(),
         }
     }
 
     /// Delivers a message once for each subscription to its channel or to a matching pattern. If it
-    /// is about a `key`, it reaches only the subscribers that may read that key.
-    fn post(&mut self, message: &ChannelMessage, key: Option<&[u8]>, audience: Audience) -> u64 {
+    /// is about a `key` of some database, it reaches only the subscribers that may read that key.
+    fn post(
+        &mut self,
+        message: &ChannelMessage,
+        key: Option<(u8, &[u8])>,
+        audience: Audience,
+    ) -> u64 {
         let ChannelMessage { sharded, channel, payload } = message;
         let part = |bytes: &Bytes| Reply::Bulk(bytes.clone());
         let (kind, word) = match sharded {
@@ -377,7 +383,7 @@ impl Posting<'_> {
         &mut self,
         subscribers: &Subscribers,
         push: &Arc<Push>,
-        key: Option<&[u8]>,
+        key: Option<(u8, &[u8])>,
         audience: Audience,
     ) -> u64 {
         self.has_matched = true;
@@ -385,7 +391,8 @@ impl Posting<'_> {
         for (client, mailbox) in subscribers {
             let is_resumable = mailbox.is_resumable();
             let excluded = if is_resumable { Audience::NotResumable } else { Audience::Resumable };
-            if audience == excluded || key.is_some_and(|key| !mailbox.may_name(key)) {
+            if audience == excluded || key.is_some_and(|(db, key)| !mailbox.may_name(Some(db), key))
+            {
                 continue;
             }
             if is_resumable {
@@ -448,11 +455,14 @@ mod tests {
     }
 
     #[test]
-    fn matching_is_bounded() {
+    fn a_pattern_matches_a_channel_of_any_length() {
         let long = |bytes: usize| "a".repeat(bytes);
         let (longest, longer) = (long(1024), long(1024 + 1));
         assert!(matches_channel(longest.as_bytes(), longest.as_bytes()));
         assert!(!matches_channel(longer.as_bytes(), longer.as_bytes()));
-        assert!(!matches_channel(b"*", longer.as_bytes()));
+        assert!(matches_channel(b"*", longer.as_bytes()));
+        let (costly, channel) = (format!("*{}?b*", long(1000)), long(100_000));
+        assert!(!matches_channel(costly.as_bytes(), channel.as_bytes()));
+        assert!(matches_channel(costly.as_bytes(), (channel + "bc").as_bytes()));
     }
 }

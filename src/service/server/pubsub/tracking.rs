@@ -61,8 +61,8 @@ struct Tracker {
     interleaving: Option<Vec<usize>>,
 }
 
-/// A changed key, and its writer if that has set NOLOOP and so must not be notified.
-type Change<'a> = (&'a Bytes, Option<u64>);
+/// A changed key with its database, and its writer if that has set NOLOOP and so must not be notified.
+type Change<'a> = (u8, &'a Bytes, Option<u64>);
 
 #[derive(Default)]
 struct Table {
@@ -229,7 +229,7 @@ impl Tracking {
         let mut changes: Vec<Change> = Vec::with_capacity(changed.keys.len());
         let accesses = changed.keys.iter().zip(items_begun(&changed.keys));
         let signalled = if plants(Bug::OnlyFirstKeyInvalidated) { 1 } else { usize::MAX };
-        for (KeyAccess { key, item, read }, begun) in accesses.take(signalled) {
+        for (KeyAccess { db, key, item, read }, begun) in accesses.take(signalled) {
             let has_begun = |(position, _): &(u32, u64)| {
                 if plants(Bug::InvalidationsOvertakeReads) {
                     return false;
@@ -245,7 +245,7 @@ impl Tracking {
                     .filter(|tracking_client| tracking_client.no_loop)
                     .map(|tracking_client| tracking_client.client);
                 table.invalidate(key, by);
-                changes.push((key, by));
+                changes.push((*db, key, by));
             } else if let Some(tracking_client) =
                 tracking_client.filter(|tracking_client| tracking_client.reads)
             {
@@ -342,9 +342,14 @@ impl Tracker {
         let new = &changes[std::mem::replace(&mut self.announced, changes.len())..];
         for prefix in self.prefixes.iter().flatten() {
             let mut seen = HashSet::new();
-            let keys = new.iter().filter(|(_, by)| *by != Some(client)).map(|(key, _)| *key);
-            let keys: Vec<_> =
-                keys.filter(|key| key.starts_with(prefix) && seen.insert(*key)).collect();
+            let target = self.target.upgrade();
+            let is_wanted = |(db, key, by): &&Change| {
+                *by != Some(client)
+                    && key.starts_with(prefix)
+                    && target.as_ref().is_none_or(|it| it.mailbox().may_name(Some(*db), key))
+            };
+            let keys = new.iter().filter(is_wanted).map(|(_, key, _)| *key);
+            let keys: Vec<_> = keys.filter(|key| seen.insert(*key)).collect();
             if !keys.is_empty() {
                 self.post(Some(&keys));
             }
@@ -355,14 +360,13 @@ impl Tracker {
     fn post(&self, keys: Option<&[&Bytes]>) {
         let Some(target) = self.target.upgrade() else { return self.miss_target() };
         let mut bytes = 0;
-        let named = keys.iter().copied().flatten().filter(|key| target.mailbox().may_name(key));
+        let is_checked = self.prefixes.is_some();
+        let named = keys.iter().copied().flatten();
+        let named = named.filter(|key| is_checked || target.mailbox().may_name(None, key));
         let named = named.inspect(|key| bytes += key.len());
         let named: Vec<Reply> = named.map(|key| Reply::Bulk(Bytes::clone(key))).collect();
         let keys = match keys {
-            Some(_) if self.prefixes.is_some() && named.is_empty() => return,
-            Some(keys) if self.prefixes.is_some() || named.len() == keys.len() => {
-                Reply::Array(named)
-            }
+            Some(keys) if named.len() == keys.len() => Reply::Array(named),
             _ => Reply::NullArray,
         };
         let parts = match target.has(ClientFlag::Resp3) {

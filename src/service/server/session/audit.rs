@@ -19,6 +19,7 @@ use crate::command::users::DeniedIn;
 use crate::node::SubmissionReplies;
 use crate::server::audit::{Event, Kind, OK};
 use crate::server::clients::state::ClientState;
+use crate::server::log_level::hides_user_data;
 use crate::server::parameters::NewSettings;
 use crate::server::{ClientRefusal, ClientSubmission, Shared};
 
@@ -131,6 +132,8 @@ impl<'a> Reporter<'a> {
     fn report(self, place: DeniedIn, call: &AuditedCall, outcome: &str) {
         // The arguments of a call that has failed may be a mistyped password.
         let is_valid = [OK, UNCERTAIN].contains(&outcome);
+        // The arguments of AK.FEED are keys.
+        let is_hidden = call.command.starts_with("ak.feed") && hides_user_data();
         let user = self.rights.user();
         let event = Event {
             kind: Kind::Change,
@@ -141,7 +144,7 @@ impl<'a> Reporter<'a> {
             context: place.name(),
             action: call.command,
             db: Some(call.db),
-            subjects: if is_valid { &call.subjects[..] } else { &[] },
+            subjects: if is_valid && !is_hidden { &call.subjects[..] } else { &[] },
         };
         self.shared.audit.record(&event, self.shared.clock.now_us());
     }

@@ -1,4 +1,5 @@
-//! Records which keys a session uses, for eviction and for OBJECT IDLETIME and FREQ.
+//! Records which keys a session uses, for eviction and for OBJECT IDLETIME and FREQ, and the polls of its
+//! consumers for XINFO.
 
 use super::context::Context;
 use crate::command::admission::Admitted;
@@ -55,6 +56,7 @@ pub fn record_of_scripts(cx: Context, selected: u8, scripts: &ScriptState) {
         record(cx, &mut used);
     }
     record_reached(cx, selected, scripts);
+    scripts.take_polls().into_iter().for_each(|poll| cx.shared.polls.record(poll));
 }
 
 /// Records the keys that a read on a view has used without naming them.

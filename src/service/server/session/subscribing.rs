@@ -125,8 +125,8 @@ fn changes_ahead(cx: Context, transaction: &TransactionState) -> Option<(Vec<Nam
     let (user, mut budget) = (cx.rights.user(), Budget::default());
     let (mut names, mut has_asked) = (Vec::new(), false);
     let mut first_subscribes = None;
-    for (_, call) in transaction.calls(0) {
-        if user.as_ref().is_none_or(|it| it.check_within(&call, &mut budget).is_err()) {
+    for (db, call) in transaction.calls(cx.client.db()) {
+        if user.as_ref().is_none_or(|it| it.check_within(&call, db, &mut budget).is_err()) {
             return None;
         }
         if call.spec().is_assertion() || call.spec().publishes() {

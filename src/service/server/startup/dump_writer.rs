@@ -10,6 +10,7 @@ use crate::node::clock;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::dumps::{Dumps, RedisFiles};
 use crate::server::exports::write_first_fit;
+use crate::server::log_level::for_log;
 use crate::server::node_backend::NodeBackend;
 use crate::server::session::{SaveStep, Saving};
 use crate::server::{Backend, Shared};
@@ -106,7 +107,7 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
             written
                 .map_err(|error| format!("cannot write {}: {error:#}", files.dump))
                 .inspect(|()| tracing::info!(file = files.dump, index, "DB saved on disk"))
-                .inspect_err(|text| tracing::error!("{text}"))
+                .inspect_err(|text| tracing::error!("{}", for_log(text)))
         };
         if dumps.serve(CHECK_INTERVAL, attempt) {
             shared.waiters.wake(Awaited::SnapshotFinished);

@@ -46,7 +46,11 @@ pub(super) fn update(directory: &Path, applied: &AppliedUsers) {
         words.extend(hashes);
         for (rule, call) in SERVED {
             let call: Vec<Bytes> = call.iter().copied().map(Bytes::from).collect();
-            words.extend((user.dry_run(&call) == Reply::OK).then_some(rule.as_bytes()));
+            // Such a user must select its database first. A loading node serves no data in any.
+            let must_select = rule == "+select" && user.limits_databases();
+            words.extend(
+                (must_select || user.dry_run(&call) == Reply::OK).then_some(rule.as_bytes()),
+            );
         }
         text.extend(words.join(&b' '));
         text.push(b'\n');

@@ -18,9 +18,9 @@ use super::redis_ports::RedisPorts;
 use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
 use crate::command::batch;
 use crate::command::session::cluster_settings::DISABLED_COMMANDS;
-use crate::command::users::{UserTable, load_form};
+use crate::command::users::{Seed, UserTable, load_form};
 use crate::config::{ClientCertificates, TlsConfig};
-use crate::keyspace::{DATABASES_MIN, Meta, ScriptLimits};
+use crate::keyspace::{ClusterRecord, DATABASES_MIN, Meta, ScriptLimits};
 use crate::server::clients::strangers::ProtectedMode;
 use crate::server::dumps::RedisFiles;
 use crate::server::node_backend::NodeBackend;
@@ -196,6 +196,16 @@ impl Log<'_> {
             return self.run_all(DEFAULT_USER, &commands).await;
         }
 
+        let version = Seed::version_of(&redis.users);
+        while self.read(|rows| ClusterRecord::read_version(rows)).await? < version {
+            // A single node refuses that only while it begins to serve, or its disk is full.
+            if let Err(refusal @ ClientRefusal::Misconf(_)) =
+                self.backend.raise_cluster_version(version)
+            {
+                bail!("the users need cluster version {version}: {:?}", refusal.reply(None));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
         // ACL LOAD demands an administrator with a password. No password has this hash.
         let enabled = with_rules(&disabled, &format!("on #{}", "0".repeat(64)));
         let loaded = [&redis.users[..], &[enabled]].concat();

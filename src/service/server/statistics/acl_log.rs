@@ -10,6 +10,7 @@ use resp::Reply;
 use crate::command::acl::{Denial, DenialReason};
 use crate::command::users::DeniedIn;
 use crate::server::audit::{Event, Kind};
+use crate::server::log_level::hides_user_data;
 
 /// Identical failures within this time are grouped into one entry.
 const GROUPED_WITHIN_MS: u64 = 60_000;
@@ -51,6 +52,9 @@ impl Denied {
     /// be a password in the wrong place.
     pub fn event<'a>(&'a self, address: &'a str, is_user: impl Fn(&[u8]) -> bool) -> Event<'a> {
         let (kind, outcome, action, subjects) = match self.reason {
+            Some(reason @ (DenialReason::Key | DenialReason::Channel)) if hides_user_data() => {
+                (Kind::Denial, "NOPERM", reason.name(), &[][..])
+            }
             Some(reason) => {
                 (Kind::Denial, "NOPERM", reason.name(), std::slice::from_ref(&self.object))
             }
@@ -99,7 +103,7 @@ pub(in crate::server) struct AclLog {
     entries: Mutex<VecDeque<Entry>>,
     next_id: AtomicU64,
     /// The number of failures, indexed by [`total_index`].
-    totals: [AtomicU64; 4],
+    totals: [AtomicU64; 5],
 }
 
 fn total_index(reason: Option<DenialReason>) -> usize {

@@ -63,7 +63,11 @@ impl KeyName {
 
     /// A pattern cannot be checked against a name that was cut.
     pub fn is_visible_to(&self, user: &User) -> bool {
-        if self.rest.is_some() { user.may_read_all_keys() } else { user.may_read_key(&self.name) }
+        if self.rest.is_some() {
+            user.may_read_all_keys()
+        } else {
+            user.may_read_key(Some(self.db), &self.name)
+        }
     }
 
     /// Returns the name as printable text, if `user` may see it.

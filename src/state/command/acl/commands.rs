@@ -8,6 +8,7 @@ use super::counterparts;
 use super::limits::COMMAND_RULES_MAX;
 use super::password::is_space;
 use super::rules::Cause;
+use crate::command::parse::is;
 use crate::command::spec::{AnyOf, Category, Spec};
 use crate::command::table;
 use crate::keyspace::Rules;
@@ -35,6 +36,22 @@ const ABSENT: &[&str] = &[
     "replicaof",
     "restore-asking",
     "slaveof",
+];
+
+/// The same for the further commands of Valkey 9.1. Rules may name them from cluster version 10 on.
+const OF_VALKEY: &[&str] = &[
+    "client|import-source",
+    "clusterscan",
+    "cluster|cancelslotmigrations",
+    "cluster|flushslot",
+    "cluster|getslotmigrations",
+    "cluster|migrateslots",
+    "commandlog",
+    "commandlog|get",
+    "commandlog|help",
+    "commandlog|len",
+    "commandlog|reset",
+    "script|show",
 ];
 
 /// How command rules apply to this server's own commands.
@@ -246,5 +263,11 @@ impl Commands {
 }
 
 fn is_absent(name: &[u8]) -> bool {
-    ABSENT.iter().any(|it| it.as_bytes() == name)
+    ABSENT.iter().chain(OF_VALKEY).any(|it| it.as_bytes() == name)
+}
+
+/// Returns whether a rule without its sign names a command that only Valkey has.
+pub(super) fn is_of_valkey(name: &[u8]) -> bool {
+    let parent = name.split(|byte| *byte == b'|').next().unwrap_or_default();
+    OF_VALKEY.iter().any(|it| is(name, it) || is(parent, it))
 }

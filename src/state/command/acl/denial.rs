@@ -1,4 +1,4 @@
-//! The result of a failed check, and its error texts, which are those of Redis 7.2.
+//! The result of a failed check, and its error texts, which are those of Redis 7.2 and Valkey 9.1.
 
 use bytes::Bytes;
 use resp::Reply;
@@ -9,6 +9,8 @@ use crate::command::parse::shown;
 /// What a user lacks. If all selectors deny a call, the greatest reason is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DenialReason {
+    /// One of the databases is not allowed.
+    Database,
     /// The command or subcommand is not allowed.
     Command,
     /// One of the keys is not allowed.
@@ -21,6 +23,7 @@ impl DenialReason {
     /// Returns the name that ACL LOG shows.
     pub fn name(self) -> &'static str {
         match self {
+            DenialReason::Database => "database",
             DenialReason::Command => "command",
             DenialReason::Key => "key",
             DenialReason::Channel => "channel",
@@ -44,7 +47,7 @@ pub(super) enum Detail {
 pub struct Denial {
     /// What the user lacks.
     pub reason: DenialReason,
-    /// The full name of the command, the key or the channel, as ACL LOG shows it. For a range of
+    /// The full name of the command, the database, the key or the channel, as ACL LOG shows it. For a range of
     /// keys it is their common prefix followed by `*`. It is a copy, cut off at
     /// [`super::limits::DENIED_BYTES_MAX`].
     pub object: Bytes,
@@ -75,6 +78,7 @@ impl Denial {
             return self.reply();
         }
         let reason = match self.reason {
+            DenialReason::Database => "access the database",
             DenialReason::Command => "execute the command or subcommand",
             DenialReason::Key => "touch the specified keys",
             DenialReason::Channel => "access one of the channels used as arguments",
@@ -88,6 +92,10 @@ impl Denial {
     pub(crate) fn dry_run_reply(&self) -> Reply {
         if matches!(self.detail, Some(Detail::SortOption(_) | Detail::TooManySteps)) {
             return Reply::bulk(self.text());
+        }
+        if self.reason == DenialReason::Database {
+            let text = b" has no permissions to access database ";
+            return Reply::bulk([&b"User "[..], &self.user, text, &self.object].concat());
         }
         let verb: &[u8] = if self.reason == DenialReason::Command { b"run" } else { b"access" };
         let (user, noun) = (&self.user[..], self.reason.name().as_bytes());
@@ -126,6 +134,7 @@ impl Denial {
                 String::from_utf8_lossy(&self.user),
                 shown(&self.object)
             ),
+            (None, DenialReason::Database) => "No permissions to access database".to_owned(),
             (None, reason) => format!("No permissions to access a {}", reason.name()),
         }
     }

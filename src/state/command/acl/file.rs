@@ -1,4 +1,4 @@
-//! Reads the `users.acl` files of Redis 6 to 8, which have one line `user NAME RULE...` for each
+//! Reads the `users.acl` files of Redis 6 to 8 and of Valkey, which have one line `user NAME RULE...` for each
 //! user.
 
 use std::collections::HashMap;
@@ -71,14 +71,18 @@ fn parse_line(line: &[u8]) -> Result<Option<User>, String> {
     let (Some(true), Some(name)) = (words.next().map(|word| is(word, "user")), words.next()) else {
         return Err("expected `user NAME RULE...`, or a comment that begins with #".to_owned());
     };
+    parse_user(name, &Vec::from_iter(words.map(Bytes::copy_from_slice))).map(Some)
+}
+
+/// Returns the user of one line of a file. The error never contains a password.
+pub fn parse_user(name: &[u8], rules: &[Bytes]) -> Result<User, String> {
     if let Some(problem) = name_problem(name) {
         return Err(problem);
     }
     if name.starts_with(b">") {
         return Err("the user's name is missing before its password".to_owned());
     }
-    let rules: Vec<Bytes> = words.map(Bytes::copy_from_slice).collect();
-    User::new(name).changed_by(&rules).map(Some).map_err(|error| explain(&error, &rules))
+    User::new(name).changed_by(rules).map_err(|error| explain(&error, rules))
 }
 
 /// Describes an invalid rule. An invalid word may be a password without its `>`, or the rest of a
@@ -96,6 +100,6 @@ fn explain(error: &RuleError, rules: &[Bytes]) -> String {
         false => format!(", {:?},", shown(&error.rule)),
     };
     format!(
-        "rule {number} after the user's name{quoted} is invalid: {cause}. Remove the rules for the commands of Redis modules that this server does not have"
+        "rule {number} after the user's name{quoted} is invalid: {cause}. Correct the name, or remove the rule if this server lacks that command or category"
     )
 }

@@ -1,5 +1,5 @@
-//! Finds the rules that name the commands or categories of modules, or commands from cluster version 5
-//! on.
+//! Finds the rules that name databases, Valkey's commands, the commands or categories of modules, or
+//! commands from cluster version 5 on.
 //!
 //! A node of an older release cannot parse such a rule. Below the cluster version that introduced the
 //! name, it must therefore be neither logged nor stored, even if a later rule replaces it.
@@ -7,12 +7,14 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use super::commands::is_of_valkey;
+use super::databases;
 use super::rules::{Cause, RuleError, join_selectors};
 use crate::command::connection::Connection;
 use crate::command::parse::is;
 use crate::command::spec::{Category, Kind};
 use crate::command::table;
-use crate::keyspace::{Rules, V5};
+use crate::keyspace::{Rules, V5, V10};
 
 /// Returns the cluster version that such rules in ACL SETUSER need, or 0 without any.
 pub fn module_rules_version(arguments: &[Bytes]) -> u16 {
@@ -27,6 +29,22 @@ pub fn module_rule_error(arguments: &[Bytes], rules: &Rules) -> Option<Reply> {
     Some(RuleError { position, rule, cause: Cause::UnknownName }.reply())
 }
 
+/// Returns the rules of ACL SETUSER without `alldbs`, if they then need no cluster version 10. Below that version
+/// every selector has all databases, so they have the same effect.
+pub fn without_idle_rules(arguments: &[Bytes]) -> Option<Vec<Bytes>> {
+    let is_kept = |rule: &[u8]| !is(rule, databases::ALL);
+    let shorten = |(_, rule): (usize, Bytes)| match &rule[..] {
+        [b'(', inside @ .., b')'] => {
+            let words = inside.split(|byte| *byte == b' ').filter(|word| is_kept(word));
+            Some([b"(", &Vec::from_iter(words).join(&b' ')[..], b")"].concat().into())
+        }
+        other => is_kept(other).then(|| rule.clone()),
+    };
+    let rules: Vec<Bytes> =
+        join_selectors(arguments).ok()?.into_iter().filter_map(shorten).collect();
+    (module_rules_version(arguments) >= V10 && module_rules_version(&rules) < V10).then_some(rules)
+}
+
 /// Like [`version_of_rule`], for a rule or a selector.
 fn version_of_argument(argument: &[u8]) -> u16 {
     let [b'(', inside @ .., b')'] = argument else { return version_of_rule(argument) };
@@ -37,6 +55,8 @@ fn version_of_argument(argument: &[u8]) -> u16 {
 /// Returns the cluster version that a single such rule needs, or 0 for another rule.
 pub(super) fn version_of_rule(rule: &[u8]) -> u16 {
     match rule {
+        _ if databases::is_rule(rule) => V10,
+        [b'+' | b'-', name @ ..] if is_of_valkey(name) => V10,
         [b'+' | b'-', b'@', name @ ..] => {
             let category = Category::ALL.iter().find(|it| is(name, it.name()));
             category.map_or(0, |it| it.module_version())

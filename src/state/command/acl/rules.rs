@@ -18,6 +18,7 @@ pub(super) enum Cause {
     BadHash,
     FirstArgumentOfSubcommand,
     UnmatchedParenthesis,
+    DatabaseOutOfRange,
     /// The rule would exceed a limit, which is given as a number and its unit.
     Limit(usize, &'static str),
 }
@@ -44,6 +45,7 @@ impl Cause {
                 "Allowing first-arg of a subcommand is not supported"
             }
             Cause::UnmatchedParenthesis => "Unmatched parenthesis in acl selector",
+            Cause::DatabaseOutOfRange => "The provided database ID is out of range",
             Cause::Limit(limit, unit) => return format!("The limit is {limit} {unit}"),
         };
         text.to_owned()

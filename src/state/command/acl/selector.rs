@@ -1,9 +1,10 @@
-//! A selector: a set of commands, keys and channels that are allowed together.
+//! A selector: a set of commands, databases, keys and channels that are allowed together.
 
 use bytes::Bytes;
 use resp::Reply;
 
 use super::commands::{Commands, Reading};
+use super::databases::{self, Databases};
 use super::denial::{DenialReason, Detail};
 use super::password::is_space;
 use super::patterns::{Budget, Patterns, Permission};
@@ -15,6 +16,7 @@ use crate::command::spec::{Begin, Find, Flag, KeyFlag, KeySpec, Kind, Spec};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Selector {
     commands: Commands,
+    pub(super) databases: Databases,
     pub(super) keys: Patterns,
     pub(super) channels: Patterns,
 }
@@ -33,20 +35,24 @@ pub(super) struct Refusal<'a> {
 impl Selector {
     /// Returns a selector that allows nothing.
     pub(super) fn new() -> Selector {
-        let (keys, channels) = Default::default();
-        Selector { commands: Commands::all(false), keys, channels }
+        let (databases, keys, channels) = Default::default();
+        Selector { commands: Commands::all(false), databases, keys, channels }
     }
 
     /// Returns a selector that allows everything.
     pub(super) fn unrestricted() -> Selector {
-        Selector { commands: Commands::all(true), keys: Patterns::all(), channels: Patterns::all() }
+        let (keys, channels) = (Patterns::all(), Patterns::all());
+        Selector { commands: Commands::all(true), databases: Databases::default(), keys, channels }
     }
 
     pub(super) fn is_unrestricted(&self) -> bool {
-        self.keys.is_all() && self.channels.is_all() && self.commands.allows_all()
+        self.keys.is_all()
+            && self.channels.is_all()
+            && self.databases.is_all()
+            && self.commands.allows_all()
     }
 
-    /// Applies a rule about commands, keys or channels.
+    /// Applies a rule about commands, databases, keys or channels.
     pub(super) fn apply(&mut self, rule: &[u8]) -> Result<(), Cause> {
         match rule {
             _ if is(rule, "allkeys") || rule == b"~*" => self.keys = Patterns::all(),
@@ -55,6 +61,7 @@ impl Selector {
             _ if is(rule, "resetchannels") => self.channels = Patterns::default(),
             _ if is(rule, "allcommands") => self.commands = Commands::all(true),
             _ if is(rule, "nocommands") => self.commands = Commands::all(false),
+            _ if databases::is_rule(rule) => self.databases = Databases::parse(rule)?,
             [b'~' | b'%', ..] if self.keys.is_all() => return Err(Cause::AfterAllKeys),
             [b'~', pattern @ ..] => self.keys.add(without_spaces(pattern)?, Permission::BOTH),
             [b'%', rest @ ..] => {
@@ -75,16 +82,32 @@ impl Selector {
         Ok(())
     }
 
-    /// Checks the call `args` of the command or subcommand `spec`, whose table index is `index`.
+    pub(super) fn has_command(
+        &self,
+        index: usize,
+        spec: &Spec,
+        args: &[Bytes],
+        reading: Reading,
+    ) -> bool {
+        self.commands.allows(index, spec, args, reading) || spec.has(Flag::NoAuth)
+    }
+
+    /// Checks the call `args` of the command or subcommand `spec`, whose table index is `index`, in the
+    /// database `db`.
     pub(super) fn check<'a>(
         &self,
         index: usize,
         spec: &'static Spec,
         args: &'a [Bytes],
+        db: u8,
         reading: Reading,
         budget: &mut Budget,
     ) -> Result<(), Refusal<'a>> {
-        if !self.commands.allows(index, spec, args, reading) && !spec.has(Flag::NoAuth) {
+        if let Err(position) = self.databases.check(spec, args, db) {
+            let object = if position == 0 { spec.name.as_bytes() } else { &args[position][..] };
+            return Err(Refusal { reason: DenialReason::Database, position, object, detail: None });
+        }
+        if !self.has_command(index, spec, args, reading) {
             let object = spec.name.as_bytes();
             return Err(Refusal {
                 reason: DenialReason::Command,
@@ -178,6 +201,7 @@ impl Selector {
             rules.push(Bytes::from_static(b"resetchannels"));
         }
         rules.extend(self.channel_rules());
+        rules.extend(self.databases.rule());
         rules.extend(self.commands.rules());
         rules
     }
@@ -189,7 +213,13 @@ impl Selector {
             ("keys", self.key_rules(false)),
             ("channels", self.channel_rules()),
         ];
-        fields.map(|(name, rules)| (Reply::bulk(name), Reply::bulk(rules.join(&b' ')))).to_vec()
+        // Redis has no such field, and Valkey shows `resetdbs` as an empty one.
+        let databases = self
+            .databases
+            .rule()
+            .map(|rule| ("databases", Vec::from_iter(Some(rule).filter(|it| it.contains(&b'=')))));
+        let fields = fields.into_iter().chain(databases);
+        fields.map(|(name, rules)| (Reply::bulk(name), Reply::bulk(rules.join(&b' ')))).collect()
     }
 
     fn key_rules(&self, exact: bool) -> Vec<Bytes> {

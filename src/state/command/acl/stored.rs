@@ -38,8 +38,8 @@ impl User {
         postcard::to_stdvec(&stored).expect("encoding into memory cannot fail")
     }
 
-    /// Returns the cluster version that the JSON and search rules in the result of
-    /// [`User::to_stored`] need, or 0 without any.
+    /// Returns the cluster version that the rules in the result of [`User::to_stored`] need, or 0 if every
+    /// version with users has them.
     pub(crate) fn module_rules_version(stored: &[u8]) -> u16 {
         let Ok(Stored::First { selectors, .. }) = postcard::from_bytes(stored) else { return 0 };
         selectors.iter().flatten().map(|rule| version_of_rule(rule)).max().unwrap_or(0)

@@ -47,28 +47,30 @@ pub struct Metered<'a> {
 
 impl Metered<'_> {
     /// Works like [`User::check`], and counts the work.
-    pub fn check(self, call: &Resolved, reading: Reading) -> Result<(), Denial> {
-        self.check_all([*call], reading)
+    pub fn check(self, call: &Resolved, db: u8, reading: Reading) -> Result<(), Denial> {
+        self.check_all([(db, *call)], reading)
     }
 
-    /// Checks several calls, which share one limit on the work of matching patterns.
+    /// Checks several calls in their databases, which share one limit on the work of matching patterns.
     pub fn check_all<'a>(
         self,
-        calls: impl IntoIterator<Item = Resolved<'a>>,
+        calls: impl IntoIterator<Item = (u8, Resolved<'a>)>,
         reading: Reading,
     ) -> Result<(), Denial> {
         let mut budget = Budget::default();
-        let checked =
-            calls.into_iter().try_for_each(|it| self.user.check_as(&it, reading, &mut budget));
+        let checked = calls
+            .into_iter()
+            .try_for_each(|(db, it)| self.user.check_as(&it, db, reading, &mut budget));
         self.steps.set(self.steps.get() + budget.work_steps());
         checked
     }
 
-    /// Checks that one selector allows the call `args`, and this access to all keys with these
-    /// prefixes. It is for a command whose keys depend on stored data.
+    /// Checks that one selector allows the call `args` in `db`, and this access to all keys with
+    /// these prefixes. It is for a command whose keys depend on stored data.
     pub fn check_prefixes(
         self,
         args: &[Bytes],
+        db: u8,
         prefixes: &[Bytes],
         flags: KeyFlags,
     ) -> Result<(), Denial> {
@@ -76,7 +78,7 @@ impl Metered<'_> {
         let (mut budget, needed) = (Budget::default(), Permission::needed_for(flags));
         let mut denied = &args[0];
         let is_allowed = self.user.all_selectors().any(|selector| {
-            if selector.check(index, spec, args, Reading::Current, &mut budget).is_err() {
+            if selector.check(index, spec, args, db, Reading::Current, &mut budget).is_err() {
                 return false;
             }
             let lacks = |prefix: &&Bytes| !selector.keys.allow_prefix(prefix, needed, &mut budget);
@@ -222,10 +224,15 @@ impl User {
         !self.passwords.is_empty()
     }
 
-    /// Returns whether the rules outside of parentheses allow every command, key and channel, so
+    /// Returns whether the rules outside of parentheses allow every command, database, key and channel, so
     /// that only the check of an administrative command can fail.
     pub fn is_unrestricted(&self) -> bool {
         self.root.is_unrestricted()
+    }
+
+    /// Returns whether some selector lacks a database.
+    pub fn limits_databases(&self) -> bool {
+        self.all_selectors().any(|it| !it.databases.is_all())
     }
 
     /// Returns whether AUTH with this password succeeds: the user is enabled, and has the password
@@ -234,34 +241,42 @@ impl User {
         (password.is_among(&self.passwords) | self.is_nopass) & self.is_enabled
     }
 
-    /// Checks the command, keys and channels of a call, whose arity must be valid. It allocates
+    /// Checks a call in the database `db`. Its arity must be valid. It allocates
     /// nothing for a call that is allowed, unless the command has `parsed_keys`.
-    pub fn check(&self, call: &Resolved) -> Result<(), Denial> {
-        self.check_within(call, &mut Budget::default())
+    pub fn check(&self, call: &Resolved, db: u8) -> Result<(), Denial> {
+        self.check_within(call, db, &mut Budget::default())
+    }
+
+    /// Returns whether some selector allows the command of a call, whatever its databases, keys and channels.
+    pub fn has_command(&self, call: &Resolved) -> bool {
+        let index = call.stats_index();
+        let spec = table::at(index).unwrap_or(call.spec());
+        self.all_selectors().any(|it| it.has_command(index, spec, call.args(), Reading::Session))
     }
 
     /// Works like [`User::check`], with a budget that several checks can share.
-    pub fn check_within(&self, call: &Resolved, budget: &mut Budget) -> Result<(), Denial> {
-        self.check_as(call, Reading::Session, budget)
+    pub fn check_within(&self, call: &Resolved, db: u8, budget: &mut Budget) -> Result<(), Denial> {
+        self.check_as(call, db, Reading::Session, budget)
     }
 
     fn check_as(
         &self,
         call: &Resolved,
+        db: u8,
         reading: Reading,
         budget: &mut Budget,
     ) -> Result<(), Denial> {
         let (index, args) = (call.stats_index(), call.args());
         // The spec in the table has all key specs, whereas an alternative spec may lack some.
         let spec = table::at(index).unwrap_or(call.spec());
-        let Err(mut furthest) = self.root.check(index, spec, args, reading, budget) else {
+        let Err(mut furthest) = self.root.check(index, spec, args, db, reading, budget) else {
             return Ok(());
         };
         for selector in &self.selectors {
             if budget.is_spent() {
                 break;
             }
-            let Err(refusal) = selector.check(index, spec, args, reading, budget) else {
+            let Err(refusal) = selector.check(index, spec, args, db, reading, budget) else {
                 return Ok(());
             };
             if (refusal.reason, refusal.position) > (furthest.reason, furthest.position) {
@@ -276,7 +291,7 @@ impl User {
         let Refusal { reason, object, detail, .. } = refusal;
         let star: &[u8] = if detail.is_some() { b"*" } else { b"" };
         let object = &object[..object.len().min(DENIED_BYTES_MAX - star.len())];
-        let ran_out = budget.is_spent() && reason != DenialReason::Command;
+        let ran_out = budget.is_spent() && reason > DenialReason::Command;
         Denial {
             reason,
             object: [object, star].concat().into(),
@@ -285,16 +300,21 @@ impl User {
         }
     }
 
-    /// Returns the reply of ACL DRYRUN for `args`, which begin with the command's name.
+    /// Works like [`User::dry_run_in`], in the database of a new connection.
     pub fn dry_run(&self, args: &[Bytes]) -> Reply {
-        let verdict = self.dry_run_unwrapped(args);
+        self.dry_run_in(0, args)
+    }
+
+    /// Returns the reply of ACL DRYRUN in the database `db`. `args` begin with the command's name.
+    pub fn dry_run_in(&self, db: u8, args: &[Bytes]) -> Reply {
+        let verdict = self.dry_run_unwrapped(db, args);
         match Resolved::find(args).map(|call| once::wrapped(call.spec(), args)) {
-            Some(wrapped @ [_, ..]) if verdict == Reply::OK => self.dry_run_unwrapped(wrapped),
+            Some(wrapped @ [_, ..]) if verdict == Reply::OK => self.dry_run_unwrapped(db, wrapped),
             _ => verdict,
         }
     }
 
-    fn dry_run_unwrapped(&self, args: &[Bytes]) -> Reply {
+    fn dry_run_unwrapped(&self, db: u8, args: &[Bytes]) -> Reply {
         let is_known = |call: &Resolved| call.spec().more.subcommands.is_empty() || args.len() == 1;
         let Some(call) = Resolved::find(args).filter(is_known) else {
             let name = args.first().map(|name| shown(name)).unwrap_or_default();
@@ -303,7 +323,7 @@ impl User {
         if call.spec().check_arity(args).is_err() {
             return wrong_arity(call.spec().name);
         }
-        let checked = self.check_as(&call, Reading::Current, &mut Budget::default());
+        let checked = self.check_as(&call, db, Reading::Current, &mut Budget::default());
         checked.map_or_else(|denial| denial.dry_run_reply(), |()| Reply::OK)
     }
 
@@ -313,29 +333,35 @@ impl User {
         self.all_selectors().any(|it| it.allows_channel(channel, is_pattern, &mut budget))
     }
 
-    /// Returns whether some selector grants read permission on a key.
-    pub fn may_read_key(&self, key: &[u8]) -> bool {
+    /// Returns whether some selector grants read permission on a key of `db`, or for `None` of any database.
+    pub fn may_read_key(&self, db: Option<u8>, key: &[u8]) -> bool {
         let mut budget = Budget::default();
-        self.all_selectors().any(|it| it.keys.allow(key, Permission::READ, &mut budget))
+        self.all_selectors().any(|it| {
+            db.is_none_or(|db| it.databases.has(db))
+                && it.keys.allow(key, Permission::READ, &mut budget)
+        })
     }
 
     /// Returns whether one selector grants read permission on all keys with `prefix`, and write
-    /// permission on `destination`.
-    pub(crate) fn may_copy_prefix(&self, prefix: &[u8], destination: &[u8]) -> bool {
+    /// permission on `destination`, in the database `db`.
+    pub(crate) fn may_copy_prefix(&self, db: u8, prefix: &[u8], destination: &[u8]) -> bool {
         let (mut budget, write) = (Budget::default(), Permission { read: false, write: true });
         self.all_selectors().any(|it| {
-            it.keys.allow_prefix(prefix, Permission::READ, &mut budget)
+            it.databases.has(db)
+                && it.keys.allow_prefix(prefix, Permission::READ, &mut budget)
                 && it.keys.allow(destination, write, &mut budget)
         })
     }
 
-    /// Returns whether some selector grants read permission on all keys.
+    /// Returns whether some selector grants read permission on all keys of all databases.
     pub fn may_read_all_keys(&self) -> bool {
         let mut budget = Budget::default();
-        self.all_selectors().any(|it| it.keys.allow_prefix(b"", Permission::READ, &mut budget))
+        self.all_selectors().any(|it| {
+            it.databases.is_all() && it.keys.allow_prefix(b"", Permission::READ, &mut budget)
+        })
     }
 
-    /// Returns a hash of the rules about commands, keys and channels. It is stored, so its input
+    /// Returns a hash of the rules about commands, databases, keys and channels. It is stored, so its input
     /// must not change.
     pub(crate) fn hash_of_rights(&self) -> [u8; 32] {
         let rules: Vec<_> = self.all_selectors().map(|selector| selector.rules(true)).collect();

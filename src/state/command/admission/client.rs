@@ -3,10 +3,12 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use super::{Reason, check_channel};
+use super::{Reason, check_channel, check_patterns};
+use crate::command::arakoon::ranges::check_not_empty;
 use crate::command::connection::{Connection, Server};
 use crate::command::parse::is;
-use crate::command::spec::{Flag, Kind, Spec};
+use crate::command::session::cluster_settings::check_event_classes;
+use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::keyspace::V1;
 
 /// The state of a connection that restricts its commands.
@@ -19,6 +21,8 @@ pub struct ClientMode {
     pub is_monitor: bool,
     /// The client has sent MULTI.
     pub in_transaction: bool,
+    /// The database in which the command will run.
+    pub db: u8,
 }
 
 /// The node's settings and state that decide whether a client may run a command. Each method is
@@ -90,6 +94,13 @@ fn check_allowed(
     node: &dyn NodePolicy,
 ) -> Result<(), Reply> {
     check_channel(spec, args)?;
+    check_patterns(spec, args)?;
+    // Older releases have logged these calls, so the log must still accept them.
+    if spec.does(Behaviour::RepliesLater) {
+        check_not_empty(args)?;
+    } else if spec.has(Flag::Admin) && spec.name == "config|set" {
+        check_event_classes(args)?;
+    }
     match spec.kind {
         Kind::Read(_) | Kind::Write { .. } if mode.is_monitor => {
             Err(Reply::error("ERR Replica can't interact with the keyspace"))

@@ -38,10 +38,13 @@ pub(super) use self::trial::trial;
 use super::acl::{Denial, Metered, Reading, User};
 use super::arakoon::once;
 use super::connection::Connection;
+use super::glob::CHANNEL_PATTERN_BYTES_MAX;
+use super::limits::limit_reply;
 use super::outcome::{Apply, Check, DryRun, Read};
 use super::parse::{is, shown};
 use super::session::discovery::REPLICAOF_NO_ONE;
 use super::spec::{Flag, Kind, Spec};
+use super::subscribers::Query;
 use super::table;
 use super::users::{Change, logged_spec};
 use crate::keyspace::ChannelMessage;
@@ -56,9 +59,9 @@ pub enum Origin<'a> {
     Script(ScriptMode<'a>),
     /// The request comes from a log entry that is being applied, and needs no rights.
     Log,
-    /// The request comes from a log entry that is being applied, on behalf of this user. The
-    /// entry's cluster version decides how the rules are read.
-    LogOf(Metered<'a>, Reading),
+    /// The request comes from a log entry that is being applied, on behalf of this user and in this
+    /// database. The entry's cluster version decides how the rules are read.
+    LogOf(Metered<'a>, u8, Reading),
 }
 
 /// Resolves a request to its command and checks its arity, the cluster version that it needs, and
@@ -94,7 +97,7 @@ pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Reje
             // otherwise unrestricted.
             let is_checked = |user: &&User| !user.is_unrestricted() || call.spec.has(Flag::Admin);
             if let Some(user) = user.filter(is_checked) {
-                user.check(&call).map_err(|it| call.denied(it, Denial::reply))?;
+                user.check(&call, mode.db).map_err(|it| call.denied(it, Denial::reply))?;
             }
             client::check(call.spec, args, mode, node).map_err(rejected)?;
         }
@@ -102,13 +105,14 @@ pub fn admit<'a>(args: &'a [Bytes], origin: Origin) -> Result<Admitted<'a>, Reje
             script::check(call.spec, args, mode).map_err(rejected)?;
             if let Some(user) = mode.user {
                 let reading = Reading::of(mode.rules);
-                user.check(&call, reading).map_err(|it| call.denied(it, Denial::script_reply))?;
+                user.check(&call, mode.db, reading)
+                    .map_err(|it| call.denied(it, Denial::script_reply))?;
             }
         }
         Origin::Log => check_arity()?,
-        Origin::LogOf(user, reading) => {
+        Origin::LogOf(user, db, reading) => {
             check_arity()?;
-            user.check(&call, reading).map_err(|it| call.denied(it, Denial::reply))?;
+            user.check(&call, db, reading).map_err(|it| call.denied(it, Denial::reply))?;
         }
     }
     Ok(Admitted(call))
@@ -146,6 +150,25 @@ fn check_channel(spec: &Spec, args: &[Bytes]) -> Result<(), Reply> {
         let channel = shown(&args[1]);
         return Err(Reply::error(format!(
             "ERR the channel '{channel}' is reserved for Sentinel's events; use another name"
+        )));
+    }
+    Ok(())
+}
+
+/// Refuses a pattern for channels that is too long to be tried on each of them. The arity must be valid.
+#[inline]
+fn check_patterns(spec: &Spec, args: &[Bytes]) -> Result<(), Reply> {
+    let is_too_long = |pattern: &Bytes| pattern.len() > CHANNEL_PATTERN_BYTES_MAX;
+    let is_refused = match spec.kind {
+        Kind::Connection(Connection::PSubscribe) => args[1..].iter().any(is_too_long),
+        Kind::Connection(Connection::PubSub) => {
+            matches!(Query::of(args), Some(Query::Names(_, Some(pattern))) if is_too_long(pattern))
+        }
+        _ => false,
+    };
+    if is_refused {
+        return Err(limit_reply(format!(
+            "a pattern for channels may have {CHANNEL_PATTERN_BYTES_MAX} bytes (shorten it with *)"
         )));
     }
     Ok(())
@@ -377,8 +400,12 @@ mod tests {
         let user = User::open_default();
         let user = Some(&user);
         let client = Origin::Client(ClientMode::default(), &Node(CLUSTER_VERSION), user);
-        let script =
-            Origin::Script(ScriptMode { rules: Rules::newest(), is_from_log: true, user: None });
+        let script = Origin::Script(ScriptMode {
+            rules: Rules::newest(),
+            is_from_log: true,
+            user: None,
+            db: 0,
+        });
         for origin in [client, script, Origin::Log] {
             assert_eq!(reason("GET k", origin), None);
             assert_eq!(reason("nosuch k", origin), Some(Reason::Unknown));

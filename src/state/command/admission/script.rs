@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use resp::Reply;
 
-use super::{Reason, check_channel};
+use super::{Reason, check_channel, check_patterns};
 use crate::command::acl::Metered;
 use crate::command::connection::{Connection, Export};
 use crate::command::parse::{SYNTAX, shown};
@@ -32,6 +32,8 @@ pub struct ScriptMode<'a> {
     pub is_from_log: bool,
     /// The user that called the script, or `None` if it may do everything.
     pub user: Option<Metered<'a>>,
+    /// The database that the script has selected.
+    pub db: u8,
 }
 
 pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(), (Reason, Reply)> {
@@ -55,6 +57,9 @@ pub(super) fn check(spec: &Spec, args: &[Bytes], mode: ScriptMode) -> Result<(),
         let name = shown(&args[0]);
         let text = format!("ERR {name} command is not allowed with BLOCK option from scripts");
         return Err((Reason::Forbidden, Reply::error(text)));
+    }
+    if mode.rules.matches_long_channels {
+        check_patterns(spec, args).map_err(|reply| (Reason::Forbidden, reply))?;
     }
     if mode.rules.reserves_sentinel_channels {
         check_channel(spec, args).map_err(|reply| (Reason::Forbidden, reply))?;

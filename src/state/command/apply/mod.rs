@@ -306,7 +306,7 @@ fn admit_from_log<'a>(
 ) -> Result<Result<Admitted<'a>, Rejection<'a>>, ApplyError> {
     match admit(
         &call.args,
-        user.map_or(Origin::Log, |(user, reading)| Origin::LogOf(user, reading)),
+        user.map_or(Origin::Log, |(user, reading)| Origin::LogOf(user, call.db, reading)),
     ) {
         Err(rejection) if rejection.reason == Reason::Unknown => Err(unknown(call)),
         admitted => Ok(admitted),

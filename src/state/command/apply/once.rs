@@ -9,6 +9,7 @@
 //! first attempt did.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use resp::Reply;
@@ -21,6 +22,7 @@ use crate::command::arakoon::once::needs::{CallList, Needs};
 use crate::command::arakoon::once::record;
 use crate::command::batch::{Item, OnceMark};
 use crate::command::outcome::{Failure, Outcome};
+use crate::command::parse::{is, parse_db};
 use crate::command::scripting;
 use crate::command::users::DeniedIn;
 use crate::keyspace::ReadError;
@@ -79,9 +81,17 @@ impl Applying<'_> {
             Item::Transaction { calls, .. } => &calls[..],
             _ => &[],
         };
-        let all = own.iter().map(|call| &call.args).chain(nested);
+        // The record does not say where a script has made a call, so that must be allowed wherever it has been.
+        let mut databases = BTreeSet::from([0]);
+        if user.limits_databases() {
+            let selections = nested.iter().filter(|args| args.len() == 2 && is(&args[0], "SELECT"));
+            let selected = selections.filter_map(|args| parse_db(&args[1]).ok());
+            databases = own.iter().map(|call| call.db).chain(selected).collect();
+        }
+        let nested = databases.iter().flat_map(|db| nested.iter().map(move |args| (*db, args)));
+        let all = own.iter().map(|call| (call.db, &call.args)).chain(nested);
         let is_valid = |call: &Resolved| call.spec().check_arity(call.args()).is_ok();
-        let calls = all.filter_map(|args| Resolved::find(args)).filter(is_valid);
+        let calls = all.filter_map(|(db, args)| Some((db, Resolved::find(args).filter(is_valid)?)));
         let steps = Cell::new(0);
         let checked = Metered { user, steps: &steps }.check_all(calls, Reading::Current);
         self.keyspace.meter().spend(steps.get());

@@ -158,7 +158,8 @@ impl Rights {
             self.has_changed = true;
             let is_allowed = |feed: &Feed| {
                 let owner = self.table.get(&feed.owner);
-                owner.is_some_and(|owner| owner.may_copy_prefix(&feed.prefix, &feed.stream))
+                owner
+                    .is_some_and(|owner| owner.may_copy_prefix(feed.db, &feed.prefix, &feed.stream))
             };
             keyspace
                 .feed_writer()

@@ -190,7 +190,8 @@ fn drop_feed(keyspace: &mut Keyspace, stream: &Bytes) -> Outcome {
 fn list(view: &ReadContext, _: &[Bytes]) -> Outcome {
     let user = view.caller().map(|caller| caller.user().user);
     let mut feeds = view.feeds()?;
-    feeds.retain(|(feed, _)| user.is_none_or(|user| user.may_read_key(&feed.stream)));
+    feeds
+        .retain(|(feed, _)| user.is_none_or(|user| user.may_read_key(Some(feed.db), &feed.stream)));
     Ok(Reply::Array(feeds.into_iter().map(describe).collect()))
 }
 

@@ -101,7 +101,6 @@ pub static COMMANDS: &[Spec] = &[
             behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::RepliesLater],
             categories: &[Category::Keyspace, Category::Dangerous],
             reach: Some(|args| reach_of_prefix(args, REMOVE)),
-            audit: Some(audit::empty_prefix),
             ..More::NONE
         },
     },
@@ -198,6 +197,20 @@ fn list(view: &ReadContext, range: &KeyRange, options: &[Bytes]) -> Outcome {
         Ok(limit > 0)
     })?;
     Ok(Reply::Array(found))
+}
+
+/// Refuses an AK.DELPREFIX or AK.DELRANGE that begins at the empty text. An unset variable gives that, and the call
+/// would delete the keys of everyone.
+pub(in crate::command) fn check_not_empty(args: &[Bytes]) -> Result<(), Reply> {
+    match &args[1..] {
+        [prefix] if prefix.is_empty() => {
+            Err(Reply::error("ERR the prefix is empty; to delete all keys, use AK.DELRANGE - +"))
+        }
+        [first, _] if matches!(first[..], [b'[' | b'(']) => Err(Reply::error(
+            "ERR the lower bound is empty; to delete from the first key on, use the bound -",
+        )),
+        _ => Ok(()),
+    }
 }
 
 fn bounds_of_call(args: &[Bytes]) -> Result<KeyRange, Reply> {

@@ -130,7 +130,7 @@ pub static COMMANDS: &[Spec] = &[
         since: "1.0.0",
         syntax: "",
         summary: "Returns how many keys the selected database has.",
-        complexity: "O(1)",
+        complexity: "O(1), or O(N) while the N keys of a deleted range leave the disk",
         more: More {
             categories: &[Category::Keyspace],
             tips: &[Tip::RequestAllShards, Tip::ResponseAggSum],
@@ -300,7 +300,8 @@ fn between(least: &[u8], greatest: &[u8], random: &mut Random) -> Vec<u8> {
 }
 
 fn dbsize(view: &View, _: &[Bytes]) -> Outcome {
-    Ok(Reply::Integer(view.keys() as i64))
+    let keys = if view.rules().omits_deleted_ranges { view.undeleted_keys()? } else { view.keys() };
+    Ok(Reply::Integer(keys as i64))
 }
 
 /// Parses ASYNC or SYNC. Both behave the same: the keys disappear at once, and their disk space is

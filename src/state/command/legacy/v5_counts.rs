@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::command::glob::matches_channel;
+use crate::command::glob::matches_short_channel;
 use crate::command::scripting::questions::{Answers, Question, RECEIVERS};
 
 /// Returns the channel or prefix that a question is about.
@@ -52,7 +52,9 @@ impl Answers {
         let patterns = covering
             .find_map(|(_, it)| if let Reply::Array(all) = it { Some(all) } else { None })?;
         let count = |pair: &[Reply]| match pair {
-            [Reply::Bulk(pattern), Reply::Integer(count)] if matches_channel(pattern, channel) => {
+            [Reply::Bulk(pattern), Reply::Integer(count)]
+                if matches_short_channel(pattern, channel) =>
+            {
                 *count
             }
             _ => 0,

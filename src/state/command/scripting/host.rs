@@ -49,8 +49,9 @@ fn admit_call<'a>(
     rules: &'static Rules,
     is_from_log: bool,
     caller: Option<&Caller>,
+    db: u8,
 ) -> Result<Admitted<'a>, Reply> {
-    let mode = ScriptMode { rules, is_from_log, user: caller.map(Caller::user) };
+    let mode = ScriptMode { rules, is_from_log, user: caller.map(Caller::user), db };
     let call =
         admit(args, Origin::Script(mode)).map_err(|Rejection { reply, denial, .. }| {
             if let Some((caller, denial)) = caller.zip(denial) {
@@ -69,8 +70,9 @@ fn permits(
     rules: &'static Rules,
     is_from_log: bool,
     caller: Option<&Caller>,
+    db: u8,
 ) -> Result<bool, Reply> {
-    let mode = ScriptMode { rules, is_from_log, user: None };
+    let mode = ScriptMode { rules, is_from_log, user: None, db };
     let call = match admit(args, Origin::Script(mode)) {
         Ok(call) => *call,
         Err(Rejection { call: Some(call), reason, .. }) if reason != Reason::Unknown => call,
@@ -80,7 +82,7 @@ fn permits(
     let Some(user) = user.filter(|it| !it.user.is_unrestricted()) else { return Ok(true) };
     // The keys of a call with the wrong number of arguments are not defined.
     call.spec().check_arity(args)?;
-    Ok(user.check(&call, Reading::of(rules)).is_ok())
+    Ok(user.check(&call, db, Reading::of(rules)).is_ok())
 }
 
 /// The steps by which both hosts admit a call.
@@ -91,6 +93,9 @@ trait Admitting {
     fn disabled(&self) -> &[u8];
 
     fn rules_and_caller(&self) -> (&'static Rules, Option<&Caller>);
+
+    /// Returns the database that the script has selected.
+    fn db(&self) -> u8;
 
     /// Charges work to the script's instructions and to the meter of its data.
     fn spend(&mut self, steps: u64) -> Result<(), Stopped>;
@@ -107,14 +112,14 @@ trait Admitting {
         }
         let (rules, caller) = self.rules_and_caller();
         let args = v4_options::disabled(&args, rules).unwrap_or(args);
-        let admitted = admit_call(&args, rules, Self::IS_FROM_LOG, caller);
+        let admitted = admit_call(&args, rules, Self::IS_FROM_LOG, caller, self.db());
         self.charge_check()?;
         admitted.map_or_else(Ok, |call| self.run_admitted(call, reads_reply))
     }
 
     fn check_rights(&mut self, args: &[Bytes]) -> Result<Result<bool, Reply>, Stopped> {
         let (rules, caller) = self.rules_and_caller();
-        let verdict = permits(args, rules, Self::IS_FROM_LOG, caller);
+        let verdict = permits(args, rules, Self::IS_FROM_LOG, caller, self.db());
         self.charge_check().map(|()| verdict)
     }
 
@@ -394,6 +399,10 @@ impl<'k, 'a> FromLog<'k, 'a> {
 impl Admitting for FromLog<'_, '_> {
     const IS_FROM_LOG: bool = true;
 
+    fn db(&self) -> u8 {
+        self.context.selected()
+    }
+
     fn disabled(&self) -> &[u8] {
         &self.disabled
     }
@@ -571,6 +580,10 @@ impl<'v, 'a> OnView<'v, 'a> {
 
 impl Admitting for OnView<'_, '_> {
     const IS_FROM_LOG: bool = false;
+
+    fn db(&self) -> u8 {
+        self.database.unwrap_or(self.context.db())
+    }
 
     fn disabled(&self) -> &[u8] {
         &self.disabled

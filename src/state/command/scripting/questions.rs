@@ -6,6 +6,7 @@
 //! | A call of `INFO`, `PUBSUB` or `WAIT` | Its reply |
 //! | `PUBLISH channel`, `SPUBLISH channel` | The number of receivers |
 //! | `RECEIVERS prefix` | Each pattern and its subscribers, or null if there are too many subscriptions. Unless it is null, the counts of all subscribed channels with the prefix are answered too. |
+//! | `POLLS group` | The polls of a consumer group that are not in the log, as in `stream/polls.rs` |
 //! | `SCAN cursor` | The position of a cursor of the node, or null |
 //! | `IDLETIME space key`, `FREQ space key` | The reply of that subcommand of `OBJECT`. From cluster version 6 on, an idle time comes with the log index up to which it includes the writes. |
 //!
@@ -41,6 +42,9 @@ pub type Question = Vec<Bytes>;
 /// The name of the question about all channels with a prefix.
 pub(crate) const RECEIVERS: &str = "RECEIVERS";
 
+/// The name of the question about the polls of a consumer group.
+pub(crate) const POLLS: &str = "POLLS";
+
 /// Returns the question about the receivers of one channel.
 pub fn of_count(is_sharded: bool, channel: Bytes) -> Question {
     vec![if is_sharded { "SPUBLISH" } else { "PUBLISH" }.into(), channel]
@@ -58,6 +62,8 @@ pub enum Topic<'a> {
     Receivers(bool, &'a Bytes),
     /// The receivers of all channels with this prefix.
     ReceiversByPrefix(&'a Bytes),
+    /// The polls of the consumer group with this hash.
+    Polls(u64),
     /// The position of this cursor of SCAN.
     Cursor(u64),
     /// The idle time of a key, with the space of its database.
@@ -77,6 +83,7 @@ impl<'a> Topic<'a> {
             [name, channel] if is(name, "PUBLISH") => Topic::Receivers(false, channel),
             [name, channel] if is(name, "SPUBLISH") => Topic::Receivers(true, channel),
             [name, prefix] if name == RECEIVERS => Topic::ReceiversByPrefix(prefix),
+            [name, group] if name == POLLS => Topic::Polls(number(group)),
             [name, cursor] if is(name, "SCAN") => Topic::Cursor(number(cursor)),
             [name, space, key] if is(name, "IDLETIME") => {
                 Topic::IdleTime(number(space) as u32, key)
@@ -192,7 +199,7 @@ pub(super) fn lacks_use_of(call: Admitted) -> bool {
 /// Returns a reply that has the shape of the real one.
 fn empty_answer(question: &[Bytes]) -> Reply {
     match Topic::of(question) {
-        Some(Topic::Info(_)) => Reply::bulk(""),
+        Some(Topic::Info(_) | Topic::Polls(_)) => Reply::bulk(""),
         // A script that stops publishing when nobody listens would hide its further channels.
         Some(Topic::Receivers(..)) => Reply::Integer(1),
         Some(Topic::Cursor(_)) => Reply::Null,

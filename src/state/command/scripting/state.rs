@@ -12,6 +12,7 @@ use super::used_keys::{Collector, HashedKeys, UsedKey};
 use crate::command::admission::Admitted;
 use crate::command::audit::{AuditedCall, ScriptCall};
 use crate::command::outcome::Outcome;
+use crate::command::stream::polls::Poll;
 use crate::keyspace::{ChannelMessage, ReadBytes, ReplicatedClock, Rules, Version};
 
 /// The inputs of a request's scripts, and what they have done besides writing rows.
@@ -40,6 +41,7 @@ pub struct ScriptState {
     used_keys: RefCell<Collector>,
     /// See [`ScriptState::take_unchanged_keys`].
     unchanged_keys: RefCell<Vec<UnchangedKey>>,
+    polls: RefCell<Vec<Poll>>,
     /// The calls of the latest logged script that the audit trail records.
     audited: RefCell<Vec<ScriptCall>>,
 }
@@ -146,6 +148,15 @@ impl ScriptState {
     /// writes, so the request may stay out of the log only if that has such a write for each key already.
     pub fn take_unchanged_keys(&self) -> Vec<UnchangedKey> {
         self.unchanged_keys.take()
+    }
+
+    pub(in crate::command) fn note_poll(&self, poll: Poll) {
+        self.polls.borrow_mut().push(poll);
+    }
+
+    /// Takes the polls of consumers that have found nothing in a dry run.
+    pub fn take_polls(&self) -> Vec<Poll> {
+        self.polls.take()
     }
 
     /// Buffers a message from a script on a view, until it is certain that the script will not be

@@ -71,7 +71,9 @@ pub(super) fn list(context: &ReadContext, args: &[Bytes]) -> Outcome {
     for index in context.indexes()? {
         let prefixes = &index.schema.prefixes;
         let caller = context.caller();
-        if caller.is_none_or(|it| it.user().check_prefixes(args, prefixes, READ).is_ok()) {
+        if caller
+            .is_none_or(|it| it.user().check_prefixes(args, context.db(), prefixes, READ).is_ok())
+        {
             names.push(index.name.clone());
         }
         context.spend(caller.map_or(0, |caller| caller.take_steps()))?;

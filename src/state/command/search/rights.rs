@@ -25,7 +25,7 @@ pub(super) fn require(
 ) -> Result<(), Failure> {
     let Some(caller) = caller else { return Ok(()) };
     caller.note_unlisted_keys();
-    let checked = caller.user().check_prefixes(call, prefixes, flags);
+    let checked = caller.user().check_prefixes(call, view.db(), prefixes, flags);
     view.spend(caller.take_steps())?;
     checked.map_err(|denial| {
         let reply = denial.reply();

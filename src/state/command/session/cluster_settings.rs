@@ -123,6 +123,19 @@ fn change(args: &[Bytes]) -> Result<Change, Reply> {
     changed.map_err(|reason| failed(name, &reason))
 }
 
+/// Refuses a CONFIG SET that asks for the events of missed keys, which no node sends.
+pub(in crate::command) fn check_event_classes(args: &[Bytes]) -> Result<(), Reply> {
+    const NAME: &str = "notify-keyspace-events";
+    let has_misses =
+        |letters: &Bytes| EventClasses::parse(letters).is_some_and(|it| it.sent() != it);
+    match &args[2..] {
+        [name, letters] if is(name, NAME) && has_misses(letters) => {
+            Err(failed(NAME, "this server sends no keymiss events; remove the class 'm'"))
+        }
+        _ => Ok(()),
+    }
+}
+
 pub(super) fn failed(name: &str, reason: &str) -> Reply {
     Reply::error(format!(
         "ERR CONFIG SET failed (possibly related to argument '{name}') - {reason}"

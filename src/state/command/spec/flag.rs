@@ -102,6 +102,8 @@ pub enum Behaviour {
     HadOppositeOomFlag,
     /// The reply says how a key has been used, which the handler asks its node.
     ReportsUse,
+    /// With an argument behind its key, the reply says when consumers have polled, which the handler asks its node.
+    ReportsPolls,
 }
 
 named! {

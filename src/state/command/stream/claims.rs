@@ -4,7 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::delivery::Delivery;
-use super::reading::BLOCKED_SEEN_EVERY_MS;
+use super::polls::{self, BLOCKED_SEEN_EVERY_MS};
 use super::{
     add_to_counter, entry_reply, first_id, id_argument, id_reply, now_ms, now_ms_of,
     stream_and_group,
@@ -312,10 +312,11 @@ fn claims_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, F
     let (call, now_ms) = (AutoClaim::parse(args)?, now_ms_of(view));
     let Some(stream) = elements(view, call.key, Type::Stream)? else { return Ok(None) };
     let Some(group) = stream.group(&args[2])? else { return Ok(None) };
-    let is_recent = |it: Consumer| now_ms.saturating_sub(it.seen_ms) < BLOCKED_SEEN_EVERY_MS;
-    if !stream.consumer(group, &args[3])?.is_some_and(is_recent) {
+    let is_recent = |it: &Consumer| now_ms.saturating_sub(it.seen_ms) < BLOCKED_SEEN_EVERY_MS;
+    let Some(consumer) = stream.consumer(group, &args[3])?.filter(is_recent) else {
         return Ok(None);
-    }
+    };
+    polls::note(view, [&args[1], &args[2], &args[3]], consumer.seen_ms);
     let mut attempts = call.count.saturating_mul(ATTEMPTS_PER_ENTRY);
     let (mut cursor, mut is_unchanged) = (StreamId::MIN, true);
     stream.search_pending(group, None, call.first, &mut |pending| {

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::groups::no_such_group;
+use super::polls::Polls;
 use super::{entry_reply, id_reply, now_ms_of, wrong_options};
 use crate::command::collection::elements;
 use crate::command::legacy::v1_texts;
@@ -11,7 +12,7 @@ use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::READ;
-use crate::command::spec::{Cost, Group, KeySpec, More, Spec, Tip, read_kind};
+use crate::command::spec::{Behaviour, Cost, Group, KeySpec, More, Spec, Tip, read_kind};
 use crate::keyspace::{
     Consumer, Elements, Pending, Producers, ReadStream, StreamGroup, StreamId, StreamState, Type,
     View,
@@ -48,7 +49,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "key group",
         summary: "Describes each consumer of a group.",
         complexity: "O(N) for N consumers",
-        more: UNSTABLE,
+        more: More { behaviours: &[Behaviour::ReportsPolls], ..UNSTABLE },
     },
     Spec {
         name: "xinfo|groups",
@@ -90,7 +91,7 @@ static SUBCOMMANDS: &[Spec] = &[
         syntax: "key [FULL [COUNT count]]",
         summary: "Describes a stream; FULL adds its entries, groups and consumers.",
         complexity: "O(log N) for a stream of N entries",
-        more: More::NONE,
+        more: More { behaviours: &[Behaviour::ReportsPolls], ..More::NONE },
     },
 ];
 
@@ -134,9 +135,14 @@ fn maybe(known: Option<u64>) -> Reply {
 fn shown_consumers(
     stream: &Elements,
     group: StreamGroup,
+    (key, group_name): (&[u8], &[u8]),
 ) -> Result<Vec<(Bytes, Consumer)>, Failure> {
     let mut all = stream.consumers(group)?;
     all.retain(|(name, consumer)| !consumer.is_placeholder(name, stream.view().rules()));
+    let polls = Polls::ask(stream.view(), key, group_name);
+    for (name, consumer) in &mut all {
+        consumer.seen_ms = polls.seen_ms(name, consumer.seen_ms);
+    }
     Ok(all)
 }
 
@@ -162,7 +168,7 @@ fn consumers(view: &View, args: &[Bytes]) -> Outcome {
     let stream = found(view, &args[2])?;
     let group = stream.group(&args[3])?.ok_or_else(|| no_such_group(&args[2], &args[3]))?;
     let (now_ms, mut all) = (now_ms_of(view), ReplyBuilder::new(view));
-    for (name, consumer) in shown_consumers(&stream, group)? {
+    for (name, consumer) in shown_consumers(&stream, group, (&args[2], &args[3]))? {
         all.charge_old_estimate(view, name.len() + 300)?;
         let pending = stream.pending_count(group, Some(&name))?;
         let inactive = consumer.active_ms.map_or(-1, |at| now_ms.saturating_sub(at) as i64);
@@ -232,7 +238,7 @@ fn stream(view: &View, args: &[Bytes]) -> Outcome {
         ]),
         Some(count) => map([
             ("entries", first_entries(&stream, count)?),
-            ("groups", all_of_groups(view, &stream, &state, count)?),
+            ("groups", all_of_groups(view, &args[2], &stream, &state, count)?),
         ]),
     }) else {
         unreachable!("map returns a map reply")
@@ -251,12 +257,18 @@ fn first_entries(stream: &Elements, count: usize) -> Outcome {
     Ok(Reply::Array(entries))
 }
 
-fn all_of_groups(view: &View, stream: &Elements, state: &StreamState, count: usize) -> Outcome {
+fn all_of_groups(
+    view: &View,
+    key: &[u8],
+    stream: &Elements,
+    state: &StreamState,
+    count: usize,
+) -> Outcome {
     let mut groups = ReplyBuilder::new(view);
     for (name, group) in stream.groups()? {
         groups.charge_old_estimate(view, name.len() + 400)?;
         let mut consumers = ReplyBuilder::new(view);
-        for (name, consumer) in shown_consumers(stream, group)? {
+        for (name, consumer) in shown_consumers(stream, group, (key, &name))? {
             consumers.charge_old_estimate(view, name.len() + 300)?;
             let about = map([
                 ("name", Reply::Bulk(name.clone())),

@@ -9,6 +9,7 @@ pub mod entries;
 pub mod groups;
 pub(super) mod idempotence;
 pub mod info;
+pub mod polls;
 pub mod reading;
 mod reclaiming;
 pub(super) mod references;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::delivery::Delivery;
+use super::polls::{self, BLOCKED_SEEN_EVERY_MS, SEEN_EVERY_MS};
 use super::{
     INVALID_ID, add_to_counter, entry_reply, id_argument, id_reply, no_group, now_ms, now_ms_of,
     reclaiming,
@@ -67,14 +68,6 @@ const fn stream_keys(start: usize) -> KeySpec {
     let begin = Begin::Keyword { word: "STREAMS", start };
     KeySpec { flags: READ, flags_of_call: None, begin, find }
 }
-
-/// An XREADGROUP that finds no entries must still update the time at which its consumer was last
-/// seen. That update is a write to the log, so it is done at most once in this interval.
-const SEEN_EVERY_MS: u64 = 50;
-/// The minimum interval at which a blocking XREADGROUP updates its consumer's last-seen time while
-/// it finds no entries. The interval is longer than `SEEN_EVERY_MS`, because idle consumers repeat
-/// that call indefinitely. The same holds for XAUTOCLAIM.
-pub(super) const BLOCKED_SEEN_EVERY_MS: u64 = 10_000;
 
 /// When a consumer rereads its pending entries, they are fetched in batches of this size instead of
 /// all at once, because the reply may reach its size limit after only a few entries.
@@ -307,7 +300,13 @@ fn no_group_to_read(key: &[u8], group: &[u8]) -> Reply {
 /// Checks whether XREADGROUP would change nothing, so that it does not need a log entry. That is
 /// the case if it finds no entry and the consumer's last-seen time is recent.
 fn delivers_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
-    let GroupRead::Nothing(reply) = foresee(view, args)? else { return Ok(None) };
+    let mut seen = Vec::new();
+    let GroupRead::Nothing(reply) =
+        foresee_with(view, args, |names, at_ms| seen.push((names, at_ms)))?
+    else {
+        return Ok(None);
+    };
+    seen.into_iter().for_each(|(names, seen_ms)| polls::note(view, names, seen_ms));
     Ok(Some(reply))
 }
 
@@ -324,6 +323,15 @@ pub enum GroupRead {
 
 /// Returns what the XREADGROUP with `args` would do.
 pub fn foresee(view: &View, args: &[Bytes]) -> Result<GroupRead, Failure> {
+    foresee_with(view, args, |_, _| ())
+}
+
+/// Like [`foresee`]. `on_seen` gets each key with the group and the consumer, and the consumer's stored time.
+fn foresee_with<'a>(
+    view: &View,
+    args: &'a [Bytes],
+    mut on_seen: impl FnMut([&'a Bytes; 3], u64),
+) -> Result<GroupRead, Failure> {
     let call = Call::parse_for_group(args)?;
     let (group_name, consumer) = call.group.expect("the parser requires GROUP");
     let (mut replies, mut is_known) = (Vec::new(), true);
@@ -332,6 +340,7 @@ pub fn foresee(view: &View, args: &[Bytes]) -> Result<GroupRead, Failure> {
         let stream = stream.ok_or_else(|| no_group_to_read(key, group_name))?;
         let group = stream.group(group_name)?.ok_or_else(|| no_group_to_read(key, group_name))?;
         let seen_ms = stream.consumer(group, consumer)?.map(|consumer| consumer.seen_ms);
+        seen_ms.into_iter().for_each(|at_ms| on_seen([key, group_name, consumer], at_ms));
         let every_ms = call.timeout.map_or(SEEN_EVERY_MS, |_| BLOCKED_SEEN_EVERY_MS);
         is_known &= seen_ms.is_some_and(|at| now_ms_of(view).saturating_sub(at) < every_ms);
         let mut may_deliver = false;

@@ -78,7 +78,12 @@ impl Seed {
 
     /// Returns the cluster version that seeding these users needs.
     pub fn min_version(&self) -> u16 {
-        self.rows().iter().map(|(_, rules)| User::module_rules_version(rules)).fold(V2, u16::max)
+        Seed::version_of(&self.users)
+    }
+
+    /// Returns the cluster version that storing `users` needs.
+    pub fn version_of(users: &[Arc<User>]) -> u16 {
+        users.iter().map(|user| User::module_rules_version(&user.to_stored())).fold(V2, u16::max)
     }
 
     /// Returns the parts that this seed fills.

@@ -26,6 +26,8 @@ impl ReadBytes {
 /// One access to a key, in any logical database.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyAccess {
+    /// The database of a changed key. It is 0 for a read.
+    pub db: u8,
     /// The key.
     pub key: Bytes,
     /// The position in the log entry of the command or transaction that accessed the key. `None` if

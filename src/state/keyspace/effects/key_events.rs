@@ -107,6 +107,12 @@ impl EventClasses {
         self.0
     }
 
+    /// Returns the setting without the class `m`, which has no events. Config files and stored settings may
+    /// have it.
+    pub fn sent(self) -> EventClasses {
+        EventClasses(self.0 & !EventClasses::NONE.with(Missed).0)
+    }
+
     fn all() -> EventClasses {
         LETTERS[..ALL].iter().fold(EventClasses::NONE, |classes, (_, class)| classes.with(*class))
     }
@@ -159,6 +165,11 @@ impl KeyEvent {
     /// Returns the argument of [`KeyEvent::of_subscription`], if that has created this event.
     pub(in crate::keyspace) fn subscription(&self) -> Option<&Bytes> {
         (self.classes == EventClasses::NONE).then_some(&self.key)
+    }
+
+    /// Returns the number of the key's database.
+    pub fn db(&self) -> u8 {
+        self.db
     }
 
     /// Returns the key's name.

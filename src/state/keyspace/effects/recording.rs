@@ -71,9 +71,9 @@ pub struct ReadyKey {
 }
 
 impl EntryEffects {
-    pub(in crate::keyspace) fn note_changed(&mut self, key: &[u8]) {
+    pub(in crate::keyspace) fn note_changed(&mut self, db: u8, key: &[u8]) {
         let (key, item) = (Bytes::copy_from_slice(key), self.item);
-        self.changed.keys.push(KeyAccess { key, item, read: false });
+        self.changed.keys.push(KeyAccess { db, key, item, read: false });
     }
 
     /// Records that a command read these keys.
@@ -83,7 +83,8 @@ impl EntryEffects {
         }
         if self.notes_reads {
             let EntryEffects { changed, read_bytes, item, .. } = self;
-            let touched = |key: &Bytes| KeyAccess { key: key.clone(), item: *item, read: true };
+            let touched =
+                |key: &Bytes| KeyAccess { db: 0, key: key.clone(), item: *item, read: true };
             changed.keys.extend(keys.take_while(|key| read_bytes.admit(key)).map(touched));
             changed.all |= read_bytes.is_exceeded();
         }

@@ -13,8 +13,8 @@
 //!         numbers of two swapped databases in the lowest bytes
 //! ```
 //!
-//! Events that have been overwritten count as unrelated. Otherwise a slow transaction on a busy cluster
-//! could never commit.
+//! The journal cannot tell what its overwritten events were, nor which keys a swap has brought in. From cluster
+//! version 10 on, both count as a change.
 
 use std::collections::BTreeMap;
 
@@ -196,7 +196,7 @@ impl View<'_> {
         Ok(Some(Version { index, ..version }))
     }
 
-    /// Returns whether one of the keys that were missing at WATCH has existed since.
+    /// Returns whether one of the keys that were missing at WATCH may have existed since.
     pub fn has_any_appeared<'k>(
         &self,
         watched: impl Iterator<Item = Watched<'k>>,
@@ -216,6 +216,10 @@ impl View<'_> {
             missing.iter().map(|(db, key, since)| (creation(*db, key), *since)).collect();
         let stored = read_counted(self.rows, &HEAD_ROW)?;
         let (pages, tail) = tail.unwrap_or((stored.0, &stored.1));
+        let aborts = self.rules().aborts_uncertain_watches;
+        if aborts && first / (PAGE_EVENTS as u64) < pages.saturating_sub(PAGES_MAX) {
+            return Ok(true);
+        }
         // The number of the latest swap of each pair of databases.
         let mut swaps = BTreeMap::new();
         for page in (first / PAGE_EVENTS as u64).max(pages.saturating_sub(PAGES_MAX))..=pages {
@@ -234,7 +238,8 @@ impl View<'_> {
         for (db, key, since) in missing {
             for ((_, other), _) in swaps.range((db, 0)..=(db, u8::MAX)).filter(|it| *it.1 >= since)
             {
-                if self.in_database(*other, |view| view.version(key))?? != Version::ABSENT {
+                if aborts || self.in_database(*other, |view| view.version(key))?? != Version::ABSENT
+                {
                     return Ok(true);
                 }
             }

@@ -36,7 +36,7 @@ pub fn acl(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         "list" => Ok(Reply::Array(users.iter().map(|it| Reply::Bulk(it.list_line())).collect())),
         "getuser" => Ok(users.get(&rest[0]).map_or(Reply::Null, |user| user.getuser_reply())),
         "dryrun" => match users.get(&rest[0]) {
-            Some(user) => Ok(user.dry_run(&rest[1..])),
+            Some(user) => Ok(user.dry_run_in(client.db(), &rest[1..])),
             None => Err(Reply::error(format!("ERR User '{}' not found", shown(&rest[0])))),
         },
         "cat" => categories(rest, &args[1]),

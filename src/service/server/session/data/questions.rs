@@ -1,4 +1,4 @@
-//! Answers the questions of scripts and of OBJECT; see [`crate::command::scripting::questions`].
+//! Answers the questions of scripts, OBJECT and XINFO; see [`crate::command::scripting::questions`].
 //!
 //! A request that lacks an answer runs again. If it is in the log, it is proposed again, and no
 //! other write of its client may overtake it. So it must be alone in its submission. A script that is
@@ -108,6 +108,7 @@ fn answer(cx: Context, question: &Question) -> Reply {
         Some(Topic::Receivers(is_sharded, channel)) => {
             count(cx.shared.pubsub.count_receivers(&ChannelMessage::new(is_sharded, channel, &[])))
         }
+        Some(Topic::Polls(group)) => cx.shared.polls.answer(group),
         Some(Topic::Cursor(cursor)) => {
             cx.shared.cursors.lock().find(cursor).map_or(Reply::Null, Reply::Bulk)
         }
@@ -137,7 +138,9 @@ impl Asker {
     pub fn of(spec: &Spec) -> Asker {
         match () {
             () if spec.runs_lua() => Asker::Script,
-            () if spec.does(Behaviour::ReportsUse) => Asker::Command,
+            () if spec.does(Behaviour::ReportsUse) || spec.does(Behaviour::ReportsPolls) => {
+                Asker::Command
+            }
             () => Asker::None,
         }
     }

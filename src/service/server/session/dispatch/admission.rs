@@ -47,6 +47,7 @@ pub fn admit<'a>(
         is_resp2_subscriber: cx.client.is_resp2_subscriber(),
         is_monitor: cx.client.has(ClientFlag::Monitor),
         in_transaction: state.transaction.is_open(),
+        db: state.transaction.queued_db().unwrap_or(cx.client.db()),
     };
     if !mode.in_transaction {
         state.queued_version = 0;

@@ -6,12 +6,14 @@ use super::admission::defers_raise;
 use super::gates::{missing_database, wait_while_paused};
 use super::refusal::{handle_rejection, reject};
 use super::{Stage, Stop, answer};
+use crate::command::acl::without_idle_rules;
 use crate::command::admission::{
-    Action, Admitted, Origin, Reason, Rejection, admit, admit_logged_form,
+    Action, Admitted, NodePolicy, Origin, Reason, Rejection, admit, admit_logged_form,
 };
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::users::Change;
+use crate::keyspace::V10;
 use crate::server::session::commands::cluster;
 use crate::server::session::commands::user_changes::{self, Prepared};
 use crate::server::session::context::{Context, Response, Wait};
@@ -60,7 +62,7 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
     }
     let in_transaction = state.transaction.is_open();
     let prepared = user_changes::prepare(cx, change, call, state.transaction.changes_users());
-    let Prepared { args, settings } = match prepared {
+    let Prepared { mut args, settings } = match prepared {
         Ok(Some(prepared)) => prepared,
         Ok(None) => return Ok(()),
         Err(NotLogged::Invalid(error)) if in_transaction => {
@@ -71,6 +73,15 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
             return answer(reject(state, *call, cx.refuse(&refusal, None)));
         }
     };
+    // Valkey writes `alldbs` for every user, which must not depend on an upgrade.
+    if change == Change::SetUser
+        && state.queued_version < V10
+        && !cx.has_cluster_version(V10)
+        && let Some(rules) = without_idle_rules(&args[3..])
+    {
+        args.truncate(3);
+        args.extend(rules);
+    }
     let logged = match admit_logged_form(&args, &cx) {
         Ok(logged) => logged,
         Err(Rejection { reason: Reason::NeedsVersion(version), .. })

@@ -7,7 +7,9 @@ use crate::command::admission::{Reason, Rejection, Resolved};
 use crate::command::connection::Connection;
 use crate::command::spec::Kind;
 use crate::command::users::DeniedIn;
+use crate::proxy::protocol::Note;
 use crate::server::ClientRefusal;
+use crate::server::session::attachment::Phase;
 use crate::server::session::context::{Context, Handled, Response};
 use crate::server::session::parked::blocked;
 use crate::server::session::raising::{self, NotRaised};
@@ -31,6 +33,13 @@ pub fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Reject
         Reason::NotLoggedIn | Reason::Denied => {
             // ACL LOG must count the denial only once.
             state.pipeline.require_no_tentative()?;
+            // A proxy's client would otherwise go on in another database than it has selected.
+            if matches!(call.spec().kind, Kind::Connection(Connection::Select))
+                && let Some(attachment) = &mut state.attachment
+                && attachment.phase == Phase::Restoring
+            {
+                attachment.end_with(Note::Goodbye);
+            }
             if call.spec().name == "ak.backup" {
                 let (address, now_us) = (cx.client.address(), cx.shared.clock.now_us());
                 cx.shared.stats.locked_out.note(call.args(), address, true, now_us);

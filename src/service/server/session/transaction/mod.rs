@@ -54,6 +54,8 @@ struct Transaction {
     /// The settings of this node that a CONFIG SET changes together with `requirepass`, by its
     /// position in EXEC's reply.
     settings: BTreeMap<usize, NewSettings>,
+    /// The database that is selected behind the queued commands, if there are any.
+    db: Option<u8>,
     /// The total size of the arguments of all queued commands, in bytes.
     bytes: usize,
     /// The estimated size of all results, in bytes.
@@ -108,13 +110,16 @@ impl Transaction {
             return Ok(());
         };
         let (writes, mut budget) = (self.any(Spec::is_write), Budget::default());
-        let mut position = 0;
+        let (mut position, mut db) = (0, cx.client.db());
         for call in std::mem::take(&mut self.queue) {
             while self.failed.contains_key(&position) {
                 position += 1;
             }
-            match user.check_within(&call.get(), &mut budget) {
-                Ok(()) => self.queue.push(call),
+            match user.check_within(&call.get(), db, &mut budget) {
+                Ok(()) => {
+                    db = db_after(db, call.get());
+                    self.queue.push(call);
+                }
                 Err(denial) => {
                     cx.log_denial(DeniedIn::Transaction, &denial);
                     if writes || call.get().spec().is_assertion() || denial.is_over_budget() {
@@ -220,6 +225,11 @@ impl TransactionState {
         self.open.as_ref().map(Transaction::len)
     }
 
+    /// Returns the database in which the next queued command will run, unless it would be the first.
+    pub fn queued_db(&self) -> Option<u8> {
+        self.open.as_ref()?.db
+    }
+
     /// Returns the size of the queued commands.
     pub fn queued_bytes(&self) -> usize {
         self.open.as_ref().map_or(0, |open| open.bytes)
@@ -296,6 +306,7 @@ impl TransactionState {
         let open = self.open.as_mut().expect("commands are queued only inside MULTI");
         match check_queued(cx, open, call) {
             Ok(()) => {
+                open.db = Some(db_after(open.db.unwrap_or(cx.client.db()), call));
                 open.queue.push(OwnedCall::new(call));
                 Response::Queued
             }
@@ -397,7 +408,7 @@ fn check_queued(cx: Context, open: &mut Transaction, call: Admitted) -> Result<(
     open.estimate += estimate;
     open.largest = open.largest.max(estimate).max(command_bytes(args));
     permitted.map_err(|refusal| {
-        let db = open.calls().fold(cx.client.db(), db_after);
+        let db = open.db.unwrap_or(cx.client.db());
         refusal_reply(cx.shared, cx.client, db, &refusal, call.first_key())
     })?;
     check_command(open.bytes)?;

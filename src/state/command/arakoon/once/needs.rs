@@ -69,7 +69,8 @@ impl CallList {
 
     /// Returns what a repeat by `user`, who made the calls, will need.
     pub fn into_needs(self, user: &User) -> Needs {
-        match self.is_incomplete {
+        // The list lacks the database of each call.
+        match self.is_incomplete || user.limits_databases() && !self.calls.is_empty() {
             true => Needs::SameRules(user.hash_of_rights()),
             false => Needs::Calls(self.calls.into_iter().collect()),
         }
