@@ -14,7 +14,8 @@ use std::time::UNIX_EPOCH;
 const FILE_SYSTEMS: [u32; 6] =
     [0xef53, 0x5846_5342, 0x9123_683e, 0x2fc1_2fc1, 0xf2f5_2010, 0x0102_1994];
 
-fn path(directory: &Path) -> PathBuf {
+/// Returns the mark of a node's `directory`. Deleting it declares the files to be the originals.
+pub fn path(directory: &Path) -> PathBuf {
     directory.join("log/mark")
 }
 
@@ -27,7 +28,7 @@ fn identify(file: &File) -> io::Result<Option<String>> {
 }
 
 /// Returns whether the node's `directory` is known to be a copy. Earlier releases have written no mark.
-pub(crate) fn is_copy(directory: &Path) -> io::Result<bool> {
+pub fn is_copy(directory: &Path) -> io::Result<bool> {
     let mut file = match File::open(path(directory)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
         file => file?,

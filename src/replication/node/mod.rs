@@ -25,7 +25,7 @@ pub mod backup;
 pub mod check;
 pub mod clock;
 mod condition;
-pub(crate) mod copy_mark;
+pub mod copy_mark;
 pub mod disaster_recovery;
 mod driver;
 pub mod environment;

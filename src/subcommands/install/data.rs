@@ -18,7 +18,9 @@ use crate::check::is_in_use;
 use crate::config::NodeConfig;
 use crate::directory::{ClusterIdentity, data_directory};
 use crate::disk::{Disk, RealDisk};
+use crate::node::copy_mark;
 use crate::server::dumps;
+use crate::store::{RealFile, SmallFile};
 use crate::terminal::progress::{Unit, print_line};
 
 /// Where the node's data is before the installation.
@@ -259,6 +261,8 @@ fn move_away(dir: &Path, target: &Path, needs_copy: bool) -> anyhow::Result<()> 
     if needs_copy {
         print_line(&format!("Copying {} to another file system.", Unit::Bytes.amount(size(dir))));
         output(Command::new("cp").arg("-aT").args([dir, &temporary]))?;
+        // This copy is current, and takes the place of its original.
+        RealFile::new(copy_mark::path(&temporary)).remove()?;
         rustix::fs::syncfs(File::open(&temporary)?).context("cannot sync the copy")?;
     }
     dumps::retire(dir)?;

@@ -10,6 +10,7 @@ use resp::Reply;
 use crate::client::{ClientOptions, Connector, Report};
 use crate::directory::{ClusterIdentity, ServerOptions, data_directory};
 use crate::disk::RealDisk;
+use crate::node::copy_mark;
 use crate::paxos::{MemberList, NodeId};
 
 /// How long each of the other nodes may take to reply.
@@ -36,6 +37,14 @@ pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOp
     let is_own = |list: &MemberList| list.get(id).is_some_and(|it| it.name == node.name);
     let Some(list) = fetch_list(&options, &stored).filter(is_own) else {
         let awaits_members = rejoins && stored.list.is_none();
+        // An old copy of a single node would serve alone, beside the cluster that it has grown to.
+        ensure!(
+            !awaits_members || !copy_mark::is_copy(&node.dir)?,
+            "{} is a copy that may predate the config's other members; start those first. If it has all \
+             the data, delete {}",
+            node.dir.display(),
+            copy_mark::path(&node.dir).display()
+        );
         return Ok(if awaits_members { with_only(options, &stored.members) } else { options });
     };
     let _lock = data_directory::lock(&node.dir)?;

@@ -110,6 +110,34 @@ fn a_cluster_of_copies_serves_the_best_log_once_all_voters_run() {
 }
 
 #[test]
+fn a_copy_from_before_the_cluster_has_grown_does_not_serve_alone() {
+    let mut cluster = Cluster::single_node();
+    if !detects_copies(&cluster) {
+        return;
+    }
+    cluster.stop(0);
+    let old = copy(&cluster, 0);
+    cluster.start_node(0);
+    let new = cluster.reserve_node();
+    crate::members::join(&mut cluster, new, &["add"], &[], &[]);
+    cluster.wait_until_caught_up(new);
+    set(&cluster, "paid");
+    cluster.kill_all();
+    put_back(&cluster, 0, old);
+
+    let file = cluster.file().display().to_string();
+    cluster.set_arguments(0, &["--config", &file, "--node", "n1", "--rejoin"]);
+    let (_, error) = cluster.refuses_to_start(0);
+    assert!(error.contains("may predate the config's other members"), "{error}");
+    cluster.start_node(new);
+    eventually("the other node knows the members", || {
+        cluster.report(new).filter(|it| it.has("list_epoch") && it.text("part") != "loading")
+    });
+    cluster.start_node(0);
+    assert_has(&cluster, "paid");
+}
+
+#[test]
 fn a_lone_node_can_be_moved_and_a_renamed_directory_is_no_copy() {
     let mut cluster = Cluster::single_node();
     if !detects_copies(&cluster) {

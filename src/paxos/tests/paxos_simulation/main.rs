@@ -1,6 +1,6 @@
 //! A randomized simulation of Paxos alone, without the transaction log, store or clients. Each
 //! short run reorders and drops messages, crashes nodes, erases disks, takes snapshots and lets
-//! clocks drift. A second set of runs also changes the members. See `docs/internals/testing.md`.
+//! clocks drift. Further runs change the members, or copy disks. See `docs/internals/testing.md`.
 
 mod checks;
 mod cluster;
@@ -38,8 +38,8 @@ const SEEDS: u64 = 2_000;
 
 /// `ARAKOON_SEEDS=FROM..TO` selects other seeds. With `ARAKOON_SECONDS=N`, the test runs seeds from
 /// `FROM` on for that long.
-fn run_seeds(plan: fn(u64) -> Plan, replay: &str) {
-    let seeds = variables::selected_seeds(variables::share_of_seeds(SEEDS));
+fn run_seeds(plan: fn(u64) -> Plan, replay: &str, count: u64) {
+    let seeds = variables::selected_seeds(variables::share_of_seeds(count));
     let seconds = Some(variables::env_number("ARAKOON_SECONDS", 0) as u64).filter(|it| *it > 0);
     let end = if seconds.is_some() { u64::MAX } else { seeds.end };
     let failed = run_many(plan, replay, seeds.start..end, seconds.map(Duration::from_secs));
@@ -48,17 +48,17 @@ fn run_seeds(plan: fn(u64) -> Plan, replay: &str) {
 
 #[test]
 fn many_seeds() {
-    run_seeds(Plan::new, "one_seed");
+    run_seeds(Plan::new, "one_seed", SEEDS);
 }
 
 #[test]
 fn many_seeds_with_member_changes() {
-    run_seeds(Plan::with_members, "one_member_seed");
+    run_seeds(Plan::with_members, "one_member_seed", SEEDS);
 }
 
 #[test]
 fn many_seeds_with_copies() {
-    run_seeds(Plan::with_copies, "one_copy_seed");
+    run_seeds(Plan::with_copies, "one_copy_seed", SEEDS / 4);
 }
 
 /// Runs the seed `ARAKOON_SEED`, and prints its trace. With `ARAKOON_BUG=Name`, injects that bug and

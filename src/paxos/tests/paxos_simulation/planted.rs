@@ -209,6 +209,7 @@ fn first_seed(bug: Bug) -> u64 {
         Bug::HalfSyncedOutranks => 1_415,
         Bug::WitnessReliesOnTooFewVoters => 1_235,
         Bug::AcceptsLowerBallot => 339,
+        Bug::CopyResumesWithoutAllVoters => 93,
         _ => 0,
     }
 }
