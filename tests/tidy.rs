@@ -152,7 +152,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
         ],
     ),
     ("bench", &["client", "status", "net"]),
-    ("dev", &["admin", "client", "server", "status", "config", "terminal"]),
+    ("dev", &["admin", "client", "server", "directory", "status", "config", "terminal"]),
     (
         "cli",
         &[

@@ -21,7 +21,7 @@ use crate::client::ClientOptions;
 use crate::client::query;
 use crate::client::{ClientError, Connector, Report};
 use crate::config::{ClientTlsMode, Config, Engine};
-use crate::node::startup::CLUSTER_FILE;
+use crate::directory::ClusterIdentity;
 use crate::server::http::page_url;
 use crate::status::{MemberInfo, NodeState};
 use crate::terminal::background_writer::BackgroundWriter;
@@ -95,7 +95,8 @@ pub fn run(options: &Options, log: Option<&str>) -> anyhow::Result<ExitCode> {
     for (index, output) in children.take_outputs() {
         forward_lines(index, output, sender.clone());
     }
-    if !config.nodes.iter().any(|node| node.dir.join(CLUSTER_FILE).exists()) {
+    let has_cluster = |dir| ClusterIdentity::read(dir).is_ok_and(|stored| stored.is_some());
+    if !config.nodes.iter().any(|node| has_cluster(&node.dir)) {
         bootstrap(Founders::of_config(connector.clone(), &config), sender.clone());
     }
     watch_roles(connector.clone(), members.clone(), sender.clone());

@@ -118,6 +118,7 @@ fn a_copy_from_before_the_cluster_has_grown_does_not_serve_alone() {
     cluster.stop(0);
     let old = copy(&cluster, 0);
     cluster.start_node(0);
+    cluster.wait_until_healthy();
     let new = cluster.reserve_node();
     crate::members::join(&mut cluster, new, &["add"], &[], &[]);
     cluster.wait_until_caught_up(new);
