@@ -11,6 +11,7 @@ pub mod prefilled;
 pub mod replacement;
 pub mod users_marker;
 
+pub use crate::node::copy_mark;
 pub use cluster_identity::ClusterIdentity;
 pub use options::{ServerOptions, is_private_network};
 pub use users_marker::expect_users;

@@ -16,11 +16,9 @@ use super::services::{Account, output, systemctl};
 use crate::admin::init::bundle::Bundle;
 use crate::check::is_in_use;
 use crate::config::NodeConfig;
-use crate::directory::{ClusterIdentity, data_directory};
+use crate::directory::{ClusterIdentity, copy_mark, data_directory};
 use crate::disk::{Disk, RealDisk};
-use crate::node::copy_mark;
 use crate::server::dumps;
-use crate::store::{RealFile, SmallFile};
 use crate::terminal::progress::{Unit, print_line};
 
 /// Where the node's data is before the installation.
@@ -262,7 +260,9 @@ fn move_away(dir: &Path, target: &Path, needs_copy: bool) -> anyhow::Result<()> 
         print_line(&format!("Copying {} to another file system.", Unit::Bytes.amount(size(dir))));
         output(Command::new("cp").arg("-aT").args([dir, &temporary]))?;
         // This copy is current, and takes the place of its original.
-        RealFile::new(copy_mark::path(&temporary)).remove()?;
+        Some(copy_mark::path(&temporary))
+            .filter(|it| it.exists())
+            .map_or(Ok(()), fs::remove_file)?;
         rustix::fs::syncfs(File::open(&temporary)?).context("cannot sync the copy")?;
     }
     dumps::retire(dir)?;

@@ -8,9 +8,8 @@ use anyhow::{Context, ensure};
 use resp::Reply;
 
 use crate::client::{ClientOptions, Connector, Report};
-use crate::directory::{ClusterIdentity, ServerOptions, data_directory};
+use crate::directory::{ClusterIdentity, ServerOptions, copy_mark, data_directory};
 use crate::disk::RealDisk;
-use crate::node::copy_mark;
 use crate::paxos::{MemberList, NodeId};
 
 /// How long each of the other nodes may take to reply.

@@ -80,11 +80,6 @@ impl PeerOutbox {
         self.peers.get()
     }
 
-    /// Returns whether the connections are set.
-    pub fn is_set(&self) -> bool {
-        self.peers.get().is_some()
-    }
-
     /// Connects to new members, and disconnects from removed ones.
     pub fn set_membership(&self, membership: &Arc<Membership>) {
         if let Some(peers) = self.peers.get() {

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use anyhow::Context;
 use bytes::Bytes;
@@ -23,8 +22,6 @@ use crate::server::{Shared, events};
 
 /// The most bytes that may be queued for one peer.
 const PEER_QUEUE_BYTES: usize = 64 << 20;
-/// How long a standalone node that has become a cluster waits before it tries again to listen.
-const LISTEN_AGAIN_AFTER: Duration = Duration::from_secs(5);
 
 /// A signal that the node must restart, because its member id or its role differs from the one that it
 /// was started with.
@@ -72,10 +69,9 @@ pub(super) struct PeerLinks {
 }
 
 impl PeerLinks {
-    /// Starts listening for peers and connecting to them, unless that has been done or this node is
-    /// standalone.
+    /// Starts listening for peers and connecting to them, unless this node is standalone.
     pub(super) async fn connect(&self, membership: &Arc<Membership>) -> anyhow::Result<()> {
-        if self.peers.is_set() || self.address.is_empty() {
+        if self.address.is_empty() {
             return Ok(());
         }
         let handle = self.handle.clone();
@@ -123,7 +119,6 @@ impl PeerLinks {
             if let Some(list) = membership.list() {
                 self.peers.set_cluster(Identity(list.identity), SERVING_VERSION);
             }
-            let connected = self.connect(&membership).await;
             self.peers.set_membership(&membership);
             let voters = membership.iter().filter(|(_, member)| member.votes()).count();
             self.shared.pubsub.set_members(membership.other_ids().collect(), voters);
@@ -143,10 +138,7 @@ impl PeerLinks {
                     );
                 }
             }
-            if let Err(error) = connected {
-                tracing::error!("{error:#}; trying again");
-                tokio::time::sleep(LISTEN_AGAIN_AFTER).await;
-            } else if members.changed().await.is_err() {
+            if members.changed().await.is_err() {
                 return;
             }
         }
