@@ -17,6 +17,7 @@ use super::clients::registry::Client;
 use super::dumps::{RedisFiles, Sending};
 use super::log_level::for_log;
 use crate::export::{self, Control, ExportError, Options, Summary, Target};
+use crate::keyspace::Meta;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::store::Rows;
 
@@ -30,7 +31,9 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 const DISPUTED_WARNING: &str =
     "whatever differs on another node, which disputes this node's data; see `arakoon status`";
 pub(super) const DISPUTED_ERROR: &str = "another node disputes this node's data; see `arakoon status`, or copy it \
-    anyway with `arakoon export`";
+    anyway with `arakoon export --drop-unsupported`";
+const IMPORTING_ERROR: &str = "an import is open, so the data may be incomplete; let it end, or copy the data \
+    anyway with `arakoon export --drop-unsupported`";
 
 /// The formats that are tried if the client cannot name one.
 const OLDEST_FIRST: [Target; 6] = [
@@ -68,7 +71,7 @@ pub(super) fn write_first_fit(
             Err(ExportError::Unsupported(_)) => {}
             result => {
                 for what in result.iter().flat_map(|summary| &summary.dropped) {
-                    tracing::warn!("the RDB file lacks {}", for_log(what));
+                    tracing::warn!("a server that loads the RDB file will lack {}", for_log(what));
                 }
                 return result;
             }
@@ -195,13 +198,20 @@ fn run(
     let state = snapshots.open_state(index).map_err(|error| unreadable(&error))?;
     let state = state.ok_or_else(|| unreadable(&"it was removed"))?;
     let is_disputed = snapshots.disputant().map_err(|error| unreadable(&error))?.is_some();
+    let is_importing = Meta::read(&state).map_err(|error| unreadable(&error))?.is_importing;
     let write = |out: &mut dyn Write| {
         let written = match order {
-            Order::Named(options) => export::write(&state, options, out, control).map(|mut it| {
-                it.dropped.extend(is_disputed.then(|| DISPUTED_WARNING.to_owned()));
-                it
-            }),
+            Order::Named(options) if is_disputed && !options.drops_unsupported => {
+                return Err(DISPUTED_ERROR.to_owned());
+            }
+            Order::Named(options) => {
+                export::write_whole(&state, options, out, control).map(|mut it| {
+                    it.dropped.extend(is_disputed.then(|| DISPUTED_WARNING.to_owned()));
+                    it
+                })
+            }
             Order::Sync { .. } if is_disputed => return Err(DISPUTED_ERROR.to_owned()),
+            Order::Sync { .. } if is_importing => return Err(IMPORTING_ERROR.to_owned()),
             Order::Sync { only_functions, .. } => {
                 write_first_fit(&state, targets, only_functions, out, control)
             }

@@ -38,6 +38,8 @@ pub struct Context<'c, D> {
     pager: Option<&'c dyn Pager>,
     /// Scripts and log entries have none, because they use their replies.
     pub(super) spool: Option<&'c dyn ReplySpool>,
+    /// Whether a read may see the incomplete copy of an import.
+    pub(super) is_of_importer: bool,
 }
 
 /// The context of a read, or of a write that is tried without changing anything.
@@ -48,7 +50,7 @@ pub type WriteContext<'c, 'a> = Context<'c, &'c mut Keyspace<'a>>;
 impl<'c, D> Context<'c, D> {
     /// Creates a context. Without a caller, scripts may call every command.
     pub fn new(data: D, caller: Option<&'c Caller>, scripts: &'c ScriptState) -> Context<'c, D> {
-        Context { data, caller, scripts, pager: None, spool: None }
+        Context { data, caller, scripts, pager: None, spool: None, is_of_importer: false }
     }
 
     /// Returns the context with access to the cursors of this node.

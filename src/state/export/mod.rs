@@ -12,13 +12,15 @@ mod unsupported;
 mod values;
 
 use std::io::{self, Write};
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 
 pub use self::values::FoundKey;
+use crate::command::search::creation;
 use crate::keyspace::{
-    ClusterRecord, Header, IndexState, KeyRange, Meta, ReadError, Rules, Type, View,
+    ClusterRecord, Header, Index, IndexState, KeyRange, Meta, ReadError, Rules, Type, View,
 };
 use crate::rdb::save::FileWriter;
 pub use crate::rdb::save::Target;
@@ -100,6 +102,42 @@ impl From<ReadError> for ExportError {
     }
 }
 
+/// Like [`write()`], but also needs [`Options::drops_unsupported`] for what no target gets: indexes, feeds, and the
+/// rest of an open import.
+pub fn write_whole(
+    rows: &dyn Rows,
+    options: Options,
+    out: &mut dyn Write,
+    control: &Control,
+) -> Result<Summary, ExportError> {
+    let lacking = unsupported::beyond_keys(rows, &indexes(rows)?)?;
+    if lacking.is_empty() || options.drops_unsupported {
+        return write(rows, options, out, control);
+    }
+    // The advice on the target comes first, so that nobody drops keys for the sake of an index. An export gives it
+    // before its first write, which fails here.
+    match write(rows, options, &mut &mut [0u8; 0][..], control) {
+        Err(ExportError::Write(_)) | Ok(_) => Err(ExportError::Unsupported(format!(
+            "a server that loads the file would lack {}; pass --drop-unsupported to export the rest",
+            lacking.join(", and ")
+        ))),
+        failure => failure,
+    }
+}
+
+/// Returns the search indexes, each with its database.
+fn indexes(rows: &dyn Rows) -> Result<Vec<(u8, Rc<Index>)>, ExportError> {
+    let (meta, mut all) = (Meta::read(rows)?, Vec::new());
+    if meta.indexes != IndexState::None {
+        for (number, _) in (0..=u8::MAX).zip(meta.databases.iter()) {
+            all.extend(
+                View::open(rows, number, 0, 0)?.indexes()?.into_iter().map(|it| (number, it)),
+            );
+        }
+    }
+    Ok(all)
+}
+
 /// Writes `rows` to `out` as an RDB file. After an error, the output lacks the file's end.
 pub fn write(
     rows: &dyn Rows,
@@ -127,20 +165,21 @@ pub fn write(
     dropped.extend(unsupported::check(options, with_deadlines, &libraries)?);
     dropped.extend(unsupported::remove_atomic(options, &global, &mut libraries)?);
     dropped.extend(unsupported::remove_valkey_only(options, &mut libraries)?);
-    if meta.has_feeds && !options.only_functions {
-        dropped.push("the definitions of feeds, whose streams are exported".to_owned());
-    }
-    if meta.indexes != IndexState::None && !options.only_functions {
-        dropped.push("the definitions of search indexes, whose documents are exported".to_owned());
-    }
-    if meta.is_importing {
-        dropped.push("whatever the open import has not written yet".to_owned());
+    let indexes = if options.only_functions { Vec::new() } else { indexes(rows)? };
+    if !options.only_functions {
+        dropped.extend(unsupported::beyond_keys(rows, &indexes)?);
     }
     libraries.retain(|_| options.target.has_functions());
 
     let time_ms = global.clock().real_ms(global.clock().now_ms);
     let mut file = FileWriter::new(out, options.target, time_ms);
     libraries.iter().try_for_each(|(_, code)| file.library(code))?;
+    for (number, index) in &indexes {
+        file.definition(*number, &creation(&index.name, &index.schema))?;
+        for alias in &index.aliases {
+            file.definition(*number, &["FT.ALIASADD".into(), alias.clone(), index.name.clone()])?;
+        }
+    }
     for (number, counts, view) in &databases {
         file.database(*number, counts.keys, counts.keys_with_deadline);
         each_key(view, |name, header, content| {

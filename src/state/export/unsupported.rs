@@ -1,12 +1,14 @@
 //! Finds the data that a target cannot hold, before anything is written.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use bytes::Bytes;
 
 use super::{ExportError, Options, each_key, streams, values};
 use crate::command::scripting::functions::loads_in_redis;
-use crate::keyspace::{Type, View};
+use crate::keyspace::{Index, Meta, Type, View};
+use crate::store::Rows;
 
 /// How many names a description lists, and how many bytes of each. The limits keep an error below
 /// the 4 KiB that redis-cli reserves for it.
@@ -143,6 +145,27 @@ pub(super) fn remove_valkey_only(
         ))),
         found => Ok(found),
     }
+}
+
+/// Describes what no target gets from a file.
+pub(super) fn beyond_keys(
+    rows: &dyn Rows,
+    indexes: &[(u8, Rc<Index>)],
+) -> Result<Vec<String>, ExportError> {
+    let (mut of_feeds, mut of_indexes) = (Names::default(), Names::default());
+    let (meta, view) = (Meta::read(rows)?, View::open(rows, 0, 0, 0)?);
+    if meta.has_feeds {
+        view.feeds()?.iter().for_each(|(feed, _)| of_feeds.add(&feed.stream, feed.db));
+    }
+    indexes.iter().for_each(|(number, index)| of_indexes.add(&index.name, *number));
+    let found = [
+        of_feeds.describe("the definitions of ", "feed", "feeds"),
+        of_indexes
+            .describe("", "search index", "search indexes")
+            .map(|names| format!("{names}, which only Arakoon reads from the file")),
+        meta.is_importing.then(|| "whatever the open import has not written yet".to_owned()),
+    ];
+    Ok(found.into_iter().flatten().collect())
 }
 
 /// The number of some keys or libraries, and the names of the first few.

@@ -71,13 +71,20 @@ pub struct ImportRecord {
     pub merges: bool,
     /// The name and position of each source.
     pub sources: Vec<(Bytes, ImportPosition)>,
+    /// Whether the first copy is incomplete, so that reads are refused. It is `None` if the importer has not asked
+    /// for that. Otherwise it is stored as a last byte, from cluster version 10 on.
+    #[serde(skip)]
+    pub is_loading: Option<bool>,
 }
 
 impl ImportRecord {
     /// Reads the record. Returns the default if the cluster has never had an import.
     pub fn read(rows: &(impl Rows + ?Sized)) -> Result<ImportRecord, StoreError> {
         let Some(row) = rows.get(&ROW)? else { return Ok(ImportRecord::default()) };
-        let record = row.strip_prefix(&[FORMAT]).and_then(|rest| postcard::from_bytes(rest).ok());
+        let record = row.strip_prefix(&[FORMAT]).and_then(|rest| {
+            let (record, rest) = postcard::take_from_bytes(rest).ok()?;
+            Some(ImportRecord { is_loading: rest.first().map(|byte| *byte != 0), ..record })
+        });
         record.ok_or_else(|| {
             StoreError::Damaged(format!("invalid import row of {} bytes", row.len()))
         })
@@ -111,6 +118,12 @@ impl View<'_> {
     pub fn import(&self) -> Result<ImportRecord, StoreError> {
         ImportRecord::read(self.rows)
     }
+
+    /// Returns whether an open import has not completed its first copy, and this view belongs to no log entry.
+    #[inline]
+    pub fn is_loading(&self) -> Result<bool, StoreError> {
+        Ok(self.is_importing && self.entry.is_none() && self.import()?.is_loading == Some(true))
+    }
 }
 
 impl Keyspace<'_> {
@@ -127,7 +140,9 @@ impl Keyspace<'_> {
 
     /// Stores the record, and suspends or resumes expiry according to its state.
     pub(crate) fn put_import(&mut self, record: &ImportRecord) {
-        let row = postcard::to_extend(record, vec![FORMAT]).expect("a vector has no size limit");
+        let mut row =
+            postcard::to_extend(record, vec![FORMAT]).expect("a vector has no size limit");
+        row.extend(record.is_loading.map(u8::from));
         self.rows.put(&ROW, row.into());
         let is_open = record.state == ImportState::Open;
         self.effects.has_opened_import |= is_open && !self.meta.is_importing;

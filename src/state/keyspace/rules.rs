@@ -197,6 +197,9 @@ rules! {
     defers_deleted_words: V6,
     /// A step of expiry or of a range deletion ends after a few milliseconds of work on indexes.
     weighs_deleted_documents: V6,
+    /// Indexes can be changed during an import, and outlast its deletion of the data. A group passes over a change
+    /// of an index or alias that is missing.
+    imports_indexes: V10,
 
     // Streams.
     /// XREAD accepts the id `+`.

@@ -26,8 +26,8 @@ use super::{DecodeError, Field, listpack};
 /// The latest expiry time of a hash field that Redis accepts, as Unix time in milliseconds.
 pub(super) const DEADLINE_MS_MAX: u64 = (1 << 48) - 1;
 
-const NAMES_PACKED: u64 = 0;
-const NAMES_PLAIN: u64 = 1;
+pub(super) const NAMES_PACKED: u64 = 0;
+pub(super) const NAMES_PLAIN: u64 = 1;
 
 type Fields = Result<Vec<Field>, DecodeError>;
 

@@ -206,6 +206,15 @@ impl<'a> FileWriter<'a> {
         self.element(code)
     }
 
+    /// Writes a command that defines an index or alias, in a field that only Arakoon reads.
+    pub fn definition(&mut self, database: u8, command: &[bytes::Bytes]) -> io::Result<()> {
+        let mut value = BytesMut::new();
+        resp::encode_request(&[&[database.to_string().into()], command].concat(), &mut value);
+        self.buffer.put_u8(AUX);
+        put_string(&mut self.buffer, super::opcodes::AUX_DEFINITION.as_bytes());
+        self.element(&value)
+    }
+
     /// Begins a database. The numbers of keys only size the server's tables, and may be too high.
     pub fn database(&mut self, number: u8, keys: u64, keys_with_deadline: u64) {
         self.buffer.put_u8(SELECT);

@@ -40,14 +40,21 @@ pub(super) const HASH_LISTPACK_MIN_DEADLINE: u8 = 25;
 pub(super) const STREAM_4: u8 = 26;
 pub(super) const STREAM_5: u8 = 27;
 pub(super) const ARRAY: u8 = 28;
-const HASH_NAMES_LISTPACK: u8 = 29;
-const HASH_NAMES: u8 = 31;
+pub(super) const HASH_NAMES_LISTPACK: u8 = 29;
+pub(super) const HASH_TEMPLATE_LISTPACK: u8 = 30;
+pub(super) const HASH_NAMES: u8 = 31;
+pub(super) const HASH_TEMPLATE: u8 = 32;
+pub(super) const BITMAP: u8 = 33;
+pub(super) const SET_LISTPACK_DEADLINES: u8 = 34;
+pub(super) const SET_TTLS: u8 = 35;
+pub(super) const RATE_LIMITER: u8 = 36;
 /// The opcode for metadata that a module attaches to a value.
 pub(super) const MODULE_METADATA: u8 = 243;
 
 /// The first RDB version of Valkey. Its type codes from 22 on differ from those of Redis.
 pub(super) const VERSION_VALKEY: u16 = 80;
 pub(super) const VALKEY_HASH_DEADLINES: u8 = 22;
+pub(super) const VALKEY_PATH_HASH: u8 = 23;
 
 pub(super) const EMPTY: DecodeError = Invalid("the collection is empty");
 

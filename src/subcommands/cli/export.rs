@@ -68,7 +68,8 @@ pub struct ExportArgs {
             .try_map(|name| Target::named(name.as_bytes()).ok_or("unknown target"))
     )]
     target: Target,
-    /// Leave out what the target cannot hold, instead of failing. Hash fields then never expire.
+    /// Leave out what the target cannot hold, instead of failing, such as search indexes and feeds. Hash
+    /// fields then never expire.
     #[arg(long)]
     drop_unsupported: bool,
     /// The cluster to export, unless --from names a backup.

@@ -24,8 +24,8 @@ pub struct ImportArgs {
     /// Only read the input, and report what would not fit. Nothing is written.
     #[arg(long)]
     dry_run: bool,
-    /// Leave out and list what does not fit, such as modules' keys and oversized values, instead of
-    /// stopping there.
+    /// Leave out and list what does not fit, such as modules' keys, oversized values and search indexes with
+    /// unsupported options, instead of stopping there.
     #[arg(long)]
     skip_unsupported: bool,
     /// Delete all keys and functions of the cluster first.
@@ -54,7 +54,8 @@ struct SourceArgs {
     /// `redis[s]://[[USER:]PASSWORD@]HOST[:PORT]`.
     #[arg(long, value_name = "SERVER", group = "input")]
     from: Option<String>,
-    /// Keep applying the source's writes. Ctrl-C or SIGTERM is the cutover.
+    /// Keep applying the source's writes. Ctrl-C or SIGTERM asks for the cutover, which waits until no
+    /// client writes to the source.
     #[arg(long, conflicts_with_all = ["file", "dry_run", "scan"])]
     follow: bool,
     /// How many keys are compared with the source at the end. A number as high as that of its keys

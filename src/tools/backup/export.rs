@@ -20,7 +20,7 @@ pub fn export(
     let state = BackupState::replay(&mut backup, replay, output.scratch())?;
     let (rows, control) = (state.replayed.store.freeze(), Control::default());
     let mut shown = Shown { output, control: &control, progress: start_progress() };
-    Ok(export::write(&rows, options, &mut shown, &control)?)
+    Ok(export::write_whole(&rows, options, &mut shown, &control)?)
 }
 
 /// An output that updates the progress display with each write.

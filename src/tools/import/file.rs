@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Instant;
 
 use anyhow::{Context, anyhow, bail};
+use bytes::Bytes;
 use resp::Reply;
 
 use super::Summary;
@@ -75,17 +76,17 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
         file.note(&format!("resuming after {}", file.totals.content()));
         first = file.next_group().map_err(left_open)?;
     }
-    pass_all(&mut file, first, &mut sender, |sender, group, file| {
-        sender.send(NAME, group.commands(), file.position())
-    })
+    pass_all(
+        &mut file,
+        first,
+        &mut sender,
+        OnDoubt::of(options, OnDoubt::List),
+        |sender, group, file| sender.send(NAME, group.commands(), file.position()),
+    )
     .and_then(|()| sender.finish())
     .map_err(left_open)?;
     let (totals, size) = (file.totals, Unit::Bytes.amount(file.bytes_read()));
-    let indexes_note = file.indexes_note();
     drop(file);
-    if let Some(note) = indexes_note {
-        print_line(&note);
-    }
     let seconds = started.elapsed().as_secs_f64();
     let mut text = format!("Imported {} ({size}) in {seconds:.1} s.\n", totals.content());
     if totals.misfits > 0 {
@@ -108,14 +109,10 @@ pub fn load_all(
     file.items_max = complete.unwrap_or(u64::MAX);
     let first = file.next_group()?;
     let mut import = StoreImport::begin(store.clone(), now_ms, databases)?;
-    pass_all(&mut file, first, &mut import, |import, group, _| import.queue(group))?;
+    pass_all(&mut file, first, &mut import, OnDoubt::FailAtEnd, |import, group, _| {
+        import.queue(group)
+    })?;
     import.finish()?;
-    if file.indexes_note().is_some() {
-        bail!(
-            "it has search indexes, whose definitions cannot be loaded; drop them in Redis with \
-             FT.DROPINDEX, which keeps the documents, and create them again afterwards"
-        );
-    }
     Ok(file.totals.content())
 }
 
@@ -142,10 +139,7 @@ fn items_before_truncation(path: &Path, databases: u32) -> anyhow::Result<Option
 }
 
 fn dry_run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
-    let Checked { totals, indexes_note, .. } = check(options, path, Misfits::List, DATABASES)?;
-    if let Some(note) = indexes_note {
-        print_line(&note);
-    }
+    let Checked { totals, .. } = check(options, path, Misfits::List, DATABASES)?;
     let verdict = match totals.misfits {
         0 => "Everything fits.".to_owned(),
         count => format!("{} would not fit; --skip-unsupported leaves that out.", items(count)),
@@ -180,7 +174,6 @@ fn save_pipe(options: &Options, path: &Path) -> anyhow::Result<Scratch> {
 /// What the check of a file has found.
 struct Checked {
     totals: Totals,
-    indexes_note: Option<String>,
     writes: Writes,
     /// The databases that the file flushes or swaps.
     flushed: BTreeSet<u32>,
@@ -222,7 +215,7 @@ fn check(
             }
         }
     }
-    let (totals, indexes_note) = (file.totals, file.indexes_note());
+    let totals = file.totals;
     drop(file);
     // With --merge, the commands may rely on the cluster's data, which a trial lacks.
     if totals.has_logged_writes && options.existing != Existing::Merge {
@@ -233,20 +226,18 @@ fn check(
             false => run_trial(options, path, databases)?,
         }
     }
-    Ok(Checked { totals, indexes_note, writes, flushed })
+    Ok(Checked { totals, writes, flushed })
 }
 
 /// Imports the file into a temporary store, which finds the commands that fail on their data.
 fn run_trial(options: &Options, path: &Path, databases: u32) -> anyhow::Result<()> {
     let mut trial = TrialImport::begin(&options.spool_dir)?;
     let mut file = FileGroups::open(path, "trying the commands", Misfits::Ignore, databases)?;
-    while let Some(group) = file.next_group()? {
+    let (first, on_doubt) = (file.next_group()?, OnDoubt::of(options, OnDoubt::Ignore));
+    pass_all(&mut file, first, &mut trial, on_doubt, |trial, group, file| {
         let at = file.offset();
-        trial
-            .apply(&group)
-            .map_err(|error| anyhow!("at byte {at}: {error:#}; {NEEDS_SNAPSHOT}"))?;
-    }
-    Ok(())
+        trial.apply(&group).map_err(|error| anyhow!("at byte {at}: {error:#}; {NEEDS_SNAPSHOT}"))
+    })
 }
 
 /// Reads up to the stored position, and fails unless the groups up to there are the imported ones.
@@ -263,35 +254,68 @@ fn skip_to(file: &mut FileGroups, stored: Option<&ImportPosition>) -> anyhow::Re
     Ok(())
 }
 
-/// Gives `next` and all further groups to `send`, and lists the keys in doubt.
+/// What happens if the value of a key may differ from the source's.
+#[derive(Clone, Copy)]
+enum OnDoubt {
+    /// The import stops before the command, so that a run which resumes it stops there too.
+    Stop,
+    /// The import fails unless a later command replaces or deletes the key.
+    FailAtEnd,
+    List,
+    Ignore,
+}
+
+impl OnDoubt {
+    fn of(options: &Options, if_allowed: OnDoubt) -> OnDoubt {
+        if options.skip_unsupported { if_allowed } else { OnDoubt::Stop }
+    }
+}
+
+/// Gives `next` and all further groups to `send`.
 fn pass_all<T: Imported>(
     file: &mut FileGroups,
     mut next: Option<Group>,
     sender: &mut T,
+    on_doubt: OnDoubt,
     send: impl Fn(&mut T, Group, &FileGroups) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
+    let describe = |(database, key): &(u32, Bytes)| {
+        format!(
+            "{} may differ from the source's, because it depends on a command whose result Redis does not \
+             define, or on the stream of a feed",
+            describe_key(*database, key)
+        )
+    };
     let (mut doubts, mut listed) = (Doubts::default(), 0);
     while let Some(group) = next {
         for (at, command) in group.commands().enumerate() {
-            if listed >= LISTED_DOUBTS_MAX {
+            if listed >= LISTED_DOUBTS_MAX || matches!(on_doubt, OnDoubt::Ignore) {
                 break;
             }
-            for (database, key) in doubts.observe(command, group.commands().take(at), sender)?.new {
-                listed += 1;
-                let more = if listed == LISTED_DOUBTS_MAX {
-                    ". Further such keys are not listed"
-                } else {
-                    ""
-                };
-                file.note(&format!(
-                    "WARNING: {} may differ from the source's, because it depends on a command \
-                     whose result Redis does not define, or on the stream of a feed; {NEEDS_SNAPSHOT}{more}",
-                    describe_key(database, &key)
-                ));
+            for key in doubts.observe(command, group.commands().take(at), sender)?.new {
+                match on_doubt {
+                    OnDoubt::Stop => bail!(
+                        "{}; {NEEDS_SNAPSHOT}, or accept such keys with --skip-unsupported",
+                        describe(&key)
+                    ),
+                    OnDoubt::List => {
+                        listed += 1;
+                        let more = if listed == LISTED_DOUBTS_MAX {
+                            ". Further such keys are not listed"
+                        } else {
+                            ""
+                        };
+                        file.note(&format!("WARNING: {}{more}", describe(&key)));
+                    }
+                    OnDoubt::FailAtEnd | OnDoubt::Ignore => {}
+                }
             }
         }
         send(sender, group, file)?;
         next = file.next_group()?;
+    }
+    if let (OnDoubt::FailAtEnd, Some(key)) = (on_doubt, doubts.keys().first()) {
+        bail!("{}; run BGREWRITEAOF in Redis, which stores the result instead", describe(key));
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ pub(super) enum Misfits {
 pub(super) struct Totals {
     /// The keys of RDB files, including those of which a later part did not fit.
     pub keys: u64,
-    /// The commands of append-only files, and the functions and scripts.
+    /// The commands of append-only files, and the functions, scripts and indexes.
     pub commands: u64,
     /// The keys and other things that were left out.
     pub misfits: u64,
@@ -205,8 +205,10 @@ impl FileGroups {
                 self.offset = command.offset;
                 (self.is_key, self.is_last) = (command.key.is_some(), command.is_last);
                 let name = name_of(&command.arguments);
-                self.totals.has_logged_writes |=
-                    !self.is_key && name != "FUNCTION" && name != "SCRIPT";
+                self.totals.has_logged_writes |= !self.is_key
+                    && name != "FUNCTION"
+                    && name != "SCRIPT"
+                    && !name.starts_with("FT.");
                 self.translator
                     .add(&name, Incoming::from(command), &mut conventional_keys)
                     .with_context(|| format!("{name} at byte {}", self.offset))?;
@@ -215,7 +217,7 @@ impl FileGroups {
                 self.offset = finding.offset;
                 self.translator.add_finding(&finding)?;
             }
-            Item::Indexes(names) => self.translator.indexes.add(names),
+            Item::UnreadIndexes => self.translator.add_unread_indexes(),
             Item::Aux { name, value } => {
                 if let Some(version) = Version::of_field(&name, &value) {
                     self.translator.version = version.max(self.oldest_version);
@@ -224,11 +226,6 @@ impl FileGroups {
             }
         }
         Ok(true)
-    }
-
-    /// Returns the note about the search indexes that have been left out so far.
-    pub fn indexes_note(&self) -> Option<String> {
-        self.translator.indexes.note()
     }
 
     fn add_to_digest(&mut self, database: u32, args: &[Bytes]) {
@@ -266,7 +263,8 @@ fn conventional_keys(name: &str, args: &[Bytes]) -> anyhow::Result<Vec<Bytes>> {
             bail!("it deletes the keys of a slot without naming them; {NEEDS_SNAPSHOT}")
         }
         "TS.MADD" => args[1..].iter().step_by(3).cloned().collect(),
-        "XGROUP" => args.get(2).cloned().into_iter().collect(),
+        "LMOVEM" | "ZMOVE" | "ZMOVEMEMBER" => args[1..].iter().take(2).cloned().collect(),
+        "XGROUP" | "BLESS" | "BITROAROP" => args.get(2).cloned().into_iter().collect(),
         "FUNCTION" | "SCRIPT" => Vec::new(),
         // The other commands of the search module name an index, which may have the name of a key.
         _ if name.starts_with("FT.") && !name.starts_with("FT.SUG") => Vec::new(),

@@ -71,25 +71,23 @@ fn info_section(target: &mut Master, section: &str) -> Report {
     }
 }
 
-/// Returns a warning if the data exceeds `maxmemory`, which takes effect when the import ends.
-fn maxmemory_warning(target: &mut Master) -> Option<String> {
+/// Fails if the cluster would evict imported keys, because `maxmemory` takes effect when the import ends. Returns a
+/// warning if it would only refuse writes.
+fn check_maxmemory(target: &mut Master) -> anyhow::Result<Option<String>> {
     let fields = info_section(target, "memory").fields;
     let number = |name: &str| fields.get(name)?.parse::<u64>().ok();
-    let (used, limit) = (number("maxmemory_used")?, number("maxmemory")?);
-    let policy = fields.get("maxmemory_policy")?;
-    let effect = match policy.split('-').next() {
-        Some("allkeys") => "evicts the excess",
-        Some("volatile") => {
-            "evicts keys with a TTL, and replies OOM to writes if that is not enough"
-        }
-        _ => "replies OOM to writes",
-    };
-    (used > limit).then(|| {
-        format!(
-            "Warning: the data has {used} bytes, but `maxmemory` is {limit}. With the policy \
-             {policy}, the cluster now {effect}. Raise the limit with CONFIG SET maxmemory."
-        )
-    })
+    let sizes = number("maxmemory_used").zip(number("maxmemory"));
+    let Some((used, limit)) = sizes.filter(|(used, limit)| used > limit) else { return Ok(None) };
+    let excess = format!("the data has {used} bytes, but `maxmemory` is {limit}");
+    match fields.get("maxmemory_policy").filter(|policy| *policy != "noeviction") {
+        Some(policy) => anyhow::bail!(
+            "{excess}, so the policy {policy} would evict imported keys; raise the limit with CONFIG SET \
+             maxmemory, or accept that with AK.IMPORT FINISH"
+        ),
+        None => Ok(Some(format!(
+            "Warning: {excess}, so the cluster replies OOM to writes. Raise the limit with CONFIG SET maxmemory."
+        ))),
+    }
 }
 
 /// Prints advice if the cluster has keys that cluster clients cannot see.

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use anyhow::bail;
 use resp::Reply;
 
-use super::Existing;
 use super::group::Group;
 use super::sender::begin;
 use crate::client::Master;
@@ -36,7 +35,7 @@ impl Writes {
     /// Fails if the user of `target` may not run one of the commands. No import may be open.
     pub(crate) fn check_rights(&self, target: &mut Master) -> anyhow::Result<()> {
         // A node checks the rights before it rejects these calls as malformed.
-        for line in ["AK.IMPORT APPLY x x x x x x x", "AK.IMPORT FINISH x"] {
+        for line in ["AK.IMPORT APPLY x x x x x x x", "AK.IMPORT FINISH x", "AK.IMPORT SERVE x x"] {
             let reply = target.call(&line.split(' ').collect::<Vec<_>>())?;
             check_allowed(&reply)?;
         }
@@ -96,7 +95,7 @@ fn queue_in_transaction(
 /// Runs each call in a group that is rolled back, because it ends with an unknown command. The
 /// import that this needs keeps all data, but refuses the writes of clients for a moment.
 fn roll_back_in_import(target: &mut Master, calls: &[Vec<&str>]) -> anyhow::Result<Vec<Reply>> {
-    let run = begin(target, "check of rights", Existing::Merge)?.to_string();
+    let run = begin(target, "check of rights", &["MERGE"])?.to_string();
     let mut replies = Vec::new();
     for call in calls {
         let count = call.len().to_string();

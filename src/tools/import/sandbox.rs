@@ -73,6 +73,16 @@ impl TrialImport {
     }
 }
 
+impl Imported for TrialImport {
+    fn read(&mut self, database: u32, args: &[&[u8]]) -> anyhow::Result<Reply> {
+        self.import.read(database, args)
+    }
+
+    fn feed_streams(&mut self) -> anyhow::Result<Vec<(u32, Bytes)>> {
+        self.import.feed_streams()
+    }
+}
+
 /// An import into an empty store that no node is using.
 pub(super) struct StoreImport {
     store: Store,

@@ -3,20 +3,25 @@
 //! After any error the sender must be dropped. The import then stays open, and a new sender resumes
 //! it at the stored positions.
 
+use std::time::Duration;
+
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use resp::Reply;
 
 use super::queue::Queue;
 use crate::client::{Master, has_code};
-use crate::command::arakoon::import::{NOT_EMPTY, parse_status};
+use crate::command::arakoon::import::{NOT_EMPTY, fills_indexes, parse_status};
 use crate::keyspace::{ImportPosition, ImportRecord, ImportState};
-use crate::terminal::progress::print_line;
+use crate::terminal::progress::{Progress, Unit, print_line};
 
 /// The sender waits while more requests than this are unconfirmed.
 const BACKLOG_REQUESTS_MAX: usize = 8;
 /// The sender waits while the unconfirmed requests have more bytes than this.
 const BACKLOG_BYTES_MAX: usize = 8 << 20;
+
+/// How often the cluster is asked whether its indexes are filled.
+pub(super) const FILL_CHECK_EVERY: Duration = Duration::from_millis(100);
 
 /// The error for a new import into a cluster that has data.
 pub(super) const NOT_EMPTY_ADVICE: &str = "the cluster already has keys or functions; pass --replace \
@@ -44,7 +49,12 @@ impl Sender {
     /// Begins the import `name`, or resumes it if it is open. An importer that is still running
     /// fails from then on.
     pub fn open(mut target: Master, name: &str, existing: Existing) -> anyhow::Result<Sender> {
-        let run = begin(&mut target, name, existing)?;
+        let options: &[&str] = match existing {
+            Existing::Refuse => &["LOADING"],
+            Existing::Merge => &["MERGE", "LOADING"],
+            Existing::Replace => &["REPLACE", "LOADING"],
+        };
+        let run = begin(&mut target, name, options)?;
         let record = status(&mut target)?;
         if record.run != run || record.state != ImportState::Open {
             bail!("another importer has taken over");
@@ -95,10 +105,26 @@ impl Sender {
         Ok(())
     }
 
-    /// Ends the import, which lets clients write and keys expire.
+    /// Lets clients read, because the first copy is complete.
+    pub fn serve(&mut self) -> anyhow::Result<()> {
+        self.end_with("SERVE")
+    }
+
+    /// Returns whether the cluster is filling a search index.
+    pub fn fills_indexes(&mut self) -> anyhow::Result<bool> {
+        Ok(fills_indexes(&self.target()?.call(&["AK.IMPORT", "STATUS"])?))
+    }
+
+    /// Ends the import once the indexes are filled, which lets clients write and keys expire.
     pub fn finish(mut self) -> anyhow::Result<()> {
+        let mut progress = None;
+        while self.fills_indexes()? {
+            progress.get_or_insert_with(start_filling).add(1);
+            std::thread::sleep(FILL_CHECK_EVERY);
+        }
+        drop(progress);
         // Eviction begins with FINISH, so the size is read before it.
-        let warning = super::maxmemory_warning(self.target()?);
+        let warning = super::check_maxmemory(self.target()?)?;
         self.end_with("FINISH")?;
         if let Some(warning) = warning {
             print_line(&warning);
@@ -113,7 +139,7 @@ impl Sender {
         Ok(&mut self.target)
     }
 
-    /// Sends RESET or FINISH once all groups have been applied.
+    /// Sends SERVE, RESET or FINISH once all groups have been applied.
     fn end_with(&mut self, subcommand: &str) -> anyhow::Result<()> {
         self.flush()?;
         let [run, groups] =
@@ -154,24 +180,25 @@ impl Sender {
     }
 }
 
+fn start_filling() -> Progress {
+    Progress::start("waiting until the search indexes are filled", Unit::Items("checks"), None)
+}
+
 /// Begins or takes over the import `name`, and returns the number of this run.
-pub(super) fn begin(target: &mut Master, name: &str, existing: Existing) -> anyhow::Result<u64> {
-    let option = match existing {
-        Existing::Refuse => None,
-        Existing::Merge => Some("MERGE"),
-        Existing::Replace => Some("REPLACE"),
-    };
+pub(super) fn begin(target: &mut Master, name: &str, options: &[&str]) -> anyhow::Result<u64> {
     // Each importer takes the next run number, which locks out its predecessor. An attempt whose
     // reply was lost may have taken a number, so every attempt reads the number again.
     loop {
         let run = read_status(target)?.run + 1;
         let number = run.to_string();
-        let begin: Vec<&str> =
-            ["AK.IMPORT", "BEGIN", &number, name].into_iter().chain(option).collect();
+        let begin = [&["AK.IMPORT", "BEGIN", &number, name], options].concat();
         match target.attempt(|client| client.call(&begin))? {
             None => {}
             Some(Reply::Error(text)) if has_code(&text, &[NOT_EMPTY]) => {
                 bail!(NOT_EMPTY_ADVICE)
+            }
+            Some(Reply::Error(text)) if text == "ERR syntax error" => {
+                bail!("the cluster runs an older release; upgrade it first. Nothing was changed")
             }
             Some(Reply::Error(text)) => return Err(target.explain(&text)),
             Some(_) => return Ok(run),

@@ -27,7 +27,7 @@ const MOVES_KEYS: [&str; 5] = ["SWAPDB", "RENAME", "RENAMENX", "MOVE", "COPY"];
 
 /// Reads the data that an import has been given so far.
 pub(super) trait Imported {
-    /// Returns the reply to a read, as a client gets it in RESP2.
+    /// Returns the reply to ZRANGE or XRANGE, as a client gets it in RESP2.
     fn read(&mut self, database: u32, args: &[&[u8]]) -> anyhow::Result<Reply>;
 
     fn feed_streams(&mut self) -> anyhow::Result<Vec<Key>>;
@@ -35,7 +35,10 @@ pub(super) trait Imported {
 
 impl Imported for Sender {
     fn read(&mut self, database: u32, args: &[&[u8]]) -> anyhow::Result<Reply> {
-        self.target()?.call_in(database, args)
+        match self.target()?.call_in(database, &[&[&b"AK.IMPORT"[..], b"READ"], args].concat())? {
+            Reply::Error(text) if text.starts_with("NOPERM") => Err(self.target()?.explain(&text)),
+            reply => Ok(reply),
+        }
     }
 
     fn feed_streams(&mut self) -> anyhow::Result<Vec<Key>> {

@@ -4,7 +4,7 @@ use resp::Reply;
 use rustix::process::Signal;
 use test_support::{Cluster, eventually};
 
-use super::{Importer, Redis, ask};
+use super::{Importer, Redis, ask, is_refused, wait_for_keys};
 
 fn start_replica(master: &Redis) -> Redis {
     let replica = Redis::start(&format!("replicaof 127.0.0.1 {}", master.port));
@@ -50,16 +50,22 @@ fn a_broken_chain_is_noticed_before_anything_is_deleted() {
 }
 
 #[test]
-fn a_replica_whose_master_cannot_be_asked_causes_a_warning_or_without_a_link_a_refusal() {
+fn a_replica_whose_master_cannot_be_asked_never_completes_an_import() {
     let cluster = Cluster::single_node();
     let master = Redis::start("");
     master.run("SET k v");
     let source = start_replica(&master);
     master.run("ACL SETUSER default -info");
-    for options in ["--replace", "--replace --scan"] {
-        let text = Importer::start(&cluster, &source.address(), options)
-            .succeeds_with(&["WARNING", "cannot be asked"]);
-        assert!(!text.contains("had no writes"), "{text}");
+    for options in ["--dry-run", "--replace", "--replace --scan"] {
+        Importer::start(&cluster, &source.address(), options).fails_with(&["cannot be asked"]);
+        assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(0));
+    }
+    for options in ["", "--scan"] {
+        Importer::start(&cluster, &source.address(), options)
+            .fails_with(&["cannot be asked", "still open"]);
+        assert!(is_refused(&cluster, "DEL k", "IMPORTING"));
+        assert_eq!(ask(&cluster, "AK.IMPORT FINISH"), Reply::OK);
+        assert_eq!(ask(&cluster, "DEL k"), Reply::Integer(1));
     }
     drop(master);
     eventually("the link is down", || (source.info("master_link_status") == "down").then_some(()));
@@ -75,7 +81,7 @@ fn a_scan_notices_a_write_that_a_save_has_hidden() {
     let replica = start_replica(&master);
     for source in [&master, &replica] {
         let importer = Importer::start(&cluster, &source.address(), "--scan --verify-keys 0");
-        eventually("keys arrive", || (ask(&cluster, "DBSIZE") != Reply::Integer(0)).then_some(()));
+        wait_for_keys(&cluster);
         importer.signal(Signal::STOP);
         master.run("MULTI\nSET key:1 new\nEXEC\nSAVE");
         importer.signal(Signal::CONT);

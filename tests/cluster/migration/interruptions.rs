@@ -5,7 +5,7 @@ use rustix::process::Signal;
 use test_support::{Cluster, eventually};
 
 use super::data::{Writer, fill};
-use super::{Importer, Redis, ask, assert_same_data, wait_for_copy};
+use super::{Importer, Redis, ask, assert_same_data, wait_for_copy, wait_for_keys};
 
 const KEYS: usize = 500;
 
@@ -90,7 +90,7 @@ fn a_source_that_restarts_after_the_comparison_fails_the_cutover() {
         wait_for_copy(&cluster, &source);
         importer.signal(Signal::TERM);
         // This line follows the first comparison.
-        importer.wait_for("waits up to");
+        importer.wait_for("still being written to");
         importer.signal(Signal::STOP);
         writer.stop(&source);
         source.restart();
@@ -139,7 +139,7 @@ fn a_snapshot_that_is_cut_off_is_requested_again() {
         Redis::start("repl-diskless-sync yes\nrdb-key-save-delay 20000\nrdbcompression no");
     source.run("DEBUG POPULATE 500 key 20000");
     let importer = Importer::start(&cluster, &source.address(), "--verify-keys 10");
-    eventually("keys arrive", || (ask(&cluster, "DBSIZE") != Reply::Integer(0)).then_some(()));
+    wait_for_keys(&cluster);
     source.run("CONFIG SET rdb-key-save-delay 0\nFLUSHALL\nDEBUG POPULATE 500 other\nCLIENT KILL TYPE replica");
     importer.succeeds_with(&["starts again"]);
     assert_same_data(&cluster, &source);
@@ -163,7 +163,7 @@ fn a_replica_is_followed_through_its_promotion() {
 }
 
 #[test]
-fn a_busy_source_is_reported_and_a_second_signal_aborts() {
+fn a_busy_source_keeps_the_import_open_and_a_second_signal_aborts() {
     let cluster = Cluster::single_node();
     let source = Redis::start("");
     fill(&source, KEYS);
@@ -175,9 +175,19 @@ fn a_busy_source_is_reported_and_a_second_signal_aborts() {
     importer.fails_with(&["Aborted", "same command again"]);
     assert!(matches!(ask(&cluster, "SET k v"), Reply::Error(_)));
 
-    Importer::start(&cluster, &source.address(), "--verify-keys 200")
-        .succeeds_with(&["Resuming", "WARNING: the source is still being written to"]);
+    Importer::start(&cluster, &source.address(), "--verify-keys 200").fails_with(&[
+        "Resuming",
+        "stop its writers",
+        "still open",
+    ]);
+    assert!(matches!(ask(&cluster, "SET k v"), Reply::Error(_)));
+
+    let mut importer = Importer::follow(&cluster, &source.address(), "--verify-keys 20");
+    importer.signal(Signal::INT);
+    importer.wait_for("still being written to");
     writer.stop(&source);
+    importer.succeeds_with(&["had no writes"]);
+    assert_same_data(&cluster, &source);
     assert_eq!(ask(&cluster, "SET k v"), Reply::OK);
 }
 

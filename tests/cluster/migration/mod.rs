@@ -5,6 +5,7 @@
 
 mod commands;
 mod comparison;
+mod cutover;
 mod data;
 mod fallback;
 mod freshness;
@@ -29,6 +30,20 @@ use self::importer::Importer;
 fn ask(cluster: &Cluster, line: &str) -> Reply {
     let words: Vec<&str> = line.split(' ').collect();
     cluster.call(cluster.master(), &words).expect("the master replies")
+}
+
+/// Returns whether the master refuses `line` with an error that contains `code`.
+fn is_refused(cluster: &Cluster, line: &str, code: &str) -> bool {
+    matches!(ask(cluster, line), Reply::Error(text) if text.contains(code))
+}
+
+/// Waits until the cluster has keys. Reads cannot tell, because they get LOADING during the first copy.
+#[track_caller]
+fn wait_for_keys(cluster: &Cluster) {
+    eventually("keys arrive", || {
+        let keyspace = cluster.call(cluster.master_now()?, &["INFO", "keyspace"]).ok()?;
+        format!("{keyspace:?}").contains("keys=").then_some(())
+    });
 }
 
 /// Starts the server whose program an environment variable names, or reports a skip.

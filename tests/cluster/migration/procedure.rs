@@ -37,10 +37,7 @@ fn a_busy_server_moves_in_through_a_failover_and_moves_back() {
         cluster.wait_until_healthy();
         println!("The killed master caught up in {:?}.", restarted.elapsed());
     };
-    test_support::eventually("the copy has begun", || {
-        let keys = cluster.call(cluster.master_now()?, &["DBSIZE"]).ok()?;
-        matches!(keys, Reply::Integer(1..)).then_some(())
-    });
+    super::wait_for_keys(&cluster);
     kill_master(&mut cluster);
     importer.wait_for("Caught up");
     kill_master(&mut cluster);

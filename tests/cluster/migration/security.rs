@@ -55,3 +55,21 @@ fn a_source_with_tls_is_followed() {
     importer.cut_over(&[]);
     assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(301));
 }
+
+#[test]
+fn a_source_that_is_not_verified_may_have_a_key_that_cannot_be() {
+    let cluster = Cluster::single_node();
+    let dir = tempfile::tempdir().expect("create a directory");
+    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-521 -nodes -keyout key -out crt -subj /CN=x";
+    let made =
+        std::process::Command::new("openssl").args(request.split(' ')).current_dir(&dir).output();
+    assert!(made.expect("run openssl").status.success());
+    let dir = dir.path().display();
+    let source = Redis::start(&format!(
+        "tls-port OTHER\ntls-auth-clients no\ntls-cert-file {dir}/crt\ntls-key-file {dir}/key"
+    ));
+    let from = format!("rediss://127.0.0.1:{}", source.port + 1);
+    Importer::start(&cluster, &from, "--dry-run").fails_with(&["P-521"]);
+    Importer::start(&cluster, &from, "--dry-run --from-insecure")
+        .succeeds_with(&["Nothing was written"]);
+}

@@ -84,11 +84,14 @@ fn a_result_that_redis_does_not_define_is_fetched_from_the_source() {
 }
 
 #[test]
-fn a_result_that_redis_does_not_define_is_reported_for_a_file() {
+fn a_result_that_redis_does_not_define_stops_the_import_of_a_file() {
     let cluster = Cluster::single_node();
     write_log(&cluster, "log", &UNDEFINED);
     let listed = ["WARNING: key \"sorted\"", "\"derived\"", "\"range\"", "\"mixed\""];
-    let text = import_file(&cluster, "log", "").succeeds_with(&listed);
+    for options in ["--dry-run", "--replace", "", ""] {
+        import_file(&cluster, "log", options).fails_with(&["\"sorted\"", "--skip-unsupported"]);
+    }
+    let text = import_file(&cluster, "log", "--skip-unsupported").succeeds_with(&listed);
     assert!(!text.contains("equal"), "{text}");
 }
 
@@ -138,10 +141,11 @@ fn the_cluster_is_asked_for_the_scores_of_a_key_only_after_they_may_have_changed
         lines.extend(change);
     }
     write_log(&cluster, "log", &lines);
-    let text = import_file(&cluster, "log", "").succeeds_with(&["\"added\"", "\"raised\""]);
+    let text = import_file(&cluster, "log", "--skip-unsupported")
+        .succeeds_with(&["\"added\"", "\"raised\""]);
     assert!(!text.contains("\"same\""), "{text}");
     let statistics = format!("{:?}", ask(&cluster, "INFO commandstats"));
-    assert!(statistics.contains("cmdstat_zrange:calls=10,"), "{statistics}");
+    assert!(statistics.contains("cmdstat_ak.import|read:calls=10,"), "{statistics}");
 }
 
 #[test]

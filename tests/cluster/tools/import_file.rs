@@ -279,7 +279,7 @@ fn what_does_not_fit_is_listed_and_skipped_only_on_request() {
 }
 
 #[test]
-fn json_commands_are_imported_and_indexes_are_left_out_with_a_note() {
+fn json_commands_and_the_commands_for_indexes_are_imported() {
     let cluster = Cluster::single_node();
     let lines = [
         "_FT._CREATEIFNX i ON JSON SCHEMA $.a TAG",
@@ -290,12 +290,66 @@ fn json_commands_are_imported_and_indexes_are_left_out_with_a_note() {
         "_FT._DROPINDEXIFX gone _FORCEKEEPDOCS",
     ];
     let aof = write_commands(&cluster, lines.map(str::to_owned));
-    import(&cluster, &aof, "--dry-run").succeeds_with(&["Everything fits", "FT.CREATE"]);
-    import(&cluster, &aof, "--replace").succeeds_with(&[r#"indexes are not imported: "i"."#]);
+    import(&cluster, &aof, "--dry-run").succeeds_with(&["Everything fits"]);
+    import(&cluster, &aof, "--replace").succeeds_with(&["Imported"]);
+    assert_eq!(call(&cluster, "FT._LIST"), Reply::Array(vec![Reply::bulk("i")]));
+    assert_eq!(call(&cluster, "FT.ALIASLIST i"), Reply::Array(vec![Reply::bulk("b")]));
     let documents = ["[1,2.0]", "2"].map(Reply::bulk).to_vec();
     assert_eq!(call(&cluster, "JSON.MGET a b ."), Reply::Array(documents));
     let aof = write_commands(&cluster, ["FT.DROPINDEX i DD".to_owned()]);
     import(&cluster, &aof, "--replace --skip-unsupported").fails_with(&["without naming them"]);
+}
+
+/// RediSearch 2.10.5 has written the fixture.
+#[test]
+fn indexes_are_imported_from_a_file_of_redis_and_from_an_export() {
+    let cluster = Cluster::single_node();
+    let of_redis = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/search-indexes.rdb");
+    let misfits = [
+        "\"filtered\"",
+        "FILTER",
+        "\"shapes\"",
+        "GEOSHAPE",
+        "synonyms of the search index \"words\"",
+    ];
+    import(&cluster, &of_redis, "--replace").fails_with(&["search index", "Nothing was changed"]);
+    import(&cluster, &of_redis, "--skip-unsupported").succeeds_with(&misfits);
+    let definitions = || {
+        ["docs", "products", "words"].map(|name| match call(&cluster, &format!("FT.INFO {name}")) {
+            Reply::Array(mut entries) => {
+                let stop_words = entries.iter().position(|it| *it == Reply::bulk("stopwords_list"));
+                (stop_words.map(|at| entries.remove(at + 1)), entries[2..10].to_vec())
+            }
+            other => panic!("{name}: {other:?}"),
+        })
+    };
+    let imported = definitions();
+    for line in [
+        "FT.DROPINDEX docs",
+        "FT.CREATE docs ON JSON SCHEMA $.tag AS tag TAG $.v AS v VECTOR HNSW 8 TYPE FLOAT64 DIM 3 \
+         DISTANCE_METRIC COSINE M 20",
+        "FT.DROPINDEX shop",
+        "FT.CREATE products PREFIX 2 product: item: LANGUAGE german SCORE 0.5 NOFREQS STOPWORDS 2 der die SCHEMA \
+         name AS title TEXT WEIGHT 2 NOSTEM SORTABLE UNF color TAG SEPARATOR ; CASESENSITIVE INDEXEMPTY \
+         price NUMERIC SORTABLE place GEO INDEXMISSING v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+        "FT.ALIASADD shop products",
+    ] {
+        assert_eq!(call(&cluster, line), Reply::OK, "{line}");
+    }
+    assert_eq!(definitions(), imported);
+
+    let export = format!("export --connect {} --file out.rdb --target redis-8", cluster.address(0));
+    arakoon(&cluster, &export).fails_with(&[
+        "3 search indexes",
+        "\"products\"",
+        "--drop-unsupported",
+    ]);
+    arakoon(&cluster, &format!("{export} --drop-unsupported")).succeeds_with(&["Exported 2 keys"]);
+    call(&cluster, "FLUSHALL");
+    import(&cluster, &cluster.file().with_file_name("out.rdb"), "").succeeds_with(&["Imported"]);
+    assert_eq!(definitions(), imported);
+    let found = Reply::Array(vec![Reply::Integer(1), Reply::bulk("product:1")]);
+    assert_eq!(call(&cluster, "FT.SEARCH shop @title:shoes NOCONTENT"), found);
 }
 
 #[test]

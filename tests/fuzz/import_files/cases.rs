@@ -22,7 +22,7 @@ fn lines(loader: Result<Loader, Error>) -> Vec<String> {
             Some(format!("{database} {}{size}", shown.join(&b' ').escape_ascii()))
         }
         Ok(Item::Finding(finding)) => Some(finding.to_string()),
-        Ok(Item::Indexes(names)) => Some(format!("indexes {names:?}")),
+        Ok(Item::UnreadIndexes) => Some("unread indexes".to_owned()),
         Ok(Item::Aux { .. }) => None,
         Err(error) => Some(error.to_string()),
     };
@@ -118,7 +118,7 @@ fn what_does_not_fit_is_reported_and_the_rest_is_read() {
 }
 
 #[test]
-fn documents_are_read_and_the_data_of_the_search_module_is_passed_over() {
+fn documents_and_the_indexes_of_the_search_module_are_read() {
     let document = |version: u64, text: &str| {
         [length(0x45e2_5238_df91_2c00 | version), vec![5], string(text), vec![0]].concat()
     };
@@ -155,8 +155,14 @@ fn documents_are_read_and_the_data_of_the_search_module_is_passed_over() {
         record(7, "cut", &document(3, "[1")),
     ];
     let expected = [
-        r#"indexes [b"books", b"JSON", b"last"]"#,
-        "indexes []",
+        "0 FT.CREATE books ON HASH PREFIX 1 book: LANGUAGE_FIELD language SCORE 1 LANGUAGE english STOPWORDS 2 a \
+         the SCHEMA title AS title TEXT WEIGHT 1 y AS year NUMERIC",
+        "0 FT.ALIASADD library books",
+        "0 FT.SYNUPDATE books",
+        "0 FT.CREATE JSON ON JSON PREFIX 1 doc: SCORE 1 LANGUAGE english SCHEMA $.tags AS tags TAG SEPARATOR ,",
+        "0 FT.SYNUPDATE JSON",
+        "0 FT.CREATE last ON HASH PREFIX 1 n: SCORE 1 LANGUAGE english SCHEMA n AS n NUMERIC",
+        "unread indexes",
         "0 DEL d",
         "0 JSON.SET d $ [1,2.5]",
         "0 PEXPIREAT d 5000",
@@ -165,6 +171,58 @@ fn documents_are_read_and_the_data_of_the_search_module_is_passed_over() {
         "damaged: a document is not JSON",
     ];
     assert_lines(read(&sealed("REDIS0014", &records.concat())), &expected);
+}
+
+/// These records were written by hand from descriptions of the formats.
+#[test]
+fn the_hashes_of_redis_8_10_are_read_and_newer_types_are_refused_with_their_keys() {
+    // Each element is a short string, followed by its size.
+    let packed = |elements: &[&str]| {
+        let element =
+            |it: &&str| [&[0x80 | it.len() as u8], it.as_bytes(), &[it.len() as u8 + 1]].concat();
+        let body: Vec<u8> = elements.iter().flat_map(element).collect();
+        let size = body.len() as u8 + 7;
+        [&[size, size, 0, 0, 0, elements.len() as u8, 0][..], &body, &[0xff]].concat()
+    };
+    let (names, values) =
+        ([string("a"), string("b")].concat(), [string("x"), string("y")].concat());
+    let hashes = [
+        [&[0xf2, 7, 2][..], &names].concat(),
+        record(30, "h", &packed(&["7", "x", "y"])),
+        record(32, "h", &[&[7][..], &values].concat()),
+        record(29, "h", &[vec![0], packed(&["a", "b"]), packed(&["9", "x", "y"])].concat()),
+        record(31, "h", &[&[1, 2][..], &names, &values].concat()),
+    ];
+    for header in ["REDIS0015", "REDIS0017"] {
+        assert_lines(
+            read(&sealed(header, &hashes.concat())),
+            &["0 DEL h", "0 HSET h a x b y"].repeat(4),
+        );
+    }
+    assert_lines(read(&sealed("REDIS0015", &hashes[2])), &["unknown template"]);
+
+    let plain = record(0, "k", &string("v"));
+    let of_redis = [
+        record(33, "bits", &[vec![9], string("roaring")].concat()),
+        record(34, "packed", &[vec![0; 8], packed(&["m", "5"])].concat()),
+        record(35, "set", &[vec![0; 8], vec![1, 1], string("m")].concat()),
+        record(36, "rate", &length(1 << 50)),
+        [vec![0xf1], record(0, "blessed", &string("v"))].concat(),
+        plain.clone(),
+        record(37, "new", &[]),
+    ];
+    let mut expected =
+        ["bits", "packed", "set", "rate", "blessed"].map(|key| format!("key {key:?} in")).to_vec();
+    expected.extend(
+        ["0 SET k v", "type 37 of key \"new\" in database 0 is unknown"].map(str::to_owned),
+    );
+    let expected: Vec<&str> = expected.iter().map(String::as_str).collect();
+    assert_lines(read(&sealed("REDIS0017", &of_redis.concat())), &expected);
+    let paths = record(23, "paths", &[vec![1], string("/"), vec![1], names].concat());
+    assert_lines(
+        read(&sealed("VALKEY081", &[paths, plain].concat())),
+        &["type path hash", "0 SET k v"],
+    );
 }
 
 #[test]

@@ -62,7 +62,7 @@ fn import(path: &Path, node: &mut Client) {
                 commands.push(command.arguments);
             }
             Item::Finding(finding) => panic!("{finding}"),
-            Item::Indexes(_) | Item::Aux { .. } => {}
+            Item::UnreadIndexes | Item::Aux { .. } => {}
         }
     }
     for batch in commands.chunks(500) {

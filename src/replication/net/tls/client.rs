@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use rustls::client::Resumption;
+use rustls::client::danger::ServerCertVerifier;
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ClientConnection};
 use rustls_pki_types::ServerName;
 
 use super::errors::explain;
 use super::trust::Trust;
-use super::verifiers::ServerVerifier;
+use super::verifiers::{AnyServer, ServerVerifier};
 use super::{CredentialError, PemFile, provider};
 use crate::net::host_of;
 
@@ -56,16 +57,16 @@ impl ClientTls {
     /// Reads and checks the files that `options` names.
     pub fn load(options: &ClientTlsOptions) -> Result<ClientTls, CredentialError> {
         let files = options.read_files()?;
-        let trust = match &options.ca {
-            _ if options.insecure => None,
-            Some(path) => Some(Trust::in_file(&PemFile::read(path)?)?),
-            None => Some(Trust::of_system()),
+        let verifier: Arc<dyn ServerCertVerifier> = match &options.ca {
+            _ if options.insecure => Arc::new(AnyServer),
+            Some(path) => Arc::new(ServerVerifier(Trust::in_file(&PemFile::read(path)?)?)),
+            None => Arc::new(ServerVerifier(Trust::of_system())),
         };
         let builder = ClientConfig::builder_with_provider(provider())
             .with_safe_default_protocol_versions()
             .expect("ring supports the default TLS versions")
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(ServerVerifier(trust)));
+            .with_custom_certificate_verifier(verifier);
         let mut config = match (&options.cert, &options.key) {
             (None, None) => builder.with_no_client_auth(),
             (None, Some(key)) => {

@@ -152,7 +152,7 @@ impl CredentialFiles {
                 verifier.verify_client_cert(own, intermediates, now).map_err(unusable)?;
                 let resolver = OnlyByName::new(&self.name, certified.clone());
                 let server = server_config(&[&TLS13], verifier, Arc::new(resolver));
-                let client = dialer(Arc::new(ServerVerifier(Some(Trust::in_file(ca)?))))
+                let client = dialer(Arc::new(ServerVerifier(Trust::in_file(ca)?)))
                     .with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified.clone())));
                 (server.clone(), server, without_resumption(client))
             }

@@ -57,6 +57,10 @@ fn alert_meaning(alert: AlertDescription) -> String {
         | AlertDescription::CertificateUnknown
         | AlertDescription::UnsupportedCertificate
         | AlertDescription::DecryptError => "rejected this side's certificate",
+        AlertDescription::HandshakeFailure => {
+            "has ended the handshake: it needs a client certificate, or has only ciphers or a key that are not \
+             supported here, such as a key on the curve P-521"
+        }
         AlertDescription::AccessDenied => "refused the connection or has another name; see its log",
         _ => return format!("ended the connection with the alert {alert:?}"),
     };

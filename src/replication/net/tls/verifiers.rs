@@ -42,9 +42,49 @@ macro_rules! verify_signatures {
     };
 }
 
-/// Verifies servers and their names. `None` accepts every certificate.
+/// Accepts every server. Its signature is not checked either: it would prove only that the server has the key of a
+/// certificate that anyone can make, and the check would refuse X.509 version 1 and the curve P-521.
 #[derive(Debug)]
-pub(super) struct ServerVerifier(pub Option<Trust>);
+pub(super) struct AnyServer;
+
+impl ServerCertVerifier for AnyServer {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        [algorithms().supported_schemes(), vec![SignatureScheme::ECDSA_NISTP521_SHA512]].concat()
+    }
+}
+
+/// Verifies servers and their names.
+#[derive(Debug)]
+pub(super) struct ServerVerifier(pub Trust);
 
 impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
@@ -55,10 +95,8 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if let Some(trust) = &self.0 {
-            trust.verify(Side::Server, certificate, intermediates, now)?;
-            verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
-        }
+        self.0.verify(Side::Server, certificate, intermediates, now)?;
+        verify_server_name(&ParsedCertificate::try_from(certificate)?, name)?;
         Ok(ServerCertVerified::assertion())
     }
 

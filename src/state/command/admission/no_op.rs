@@ -14,6 +14,10 @@ impl Admitted<'_> {
     /// still has to ask [`take_unchanged_keys`](crate::command::scripting::state::ScriptState::take_unchanged_keys).
     pub fn try_on_view(&self, view: &ReadContext) -> Result<Option<Reply>, Failure> {
         let Some(dry_run) = self.dry_run() else { return Ok(None) };
+        // That a write would change nothing in an incomplete copy says nothing about the whole data.
+        if !self.spec.runs_lua() && view.is_loading()? {
+            return Ok(None);
+        }
         match dry_run(view, self.args)? {
             Some(error @ Reply::Error(_)) => Ok(Some(error)),
             // The commands of a script have noted their own keys.

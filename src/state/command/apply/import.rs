@@ -8,20 +8,22 @@ use resp::{Protocol, Reply};
 
 use super::item::Verdict;
 use super::{ApplyError, Applying, spec_of};
-use crate::command::arakoon::import::{Groups, importable, writes_refused};
+use crate::command::arakoon::import::{Groups, LOADING, importable, reads_keys, writes_refused};
 use crate::command::batch::Call;
 use crate::command::parse::{is, shown};
+use crate::command::search::{changes_only_indexes, is_about_missing_or_repeated};
 use crate::command::spec::{Behaviour, Flag, Kind, Spec};
 use crate::command::table::find_call;
 use crate::command::users::DeniedIn;
 
 impl Applying<'_> {
-    /// Runs a client's command, unless it writes while an import is open.
+    /// Runs a client's command, unless it writes while an import is open, or reads its incomplete copy.
     pub(super) fn unless_importing(
         &mut self,
         call: &Call,
         run: impl FnOnce(&mut Self) -> Result<Verdict, ApplyError>,
     ) -> Result<Verdict, ApplyError> {
+        let is_current = self.keyspace.rules().imports_indexes;
         match self.keyspace.is_importing().then(|| spec_of(call)).flatten() {
             Some(spec) if spec.does(Behaviour::AppliesGroups) => {
                 Ok(match self.with_replies(|this| this.apply_groups(call))? {
@@ -29,8 +31,16 @@ impl Applying<'_> {
                     verdict => verdict,
                 })
             }
+            Some(spec) if is_current && changes_only_indexes(spec, &call.args) => run(self),
             Some(spec) if changes_data(spec) => {
                 Ok(Verdict::RollBack(writes_refused(&self.keyspace.view().import()?)))
+            }
+            Some(spec)
+                if is_current
+                    && (reads_keys(spec) || spec.runs_lua())
+                    && self.keyspace.view().import()?.is_loading == Some(true) =>
+            {
+                Ok(Verdict::RollBack(Reply::error(LOADING)))
             }
             _ => run(self),
         }
@@ -52,6 +62,14 @@ impl Applying<'_> {
             let call = Call { db, args: args.to_vec() };
             let (Verdict::Keep(reply) | Verdict::RollBack(reply)) = self.run_imported(&call)?;
             let cause = match reply.in_protocol(Protocol::Resp2) {
+                // The importer replaces indexes without knowing which exist, and every shard repeats a change.
+                Reply::Error(text)
+                    if self.keyspace.rules().imports_indexes
+                        && spec_of(&call).is_some_and(|spec| changes_only_indexes(spec, args))
+                        && is_about_missing_or_repeated(text) =>
+                {
+                    continue;
+                }
                 Reply::Error(text) => text.clone(),
                 _ if has_other_data && self.keyspace.database_layout() != layout => {
                     "ERR it would flush or swap keys that are not from this source".into()

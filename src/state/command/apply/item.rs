@@ -17,7 +17,7 @@
 //!
 //! | Wrapper | File | It rolls the item back if |
 //! |---|---|---|
-//! | `unless_importing` | `import.rs` | it writes while an import is open |
+//! | `unless_importing` | `import.rs` | it writes while an import is open, or reads its incomplete copy |
 //! | `with_rights` | `rights.rs` | its user may not run it, or its database is gone |
 //! | `with_memory` | `memory.rs` | it needs memory, and none is left |
 //! | `execute` | `handler.rs` | it hits a limit, or fails after a change |

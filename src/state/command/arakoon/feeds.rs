@@ -88,7 +88,11 @@ static SUBCOMMANDS: &[Spec] = &[
         kind: read_kind!(list),
         summary: "Describes the feeds of all databases whose streams the user may read.",
         complexity: "O(N) for N feeds",
-        more: More { counterparts: |_| &[&["xinfo|stream"]], ..ABOUT_STREAMS },
+        more: More {
+            behaviours: &[Behaviour::NeedsCaller, Behaviour::ListsDefinitions],
+            counterparts: |_| &[&["xinfo|stream"]],
+            ..ABOUT_STREAMS
+        },
         ..HELP
     },
     HELP,

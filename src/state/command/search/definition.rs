@@ -1,4 +1,4 @@
-//! Parses the definition of an index, as FT.CREATE and FT.ALTER have it.
+//! Parses and writes the definition of an index, as FT.CREATE and FT.ALTER have it.
 
 use bytes::Bytes;
 
@@ -241,4 +241,67 @@ fn vector(args: &mut Arguments) -> Result<VectorField, Failure> {
         algorithm,
         options,
     })
+}
+
+pub(super) fn name_in<T: PartialEq>(all: &[(&'static str, T)], value: T) -> &'static str {
+    all.iter().find(|it| it.1 == value).map_or("", |it| it.0)
+}
+
+/// Returns the call of FT.CREATE from which [`schema`] parses `schema`.
+pub(crate) fn creation(name: &Bytes, schema: &Schema) -> Vec<Bytes> {
+    fn text(value: impl ToString) -> Bytes {
+        value.to_string().into()
+    }
+    let source = if schema.source == Source::Json { "JSON" } else { "HASH" };
+    let mut words = vec![text("FT.CREATE"), name.clone(), text("ON"), text(source)];
+    words.extend([text("PREFIX"), text(schema.prefixes.len())]);
+    words.extend_from_slice(&schema.prefixes);
+    words.extend([
+        text("LANGUAGE"),
+        text(schema.language.name()),
+        text("SCORE"),
+        text(schema.score),
+    ]);
+    if let Some(stop_words) = &schema.stop_words {
+        words.extend([text("STOPWORDS"), text(stop_words.len())]);
+        words.extend(stop_words.iter().cloned());
+    }
+    words.extend(schema.options.iter().map(text).chain([text("SCHEMA")]));
+    for field in &schema.fields {
+        words.extend([field.path.clone(), text("AS"), field.name.clone(), text(field.kind.name())]);
+        match &field.kind {
+            FieldKind::Text { weight, .. } => words.extend([text("WEIGHT"), text(weight)]),
+            FieldKind::Tag { separator: Some(byte), .. } => {
+                words.extend([text("SEPARATOR"), vec![*byte].into()]);
+            }
+            FieldKind::Vector(vector) => {
+                let algorithm = name_in(&ALGORITHMS, vector.algorithm);
+                words.extend([text(algorithm), text(6 + 2 * vector.options.len())]);
+                words.extend([text("TYPE"), text(name_in(&ELEMENTS, vector.element))]);
+                words.extend([text("DIM"), text(vector.dimensions)]);
+                words.extend(["DISTANCE_METRIC", name_in(&METRICS, vector.metric)].map(text));
+                words.extend(
+                    vector.options.iter().flat_map(|(name, value)| [name, value].map(text)),
+                );
+            }
+            FieldKind::Tag { .. } | FieldKind::Numeric | FieldKind::Geo => {}
+        }
+        words.extend(flags(field).map(text));
+    }
+    words
+}
+
+/// Returns the options of a field that have no value.
+pub(super) fn flags(field: &Field) -> impl Iterator<Item = &'static str> + use<> {
+    let flags = [
+        ("CASESENSITIVE", matches!(field.kind, FieldKind::Tag { is_case_sensitive: true, .. })),
+        ("SORTABLE", field.is_sortable),
+        ("UNF", field.is_unnormalized),
+        ("NOSTEM", matches!(field.kind, FieldKind::Text { is_stemmed: false, .. })),
+        ("NOINDEX", !field.is_indexed),
+        ("WITHSUFFIXTRIE", field.has_suffix_trie),
+        ("INDEXEMPTY", field.indexes_empty),
+        ("INDEXMISSING", field.indexes_missing),
+    ];
+    flags.into_iter().filter(|it| it.1).map(|it| it.0)
 }

@@ -15,6 +15,7 @@ use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::is;
 use crate::command::spec::access::{READ, TAKE};
+use crate::command::spec::{Behaviour, Spec};
 use crate::keyspace::{IndexError, View};
 use crate::search::{Field, Schema, Source};
 use crate::store::StoreError;
@@ -39,6 +40,19 @@ fn reply(result: Result<(), IndexError>) -> Outcome {
         IndexError::Schema(error) => schema_failure(error),
         IndexError::Limit(cause) => limit_error(cause),
     })
+}
+
+/// Returns whether a call changes indexes or aliases, but no keys.
+pub(crate) fn changes_only_indexes(spec: &Spec, args: &[Bytes]) -> bool {
+    let deletes_documents =
+        || spec.does(Behaviour::Deletes) && args.iter().skip(2).any(|it| is(it, "DD"));
+    spec.does(Behaviour::DefinesIndexes) && !deletes_documents()
+}
+
+/// Returns whether the error of such a call says that its index or alias is missing, or that its field exists.
+pub(crate) fn is_about_missing_or_repeated(error: &str) -> bool {
+    let starts = [UNKNOWN_INDEX, "Alias does not exist", "Duplicate field in schema"];
+    starts.iter().any(|start| error.starts_with(start))
 }
 
 pub(super) fn parse_create(args: &[Bytes]) -> Result<(&[Bytes], Schema), Failure> {

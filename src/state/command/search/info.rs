@@ -7,7 +7,7 @@ use resp::Reply;
 
 use super::arguments::invalid;
 use super::bounds::bounded;
-use super::definition::{ALGORITHMS, ELEMENTS, METRICS, tuning_options};
+use super::definition::{ALGORITHMS, ELEMENTS, METRICS, flags, name_in, tuning_options};
 use super::rights;
 use crate::command::context::ReadContext;
 use crate::command::outcome::Outcome;
@@ -186,17 +186,7 @@ fn attribute(field: &Field) -> Reply {
         FieldKind::Vector(vector) => entries.extend(vector_entries(vector)),
         FieldKind::Numeric | FieldKind::Geo => {}
     }
-    let flags = [
-        ("CASESENSITIVE", matches!(field.kind, FieldKind::Tag { is_case_sensitive: true, .. })),
-        ("SORTABLE", field.is_sortable),
-        ("UNF", field.is_unnormalized),
-        ("NOSTEM", matches!(field.kind, FieldKind::Text { is_stemmed: false, .. })),
-        ("NOINDEX", !field.is_indexed),
-        ("WITHSUFFIXTRIE", field.has_suffix_trie),
-        ("INDEXEMPTY", field.indexes_empty),
-        ("INDEXMISSING", field.indexes_missing),
-    ];
-    let flags: Vec<Reply> = flags.iter().filter(|it| it.1).map(|it| Reply::bulk(it.0)).collect();
+    let flags: Vec<Reply> = flags(field).map(Reply::bulk).collect();
     let flat = entries.iter().flat_map(|(name, value)| [Reply::bulk(*name), value.clone()]);
     let resp2 = Reply::Array(flat.chain(flags.iter().cloned()).collect());
     entries.push(("flags", Reply::Array(flags)));
@@ -204,14 +194,11 @@ fn attribute(field: &Field) -> Reply {
 }
 
 fn vector_entries(vector: &VectorField) -> Entries {
-    fn name_in<T: PartialEq>(all: &[(&'static str, T)], value: T) -> Reply {
-        Reply::bulk(all.iter().find(|it| it.1 == value).map_or("", |it| it.0))
-    }
     let mut entries = vec![
-        ("algorithm", name_in(&ALGORITHMS, vector.algorithm)),
-        ("data_type", name_in(&ELEMENTS, vector.element)),
+        ("algorithm", Reply::bulk(name_in(&ALGORITHMS, vector.algorithm))),
+        ("data_type", Reply::bulk(name_in(&ELEMENTS, vector.element))),
         ("dim", Reply::Integer(vector.dimensions.into())),
-        ("distance_metric", name_in(&METRICS, vector.metric)),
+        ("distance_metric", Reply::bulk(name_in(&METRICS, vector.metric))),
     ];
     for (name, default) in tuning_options(vector.algorithm) {
         let Some(default) = default else { continue };

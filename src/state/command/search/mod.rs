@@ -19,6 +19,8 @@ mod request;
 mod results;
 mod rights;
 
+pub(crate) use self::definition::creation;
+pub(crate) use self::indexes::{changes_only_indexes, is_about_missing_or_repeated};
 use crate::command::parse::all_arguments;
 use crate::command::spec::{
     Behaviour, Category, Cost, Deprecated, Flag, Group, More, Spec, read_kind, write_kind,
@@ -27,6 +29,14 @@ use crate::keyspace::V4;
 
 /// The properties of a command that reads or writes the rows of an index in order.
 const SCANS: More = More { behaviours: &[Behaviour::Scans, Behaviour::NeedsCaller], ..More::NONE };
+const LISTS: More = More {
+    behaviours: &[Behaviour::Scans, Behaviour::NeedsCaller, Behaviour::ListsDefinitions],
+    ..SCANS
+};
+const DEFINES: More = More {
+    behaviours: &[Behaviour::Scans, Behaviour::NeedsCaller, Behaviour::DefinesIndexes],
+    ..SCANS
+};
 const DROPS: More = More {
     behaviours: &[Behaviour::Deletes, Behaviour::Scans, Behaviour::NeedsCaller],
     categories: &[Category::Search, Category::Dangerous],
@@ -58,6 +68,7 @@ const ALIAS: Spec = Spec {
     syntax: "alias index:string",
     summary: "Gives an index another name.",
     complexity: "O(N) for N indexes",
+    more: DEFINES,
     ..INFO
 };
 
@@ -70,7 +81,15 @@ const DROP: Spec = Spec {
     syntax: "index:string [DD]",
     summary: "Drops an index and its aliases. With DD, it also deletes the indexed documents.",
     complexity: "O(1), or O(N) for N deleted documents",
-    more: DROPS,
+    more: More {
+        behaviours: &[
+            Behaviour::Deletes,
+            Behaviour::Scans,
+            Behaviour::NeedsCaller,
+            Behaviour::DefinesIndexes,
+        ],
+        ..DROPS
+    },
     ..INFO
 };
 
@@ -167,9 +186,10 @@ pub static COMMANDS: &[Spec] = &[
         kind: read_kind!(info::aliases),
         summary: "Returns the aliases of an index.",
         complexity: "O(N) for N aliases",
+        more: LISTS,
         ..INFO
     },
-    INFO,
+    Spec { more: LISTS, ..INFO },
     Spec {
         name: "ft._list",
         arity: 1,
@@ -178,6 +198,7 @@ pub static COMMANDS: &[Spec] = &[
         syntax: "",
         summary: "Returns the names of the indexes whose documents the user may read.",
         complexity: "O(N) for N indexes",
+        more: LISTS,
         ..INFO
     },
     Spec {

@@ -88,6 +88,10 @@ pub enum Behaviour {
     ChangesDatabase,
     /// The arguments hold the commands of an import, which run if the handler replies OK.
     AppliesGroups,
+    /// It changes indexes or aliases but no keys, unless it has the option DD. An import allows that.
+    DefinesIndexes,
+    /// It describes indexes or feeds instead of keys, so it works during the first copy of an import.
+    ListsDefinitions,
     /// The command makes the write in its arguments, or the transaction that it begins, run at most
     /// once.
     RunsOnce,

@@ -465,7 +465,10 @@ pub(crate) use write_kind;
 macro_rules! read_kind {
     ($run:path) => {
         $crate::command::spec::Kind::Read($crate::command::admission::sealed::Sealed::new(
-            |context, args| $run(context, args),
+            |context, args| {
+                $crate::command::arakoon::import::check_loaded(context, args)?;
+                $run(context, args)
+            },
         ))
     };
 }

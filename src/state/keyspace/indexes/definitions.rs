@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::directory::{Listed, encode};
 use super::layout::{Counts, IndexSpace, Layout};
-use super::{Indexer, vector_cache};
+use super::{Indexer, damaged, vector_cache};
 use crate::keyspace::{IndexState, Keyspace, Metering, ReadError, Rules};
 use crate::search::{Field, Filter, Schema, SchemaError};
 use crate::store::{RowsMut, StoreError};
@@ -259,6 +259,32 @@ impl Indexer<'_, '_> {
 }
 
 impl Keyspace<'_> {
+    /// Flushes all databases, but keeps their indexes and aliases. The indexes are then empty and complete.
+    pub(crate) fn flush_all_but_indexes(&mut self) -> Result<(), StoreError> {
+        let (spaces, mut kept) = (self.database_layout(), Vec::new());
+        for listed in self.indexer().listed_indexes().into_iter().filter(|it| !it.is_replaced) {
+            let schema = encode(&listed.open(&*self.rows.unmetered)?.schema);
+            let database = spaces.iter().position(|space| *space == listed.database_space);
+            kept.push((database.ok_or_else(damaged)?, listed, schema));
+        }
+        self.flush_all()?;
+        if kept.is_empty() {
+            return Ok(());
+        }
+        let (spaces, mut all) = (self.database_layout(), Vec::new());
+        let mut indexer = self.indexer();
+        let layout = Layout::of(indexer.rules);
+        for (database, listed, schema) in kept {
+            let space = IndexSpace(indexer.meta.take_space());
+            indexer.rows.put(&space.schema_row(), schema);
+            indexer.rows.put(&space.counts_row(), Counts::default().encode(layout));
+            let (database_space, opened) = (spaces[database], OnceCell::new());
+            all.push(Listed { database_space, space, is_filling: false, layout, opened, ..listed });
+        }
+        indexer.store_directory(all);
+        Ok(())
+    }
+
     /// Drops an index with its aliases, and optionally deletes its documents.
     pub(crate) fn drop_index(&mut self, name: &[u8], deletes_documents: bool) -> Changed {
         let Some(position) = self.indexer().position_of_index(name) else {

@@ -333,6 +333,11 @@ impl View<'_> {
             .transpose()
     }
 
+    /// Returns whether an index of any database is being filled.
+    pub(crate) fn fills_indexes(&self) -> Result<bool, StoreError> {
+        Ok(Meta::read(self.rows)?.indexes == IndexState::Filling)
+    }
+
     /// Returns whether the database has an index that has not been converted to posting lists yet.
     pub(crate) fn has_old_indexes(&self) -> Result<bool, ReadError> {
         Ok(self.listed_indexes()?.iter().any(|listed| !listed.layout.has_lists()))

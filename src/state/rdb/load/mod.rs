@@ -14,13 +14,14 @@
 mod append_only;
 mod commands;
 mod files;
-mod index_names;
+mod indexes;
 mod input;
 mod manifest;
 mod modules;
 mod records;
 mod requests;
 mod streams;
+mod templates;
 mod values;
 
 use std::fmt;
@@ -44,9 +45,9 @@ pub enum Item {
     Command(Command),
     /// Something in the input that a node cannot store. The loader has skipped it.
     Finding(Finding),
-    /// The definitions of search indexes, which the loader has skipped. They hold no data. The list
-    /// has the names that could be read.
-    Indexes(Vec<Bytes>),
+    /// Definitions of search indexes in an unknown format, which the loader has skipped. Others become
+    /// calls of FT.CREATE.
+    UnreadIndexes,
     /// An auxiliary field of an RDB file, such as `redis-ver` or `repl-stream-db`.
     Aux {
         /// The field's name.
@@ -66,7 +67,7 @@ pub struct Command {
     pub arguments: Vec<Bytes>,
     /// See [`Request::oversized_at`].
     pub oversized_at: Option<usize>,
-    /// The key of an RDB file that the command rebuilds. It is `None` for functions and scripts,
+    /// The key of an RDB file that the command rebuilds. It is `None` for functions, scripts and indexes,
     /// and for the commands of an append-only file, which are passed on as they are.
     pub key: Option<Bytes>,
     /// Whether this is the first command for its key, or the first of its transaction.
@@ -110,6 +111,12 @@ pub enum Reason {
     /// The value has a type that Redis has and Arakoon lacks.
     #[error("the type {0} is not supported")]
     Unsupported(&'static str),
+    /// The key is protected from eviction.
+    #[error("the flag NO-EVICT is not supported; clear it with BLESS")]
+    NoEviction,
+    /// The search module has dictionaries for FT.SPELLCHECK.
+    #[error("the dictionaries of FT.DICTADD are not supported")]
+    Dictionaries,
     /// The file was saved while Valkey was moving slots to that server.
     #[error("the server was importing slots, so the file has only a part of their keys")]
     SlotImport,

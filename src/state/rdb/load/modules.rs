@@ -13,7 +13,7 @@
 
 use bytes::Bytes;
 
-use super::index_names::{IndexNames, Seen};
+use super::indexes::{self, Token};
 use super::input::{Input, STRING_BYTES_MAX};
 use super::values::over_limit;
 use super::{Cause, Reason};
@@ -38,15 +38,17 @@ const DOCUMENT_BYTES_MAX: u64 = 64 << 20;
 /// only behind its bits.
 const FILTER_BYTES_MAX: u64 = 4 << 30;
 
+/// The most memory for the definitions of search indexes.
+const DEFINITIONS_BYTES_MAX: usize = 32 << 20;
+
 /// What a module has stored outside of the keys.
 pub(super) enum Auxiliary {
-    /// A search module has stored that it has nothing.
-    Empty,
-    /// A search module has stored indexes or dictionaries. These are the names of the indexes, as far as
-    /// they can be read.
-    Search(Vec<Bytes>),
-    /// The data belongs to the module type of this name.
-    Other(String),
+    /// The commands that create the indexes of a search module. There may be none.
+    Indexes(Vec<Vec<Bytes>>),
+    /// A search module has stored indexes that cannot be read.
+    UnreadIndexes,
+    /// The data does not fit, for this reason.
+    Other(Reason),
 }
 
 /// Reads a module's value, or returns why it does not fit. A document has its canonical text.
@@ -104,44 +106,52 @@ fn read_filter(id: u64, input: &mut Input) -> Result<Result<Value, Reason>, Caus
     })
 }
 
-/// Moves past a module's auxiliary data.
-pub(super) fn skip_auxiliary(input: &mut Input) -> Result<Auxiliary, Cause> {
-    let name = module_name(input)?;
+/// Reads a module's auxiliary data.
+pub(super) fn read_auxiliary(input: &mut Input) -> Result<Auxiliary, Cause> {
+    let id = input.length()?;
+    let name = name(id >> 10, 9);
     if !SEARCH_TYPES.contains(&name.as_str()) {
         skip_items(input)?;
-        return Ok(if name == VALKEY_SEARCH_TYPE {
-            Auxiliary::Search(Vec::new())
-        } else {
-            Auxiliary::Other(name)
+        return Ok(match name == VALKEY_SEARCH_TYPE {
+            true => Auxiliary::UnreadIndexes,
+            false => Auxiliary::Other(Reason::ModuleData(name)),
         });
     }
     input.skip_lengths(2)?;
-    if input.peek()? != Some(2) {
-        return skip_items(input).map(|()| Auxiliary::Empty);
-    }
-    input.skip(1)?;
-    let count = input.length()?;
-    let mut found = IndexNames::default();
-    while let Some(item) = read_item(input)? {
-        found.see(item);
-    }
-    found.names.retain(|_| name == SEARCH_TYPES[0]);
-    Ok(if count == 0 { Auxiliary::Empty } else { Auxiliary::Search(found.names) })
+    let count =
+        if input.peek()? == Some(2) { input.skip(1).and_then(|()| input.length())? } else { 0 };
+    let found = match count {
+        0 => Auxiliary::Indexes(Vec::new()),
+        _ if name != SEARCH_TYPES[0] => Auxiliary::Other(Reason::Dictionaries),
+        _ => read_tokens(input)?
+            .and_then(|tokens| indexes::commands(id & 1023, count, tokens))
+            .map_or(Auxiliary::UnreadIndexes, Auxiliary::Indexes),
+    };
+    skip_items(input).map(|()| found)
 }
 
-/// Reads one item of the search module. Returns `None` if it ends the data.
-fn read_item(input: &mut Input) -> Result<Option<Seen>, Cause> {
-    const NAME_BYTES_MAX: usize = 1024;
-    Ok(Some(match input.peek()? {
-        Some(1 | 2) => Seen::Number(input.skip(1).and_then(|()| input.length())?),
-        Some(5) => match input.skip(1).and_then(|()| input.string("a name"))?.as_deref() {
-            Ok([name @ .., 0]) => {
-                Seen::Name(Bytes::copy_from_slice(&name[..name.len().min(NAME_BYTES_MAX)]))
+/// Reads the items up to the end of a module's data. Returns `None` earlier at one that no index has, or if they are
+/// too large.
+fn read_tokens(input: &mut Input) -> Result<Option<Vec<Token>>, Cause> {
+    let (mut tokens, mut bytes) = (Vec::new(), 0);
+    while bytes < DEFINITIONS_BYTES_MAX {
+        let tag = match input.peek()? {
+            Some(0) => return Ok(Some(tokens)),
+            Some(1 | 2 | 4 | 5) => input.u8()?,
+            _ => break,
+        };
+        tokens.push(match tag {
+            4 => Token::Float(f64::from_le_bytes(input.array()?)),
+            5 => {
+                let Ok(text) = input.string("a name")? else { break };
+                bytes += text.len();
+                Token::Text(text)
             }
-            _ => Seen::Other,
-        },
-        _ => return Ok(skip_item(input)?.then_some(Seen::Float)),
-    }))
+            _ => Token::Number(input.length()?),
+        });
+        bytes += size_of::<Token>();
+    }
+    Ok(None)
 }
 
 /// Moves past the metadata that modules have attached to the next key. Returns the name of its last

@@ -8,6 +8,7 @@ use bytes::{BufMut, BytesMut};
 use super::commands::{Key, Output, PIECE_BYTES, PIECE_ELEMENTS};
 use super::input::Input;
 use super::streams::Stream;
+use super::templates::{Templates, Unpacked};
 use super::{Cause, Reason, modules};
 use crate::rdb::stream::Form;
 use crate::rdb::strings::{Reader, put_length};
@@ -84,29 +85,34 @@ pub(super) enum Rest {
     Nothing,
     Collection(Collection),
     Stream(Box<Stream>),
+    Unpacked(Unpacked),
 }
 
-/// Returns an error unless `kind` is the code of a type whose end can be found.
-pub(super) fn check_type(kind: u8, version: u16) -> Result<(), Cause> {
-    let is_valkey = version >= types::VERSION_VALKEY;
-    let last = if is_valkey { types::VALKEY_HASH_DEADLINES } else { types::ARRAY };
-    if kind > last || kind == types::MODULE + 1 {
-        return Err(Cause::Refused(format!(
-            "the value type {kind} is unknown, so the data is damaged or comes from a server other \
-             than Redis 2.6 to 8.8 and Valkey 7 to 9.1"
-        )));
-    }
-    Ok(())
+/// Returns whether `kind` is the code of a type whose end can be found.
+pub(super) fn is_known_type(kind: u8, version: u16) -> bool {
+    let last = match version {
+        ..=14 => types::ARRAY,
+        15 | 16 => types::HASH_TEMPLATE,
+        types::VERSION_VALKEY => types::VALKEY_HASH_DEADLINES,
+        81.. => types::VALKEY_PATH_HASH,
+        _ => types::RATE_LIMITER,
+    };
+    kind <= last && kind != types::MODULE + 1
 }
 
 impl Rest {
-    /// Reads the start of a value whose type has passed [`check_type`].
+    /// Reads the start of a value whose type has passed [`is_known_type`].
     pub fn open(
         (kind, version): (u8, u16),
+        templates: &Templates,
         input: &mut Input,
         key: &mut Key,
         out: &mut Output,
     ) -> Result<Rest, Cause> {
+        if let Some(name) = skip_unsupported(kind, version >= types::VERSION_VALKEY, input)? {
+            key.refuse(Reason::Unsupported(name));
+            return Ok(Rest::Nothing);
+        }
         if let Some(layout) = Layout::of(kind, version >= types::VERSION_VALKEY) {
             let min_deadline = layout.has_min_deadline.then(|| input.array()).transpose()?;
             let left = if layout.is_counted { input.length()? } else { 1 };
@@ -129,9 +135,10 @@ impl Rest {
                     key.put_part(out, value);
                 }
             }
-            types::ARRAY => {
-                skip_array(input)?;
-                key.refuse(Reason::Unsupported("array"));
+            types::HASH_NAMES_LISTPACK..=types::HASH_TEMPLATE => {
+                return Ok(templates
+                    .open(kind, input, key, out)?
+                    .map_or(Rest::Nothing, Rest::Unpacked));
             }
             _ => return Err(modules::unskippable(input)?),
         }
@@ -149,6 +156,7 @@ impl Rest {
             Rest::Nothing => Ok(false),
             Rest::Collection(collection) => collection.advance(input, key, out),
             Rest::Stream(stream) => stream.advance(input, key, out),
+            Rest::Unpacked(hash) => hash.advance(input, key, out),
         }
     }
 }
@@ -206,6 +214,46 @@ pub(super) fn over_limit(error: DecodeError) -> Result<Reason, Cause> {
         _ => return Err(error.into()),
     };
     Ok(Reason::TooLarge { what, size: limit + 1, limit, unit })
+}
+
+/// Moves past a value if a node lacks its type, and returns the name of that type.
+///
+/// ```text
+/// bitmap:            size as a length, string
+/// set with expiry:   u64 minimum expiry, listpack      or      u64, length, members: TTL as a length, name
+/// rate limiter:      time as a length
+/// path hash:         length, paths: name, length, fields: name, value
+/// ```
+fn skip_unsupported(
+    kind: u8,
+    is_valkey: bool,
+    input: &mut Input,
+) -> Result<Option<&'static str>, Cause> {
+    const EXPIRING_SET: &str = "set with expiry times of members";
+    let skip_numbered =
+        |input: &mut Input| input.length().and_then(|_| input.skip_string("an element"));
+    Ok(Some(match kind {
+        types::ARRAY => skip_array(input).map(|()| "array")?,
+        types::BITMAP => skip_numbered(input).map(|()| "compressed bitmap")?,
+        types::SET_LISTPACK_DEADLINES => {
+            input.skip(8).and_then(|()| input.skip_packed()).map(|()| EXPIRING_SET)?
+        }
+        types::SET_TTLS => {
+            input.skip(8)?;
+            (0..input.length()?).try_for_each(|_| skip_numbered(input))?;
+            EXPIRING_SET
+        }
+        types::RATE_LIMITER => input.length().map(|_| "GCRA rate limiter")?,
+        types::VALKEY_PATH_HASH if is_valkey => {
+            for _ in 0..input.length()? {
+                input.skip_string("a path")?;
+                (0..input.length()?.saturating_mul(2))
+                    .try_for_each(|_| input.skip_string("an element"))?;
+            }
+            "path hash"
+        }
+        _ => return Ok(None),
+    }))
 }
 
 /// Moves past an array of Redis 8.8.

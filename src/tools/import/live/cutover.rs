@@ -1,90 +1,121 @@
-//! The last phase of an import by replication: it waits until the source is idle, and compares the
+//! The last phase of an import by replication: it waits until no client writes to the source, and compares the
 //! copy with it.
 
 use std::time::{Duration, Instant};
 
+use anyhow::bail;
+
 use super::Source;
 use super::output::Tally;
 use super::replica::Replica;
+use super::sentinel::ANNOUNCEMENT_TIME;
 use super::shards::Shard;
+use super::standstill::Standstill;
 use super::upstream::wait_until_current;
 use super::verify::{Imported, verify};
 use crate::rdb::load::describe_key;
 use crate::terminal::progress::print_line;
 
-/// The source counts as idle after this time without a write.
-const QUIET: Duration = Duration::from_millis(500);
-/// How long a cutover waits for the source to become idle.
-const QUIET_WAIT_MAX: Duration = Duration::from_secs(10);
+/// The shortest time for which the source is watched. It shows a program that writes once a second.
+const QUIET: Duration = Duration::from_millis(1200);
+/// How long a cutover without --follow waits for the source to become idle.
+const BUSY_MAX: Duration = Duration::from_secs(10);
 
-/// Checks that the copy can be opened to clients. Returns what was compared, and what the copy lacks.
-/// `replica` must have caught up since it last started again.
+/// Checks that the copy can be opened to clients, and returns what was compared. `replica` must have caught up
+/// since it last started again.
 pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result<String> {
     replica.begin_cutover();
-    let (mut warned_at, mut unproven) = (None::<Instant>, None);
-    // The source's writes are counted for at least `QUIET`, which includes the comparison.
-    let (mut before, mut since) = (catch_up(replica, &mut unproven)?, Instant::now());
-    let mut report = verify(replica, source.verify_keys)?;
-    let is_idle = loop {
-        replica.follow(|| since.elapsed() >= QUIET)?;
-        let after = catch_up(replica, &mut unproven)?;
-        let is_idle = after.writes == before.writes;
-        if is_idle || !source.follow || warned_at.is_some_and(|at| at.elapsed() > QUIET_WAIT_MAX) {
-            break is_idle;
+    let (began, mut is_busy, mut has_told) = (Instant::now(), false, [false; 2]);
+    let mut tell = |kind: usize, line: &str| {
+        if !std::mem::replace(&mut has_told[kind], true) {
+            print_line(line);
         }
-        if warned_at.is_none() {
-            warned_at = Some(Instant::now());
-            let time = humantime::format_duration(QUIET_WAIT_MAX);
-            print_line(&format!(
-                "The source is still being written to. The cutover waits up to {time} for that to \
-                 end, and then proceeds. A second signal aborts."
-            ));
-        }
-        (since, before) = (Instant::now(), after);
     };
-    if warned_at.is_some() && is_idle {
-        report = verify(replica, source.verify_keys)?;
+    // The copy is complete only if one whole round, with its comparison, sees no write.
+    loop {
+        replica.complete_indexes()?;
+        let has_deletions = replica.parts().1.tally.deletions > 0;
+        let standstill = has_deletions.then(|| Standstill::begin(replica.parts().0)).transpose()?;
+        let ((before, _), since) = (catch_up(replica)?, Instant::now());
+        let report = (!is_busy).then(|| verify(replica, source.verify_keys)).transpose()?;
+        let quiet = time_to_watch(replica)?;
+        replica.follow(|| since.elapsed() >= quiet)?;
+        // The source's replies cover only the time before they were requested.
+        let time_ms = since.elapsed().as_millis();
+        let (end, masters) = catch_up(replica)?;
+        let expired = end.deletions - before.deletions;
+        // In the stream, the deletion by a client looks like an expiration or an eviction.
+        let has_deleter = match standstill {
+            _ if expired == 0 => Some(false),
+            Some(mut standstill) => Some(standstill.may_have_writes()?),
+            None => None,
+        };
+        is_busy = end.writes != before.writes || has_deleter == Some(true);
+        let mut is_confirmed = true;
+        for (shard, master) in replica.parts().0.iter().zip(&masters) {
+            is_confirmed &=
+                shard.announced.as_ref().map_or(Ok(true), |it| it.confirms(master, since))?;
+        }
+        match report {
+            _ if is_busy && !source.follow && began.elapsed() > BUSY_MAX => {
+                bail!(
+                    "the source is still being written to; stop its writers, which CLIENT LIST shows"
+                )
+            }
+            _ if is_busy => tell(
+                0,
+                "The source is still being written to, so the cutover waits. Stop its writers, which CLIENT LIST \
+                 shows. A further signal aborts.",
+            ),
+            _ if !is_confirmed => {
+                tell(1, "The cutover waits until Sentinel has confirmed the source's master.")
+            }
+            // The first deletions have come unexpectedly, so only the next round can tell.
+            _ if has_deleter.is_none() => {}
+            None => {}
+            Some(report) => {
+                check_doubts(replica)?;
+                replica.parts().0.iter_mut().try_for_each(Shard::check_slots)?;
+                return Ok(format!(
+                    "{report}\nThe copy ends at {}. In the last {time_ms} ms the source had no writes, apart from \
+                     {expired} expirations or evictions.",
+                    replica.offsets()
+                ));
+            }
+        }
     }
-    // The source's replies cover only the time before they were requested.
-    let time_ms = since.elapsed().as_millis();
-    let end = catch_up(replica, &mut unproven)?;
-    replica.parts().0.iter_mut().try_for_each(Shard::check_slots)?;
-    let (writes, deletions) = (end.writes - before.writes, end.deletions - before.deletions);
-    let offsets = replica.offsets();
-    let doubts = replica.parts().1.doubts().keys();
-    if let Some((database, key)) = doubts.first() {
-        report += &format!(
-            "\nWARNING: {} keys may differ from the source's, such as {}. They depend on commands \
-             whose result Redis does not define, and changed while they were fetched.",
-            doubts.len(),
-            describe_key(*database, key)
-        );
-    }
-    if let Some(warning) = &unproven {
-        report += &format!("\n{warning}");
-    }
-    Ok(match writes {
-        0 if unproven.is_some() => format!("{report}\nThe copy ends at {offsets}."),
-        0 => format!(
-            "{report}\nThe copy ends at {offsets}. In the last {time_ms} ms the source had no \
-             writes, apart from {deletions} deletions or expirations."
-        ),
-        _ => format!(
-            "{report}\nWARNING: the source is still being written to ({writes} writes in the last \
-             {time_ms} ms). The copy ends at {offsets}, and lacks all later writes."
-        ),
-    })
 }
 
-/// Applies every write that was acknowledged before this call, and returns what has been read up to
-/// there. If the source is a replica whose master cannot be asked, `unproven` gets a warning.
-fn catch_up(replica: &mut Replica, unproven: &mut Option<String>) -> anyhow::Result<Tally> {
-    for shard in replica.parts().0 {
-        if unproven.is_none() {
-            *unproven = wait_until_current(&mut shard.server)?;
+/// Returns for how long a round must see no write.
+fn time_to_watch(replica: &mut Replica) -> anyhow::Result<Duration> {
+    let (shards, output) = replica.parts();
+    let mut time = QUIET.max(output.pace.time_until_next_write());
+    for shard in shards {
+        // A Sentinel subscribes to a channel, which shows before its first announcement.
+        if shard.announced.is_some() || shard.info()?.number("pubsub_channels") > Some(0) {
+            time = time.max(ANNOUNCEMENT_TIME);
         }
     }
+    Ok(time)
+}
+
+fn check_doubts(replica: &mut Replica) -> anyhow::Result<()> {
+    let doubts = replica.parts().1.doubts().keys();
+    let Some((database, key)) = doubts.first() else { return Ok(()) };
+    bail!(
+        "{} keys may differ from the source's, such as {}. They depend on commands whose result Redis does not \
+         define, and changed while they were fetched",
+        doubts.len(),
+        describe_key(*database, key)
+    )
+}
+
+/// Applies every write that was acknowledged before this call. Returns what has been read up to there, and the
+/// address of each shard's master.
+fn catch_up(replica: &mut Replica) -> anyhow::Result<(Tally, Vec<String>)> {
+    let masters = replica.parts().0.iter_mut().map(|shard| wait_until_current(&mut shard.server));
+    let masters = masters.collect::<anyhow::Result<_>>()?;
     replica.catch_up()?;
     replica.repair()?;
-    Ok(replica.parts().1.tally)
+    Ok((replica.parts().1.tally, masters))
 }

@@ -9,13 +9,16 @@
 mod cutover;
 mod examples;
 mod fingerprint;
+mod indexes;
 mod link;
 mod output;
+mod pace;
 mod preflight;
 mod repair;
 mod replica;
 mod replicated;
 mod scan;
+mod sentinel;
 mod server;
 mod shards;
 mod signals;
@@ -98,10 +101,6 @@ pub fn run(options: &Options, source: &Source) -> anyhow::Result<Summary> {
         feeds = Some(settings.start(&shards, record)?);
     }
     let mut output = Output::new(sender, options.skip_unsupported, database_count);
-    if resumes {
-        // This run may not see the snapshot, which names the indexes.
-        shards.iter_mut().try_for_each(|shard| output.list_indexes(shard))?;
-    }
     let report = match feeds {
         Some(feeds) => Replica::new(&mut shards, feeds, &settings, &mut output)
             .and_then(|mut replica| replicate(options, source, &mut replica, &wants_cutover)),
@@ -119,9 +118,6 @@ pub fn run(options: &Options, source: &Source) -> anyhow::Result<Summary> {
     })?;
     if output.has_earlier_skips {
         print_line("Note: the copy also lacks what earlier runs of this import have skipped.");
-    }
-    if let Some(note) = output.indexes_note() {
-        print_line(&note);
     }
     summarize(options, output.tally, &report, started.elapsed())
 }
@@ -182,25 +178,32 @@ fn start_links(
     Ok(None)
 }
 
-/// Copies by replication up to the cutover. Returns what was compared, and what the copy lacks.
+/// Copies by replication up to the cutover. Returns what was compared.
 fn replicate(
     options: &Options,
     source: &Source,
     replica: &mut Replica,
     wants_cutover: &AtomicBool,
 ) -> anyhow::Result<String> {
-    replica.catch_up()?;
+    complete_copy(replica)?;
     if options.dry_run {
         return preflight::check_current(replica.parts().0).map(|()| String::new());
     }
     if source.follow {
         print_line(CAUGHT_UP);
         while !replica.follow(|| wants_cutover.load(Ordering::Relaxed))? {
-            replica.catch_up()?;
+            complete_copy(replica)?;
             print_line(CAUGHT_UP);
         }
     }
     cut_over(replica, source)
+}
+
+/// Catches up with the source, and lets clients read.
+fn complete_copy(replica: &mut Replica) -> anyhow::Result<()> {
+    replica.catch_up()?;
+    replica.complete_indexes()?;
+    replica.parts().1.serve()
 }
 
 /// Copies by scanning. Returns what was compared.
@@ -213,11 +216,12 @@ fn scan(
     print_line(ABOUT_SCAN);
     let mut scanned = Scanned::copy(shards, output)?;
     if options.dry_run {
-        return Ok(String::new());
+        return scanned.standstill.require_proof().map(|()| String::new());
     }
+    scanned.parts().1.serve()?;
     let report = verify(&mut scanned, source.verify_keys)?;
-    let warning = scanned.standstill.warning.map_or_else(String::new, |it| format!("\n{it}"));
-    Ok(format!("{report}\nThe counts may differ by the keys and hashes that expired.{warning}"))
+    scanned.standstill.require_proof()?;
+    Ok(format!("{report}\nThe counts may differ by the keys and hashes that expired."))
 }
 
 fn summarize(

@@ -8,6 +8,8 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::examples::Examples;
+use super::indexes::{Wanted, copy_indexes, words};
+use super::pace::Pace;
 use super::server::{KeyCounts, bulk, cluster_key_counts, feed_streams, items};
 use super::shards::Shard;
 use crate::client::Master;
@@ -73,6 +75,7 @@ pub(super) struct Output {
     /// Whether the key that is being copied is counted there.
     is_key_counted: bool,
     pub tally: Tally,
+    pub pace: Pace,
     /// The commands that have not been passed to the sender yet.
     group: Group,
 }
@@ -91,6 +94,7 @@ impl Output {
             expiring_hashes: BTreeMap::new(),
             is_key_counted: false,
             tally: Tally::default(),
+            pace: Pace::default(),
             group: Group::default(),
         }
     }
@@ -125,26 +129,30 @@ impl Output {
         self.sender.as_ref().is_some_and(|sender| sender.confirmed().merges)
     }
 
-    /// Records the search indexes that a shard has now, which are left out.
-    pub fn list_indexes(&mut self, shard: &mut Shard) -> anyhow::Result<()> {
-        let reply = shard.server.call(0, &["FT._LIST"])?;
-        // A server without the search module does not know the command, whatever the user may do.
-        if matches!(&reply, Reply::Error(text) if text.starts_with("NOPERM")) {
-            self.translator.indexes.note_refusal();
-        }
-        let name = |item: &Reply| match item {
-            Reply::Simple(name) => Some(Bytes::copy_from_slice(name.as_bytes())),
-            other => bulk(other).cloned(),
-        };
-        if !items(&reply).is_empty() {
-            self.translator.indexes.add(items(&reply).iter().filter_map(name).collect());
-        }
-        Ok(())
+    /// Returns whether this run has read the definition of an index, even one that does not fit.
+    pub fn has_seen_index(&self, database: u32, name: &Bytes) -> bool {
+        self.translator.has_seen_index(database, name)
     }
 
-    /// Returns the note about the search indexes of the source, if it has any.
-    pub fn indexes_note(&self) -> Option<String> {
-        self.translator.indexes.note()
+    /// Returns whether the cluster has an index, as far as its user may know.
+    pub fn has_index(&mut self, database: u32, name: &Bytes) -> anyhow::Result<bool> {
+        if self.sender.is_none() || database >= self.databases() {
+            return Ok(false);
+        }
+        let listed = self.target()?.call_in(database, &[b"FT._LIST"])?;
+        Ok(words(&listed).any(|it| it == name))
+    }
+
+    /// Returns whether the cluster is filling a search index.
+    pub fn fills_indexes(&mut self) -> anyhow::Result<bool> {
+        self.sender.as_mut().map_or(Ok(false), Sender::fills_indexes)
+    }
+
+    /// Prints a line, unless this output only checks.
+    pub fn note(&self, line: &str) {
+        if self.lists_skips {
+            print_line(line);
+        }
     }
 
     /// Returns the keys that are left out.
@@ -245,10 +253,7 @@ impl Output {
                 self.translator.add_finding(&finding)?;
                 self.take_steps(shard)
             }
-            Item::Indexes(names) => {
-                self.translator.indexes.add(names);
-                Ok(())
-            }
+            Item::UnreadIndexes => copy_indexes(shard, self, Wanted::All),
             Item::Aux { .. } => Ok(()),
         }
     }
@@ -271,9 +276,7 @@ impl Output {
         }
         self.tally.skipped += 1;
         let verb = if self.sender.is_some() { "Skipped" } else { "Would not fit" };
-        if self.lists_skips {
-            print_line(&format!("{verb}: {what}"));
-        }
+        self.note(&format!("{verb}: {what}"));
         Ok(())
     }
 
@@ -325,6 +328,11 @@ impl Output {
         }
         Ok((left.saturating_mul(2) < copied)
             .then(|| format!("the cluster has {copied} keys, but the source only {left}")))
+    }
+
+    /// Lets clients read, because the first copy is complete.
+    pub fn serve(&mut self) -> anyhow::Result<()> {
+        self.sender.as_mut().map_or(Ok(()), Sender::serve)
     }
 
     /// Opens the data to clients.

@@ -38,10 +38,10 @@ pub(super) fn check(
         Some(feeds) => {
             let mut pairs = shards.iter_mut().zip(feeds);
             pairs.try_for_each(|(shard, feed)| feed.preview_snapshot(shard, &mut output))?;
-            check_current(shards)?;
         }
         None => drop(Scanned::copy(shards, &mut output)?),
     }
+    check_current(shards)?;
     let Reads { commands, databases } = try_reads(shards, &output, source.verify_keys)?;
     if let Some(database) = databases.last() {
         for command in commands.values() {
@@ -52,13 +52,9 @@ pub(super) fn check(
     output.writes.check_rights(target)
 }
 
-/// Fails if a shard is a replica that is cut off from its master, as the cutover would. A scan has its
-/// own check.
+/// Fails if a shard is a replica that is not known to be current, as the cutover would.
 pub(super) fn check_current(shards: &mut [Shard]) -> anyhow::Result<()> {
-    for shard in shards {
-        wait_until_current(&mut shard.server)?.iter().for_each(|warning| print_line(warning));
-    }
-    Ok(())
+    shards.iter_mut().try_for_each(|shard| wait_until_current(&mut shard.server).map(drop))
 }
 
 /// The reads that the comparison will send to the cluster.

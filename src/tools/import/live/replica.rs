@@ -8,14 +8,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail, ensure};
 
+use super::indexes::{Wanted, copy_indexes};
 use super::link::{Link, Session, Snapshot};
 use super::output::{CopyKept, Output, SKIP_MARK};
 use super::repair::repair;
 use super::replicated::add_write;
+use super::sentinel;
 use super::server::{KeyCounts, PATIENCE};
 use super::shards::Shard;
 use super::spool::SpoolReader;
 use super::verify::{Imported, Watch};
+use crate::import::sender::FILL_CHECK_EVERY;
 use crate::import::translate::{Incoming, database_number, is_ignored, name_of};
 use crate::keyspace::{ImportPosition, ImportRecord};
 use crate::rdb::load::{Cause, Item, Loader, Request, Requests};
@@ -202,6 +205,23 @@ impl<'a> Replica<'a> {
         pairs.try_for_each(|(shard, feed)| self.output.close_group(shard, Some(feed.position())))
     }
 
+    /// Adds the source's indexes that are missing, and follows the source until all are filled.
+    pub fn complete_indexes(&mut self) -> anyhow::Result<()> {
+        let mut has_told = false;
+        for at in 0..self.shards.len() {
+            copy_indexes(&mut self.shards[at], self.output, Wanted::Missing)?;
+            self.output.close_group(&self.shards[at], Some(self.feeds[at].position()))?;
+        }
+        while self.output.fills_indexes()? {
+            if !std::mem::replace(&mut has_told, true) {
+                print_line("Waiting until the search indexes are filled.");
+            }
+            std::thread::sleep(FILL_CHECK_EVERY);
+            self.catch_up()?;
+        }
+        Ok(())
+    }
+
     /// Applies the source's stream exactly up to its current offsets, and returns the source's key
     /// counts at those offsets.
     pub fn catch_up(&mut self) -> anyhow::Result<Vec<KeyCounts>> {
@@ -353,6 +373,7 @@ impl<'a> Replica<'a> {
                         let error = || failed(anyhow!("the database is not a number"), shard);
                         feed.database = selected.ok_or_else(error)?;
                     }
+                    "PUBLISH" => sentinel::observe(&mut shard.announced, &args),
                     name if is_ignored(name) => {}
                     name => {
                         self.watch.observe(name, &args);

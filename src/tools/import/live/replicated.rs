@@ -21,7 +21,10 @@ pub(super) fn add_write(
 ) -> anyhow::Result<()> {
     match DELETIONS.contains(&name) {
         true => output.tally.deletions += 1,
-        false => output.tally.writes += 1,
+        false => {
+            output.tally.writes += 1;
+            output.pace.note_write(command.arrival_ms.unwrap_or(0));
+        }
     }
     let args = &command.args;
     match name {

@@ -5,6 +5,7 @@ use anyhow::{Context, anyhow, bail};
 use bytes::{Bytes, BytesMut};
 use resp::{Reply, encode_request};
 
+use super::indexes::{Wanted, copy_indexes};
 use super::output::Output;
 use super::server::{Info, KeyCounts, bulk, field, items};
 use super::shards::Shard;
@@ -30,7 +31,7 @@ pub(super) struct Scanned<'a> {
 }
 
 impl<'a> Scanned<'a> {
-    /// Copies all keys and functions.
+    /// Copies all keys, functions and indexes.
     pub fn copy(shards: &'a mut [Shard], output: &'a mut Output) -> anyhow::Result<Scanned<'a>> {
         if output.clear(shards)? {
             print_line("A scan cannot resume the interrupted import, so it starts again.");
@@ -43,7 +44,8 @@ impl<'a> Scanned<'a> {
         let progress = Progress::start("scanning", Unit::Items("keys"), Some(total));
         for (shard, info) in shards.iter_mut().zip(&before) {
             copy_functions(shard, output)?;
-            output.list_indexes(shard)?;
+            copy_indexes(shard, output, Wanted::All)?;
+            output.close_group(shard, None)?;
             for database in info.key_counts().into_keys() {
                 let address = shard.server.address.clone();
                 copy_database(shard, database, output, &progress)

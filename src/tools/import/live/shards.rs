@@ -9,6 +9,7 @@ use anyhow::{Context, bail, ensure};
 use redis_protocol::redis_keyslot;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::sentinel::Announced;
 use super::server::{Info, Server, text};
 use crate::command::parse::shown;
 use crate::import::translate::Version;
@@ -36,6 +37,8 @@ pub(super) struct Shard {
     pub had_keys: bool,
     /// The server's version as of its latest INFO.
     pub version: Version,
+    /// What Sentinels have announced in the stream.
+    pub announced: Option<Announced>,
 }
 
 impl Shard {
@@ -61,6 +64,7 @@ impl Shard {
                 slots: None,
                 owns_functions: true,
                 had_keys,
+                announced: None,
                 version,
             }]);
         }
@@ -82,6 +86,7 @@ impl Shard {
                 slots: Some(node.slots),
                 owns_functions: shards.is_empty(),
                 had_keys: false,
+                announced: None,
                 version,
             };
             shard.check_slots()?;

@@ -1,15 +1,15 @@
-//! Checks that nothing writes to a source while it is scanned.
+//! Checks that nothing writes to a source while it is scanned, and tells deletions from expirations at a cutover.
 //!
 //! Redis counts its changes exactly, and without expirations, but a save resets that count. After a
 //! save, the statistics of its write commands decide instead. They also count a call that has
 //! changed nothing.
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use resp::Reply;
 
 use super::server::{Info, Server, items};
 use super::shards::Shard;
-use super::upstream::{Origin, find_origin, wait_until_current};
+use super::upstream::{Origin, find_origin, unproven, wait_until_current};
 use crate::command::spec::{Category, Spec};
 use crate::command::table::{find, find_full};
 use crate::import::translate::is_ignored;
@@ -17,14 +17,14 @@ use crate::import::translate::is_ignored;
 const CHANGES: &str = "rdb_changes_since_last_save";
 const LAST_SAVE: &str = "rdb_last_save_time";
 
-/// The state of the source's servers from before the scan.
+/// The state of the source's servers at an earlier moment.
 pub(super) struct Standstill {
     servers: Vec<Baseline>,
     /// Says why writes may have gone unnoticed.
-    pub warning: Option<String>,
+    doubt: Option<String>,
 }
 
-/// A server, and its INFO from before the scan.
+/// A server, and its earlier INFO.
 struct Baseline {
     server: Server,
     before: Info,
@@ -36,23 +36,38 @@ struct Baseline {
 impl Standstill {
     /// Records the state of each shard. A shard that is a replica first catches up with its master.
     pub fn begin(shards: &mut [Shard]) -> anyhow::Result<Standstill> {
-        let (mut servers, mut warning) = (Vec::new(), None);
+        let (mut servers, mut doubt) = (Vec::new(), None);
         for Shard { server, .. } in shards {
             let origin = find_origin(server)?;
-            if let Origin::Master(master) = &origin {
-                servers.push(Baseline::read(server.at(&master.address))?);
+            match &origin {
+                Origin::Source => {}
+                Origin::Master(master) => {
+                    servers.push(Baseline::read(server.at(&master.address))?);
+                    wait_until_current(server)?;
+                }
+                Origin::Unknown(obstacle) => doubt = Some(unproven(&server.address, obstacle)),
             }
-            warning = warning.or(wait_until_current(server)?);
             let mut own = Baseline::read(server.at(&server.address))?;
             own.only_follows = matches!(origin, Origin::Master(_))
                 && own.before.text("slave_read_only") == Some("1");
-            // The second question may have reached a master that the first did not.
-            if let Origin::Unknown(obstacle) = origin {
-                warning.get_or_insert(format!("WARNING: the source is a replica, and {obstacle}."));
-            }
             servers.push(own);
         }
-        Ok(Standstill { servers, warning })
+        Ok(Standstill { servers, doubt })
+    }
+
+    /// Fails if writes may have gone unnoticed so far.
+    pub fn require_proof(&self) -> anyhow::Result<()> {
+        self.doubt.as_ref().map_or(Ok(()), |doubt| bail!("{doubt}"))
+    }
+
+    /// Returns whether a server has been written to, or does not tell.
+    pub fn may_have_writes(&mut self) -> anyhow::Result<bool> {
+        for baseline in &mut self.servers {
+            if baseline.has_writes()? != Some(false) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Fails if a server has restarted or has been written to since the scan began.
@@ -66,9 +81,9 @@ impl Standstill {
                  stop its writers"
             );
             if has_writes.is_none() {
-                self.warning = Some(format!(
-                    "WARNING: the INFO of {address} does not tell whether it was written to during \
-                     the scan. The copy lacks any such writes."
+                self.doubt = Some(format!(
+                    "the INFO of {address} does not tell whether it was written to during the scan; if you know \
+                     that it was not, the copy is complete"
                 ));
             }
         }
@@ -86,8 +101,10 @@ impl Baseline {
         let (before, now) = (&self.before, full_info(&mut self.server)?);
         let is_same = |name| now.text(name) == before.text(name);
         ensure!(
-            is_same("run_id") && (is_same("master_replid") || !before.is_replica()),
-            "the source {} has restarted or failed over during the scan, so the copy may lack keys",
+            is_same("run_id")
+                && is_same("role")
+                && (is_same("master_replid") || !before.is_replica()),
+            "the source {} has restarted or failed over during the import, so the copy may lack keys",
             self.server.address
         );
         if self.only_follows {

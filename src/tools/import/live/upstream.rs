@@ -88,19 +88,21 @@ pub(super) fn find_origin(source: &mut Server) -> anyhow::Result<Origin> {
     }
 }
 
-/// Waits until `source` has every write that its master had acknowledged when this call began. Returns
-/// a warning if that cannot be proved, and fails if the source is known to be behind or cut off.
-pub(super) fn wait_until_current(source: &mut Server) -> anyhow::Result<Option<String>> {
+/// Returns why it cannot be proved that the replica at `address` is current.
+pub(super) fn unproven(address: &str, obstacle: &str) -> String {
+    format!(
+        "the source {address} is a replica, and {obstacle}, so the copy may lack writes; import from its master, or \
+         promote the replica with REPLICAOF NO ONE once the writers have stopped"
+    )
+}
+
+/// Waits until `source` has every write that its master had acknowledged when this call began, and returns the
+/// address of that master. Fails if that cannot be proved.
+pub(super) fn wait_until_current(source: &mut Server) -> anyhow::Result<String> {
     let master = match find_origin(source)? {
-        Origin::Source => return Ok(None),
+        Origin::Source => return Ok(source.address.clone()),
         Origin::Master(master) => master,
-        Origin::Unknown(obstacle) => {
-            return Ok(Some(format!(
-                "WARNING: the source {} is a replica, and {obstacle}. The copy lacks any writes \
-                 that have not reached that replica.",
-                source.address
-            )));
-        }
+        Origin::Unknown(obstacle) => bail!(unproven(&source.address, &obstacle)),
     };
     let patience = if master.is_cut_off { RECONNECT_MAX } else { STALL_MAX };
     let (mut reached, mut since) = (0, Instant::now());
@@ -108,7 +110,7 @@ pub(super) fn wait_until_current(source: &mut Server) -> anyhow::Result<Option<S
         let info = source.info()?;
         let is_same_history = info.text("master_replid") == Some(&master.replication_id);
         match info.number("master_repl_offset").filter(|_| is_same_history) {
-            Some(offset) if offset >= master.offset => return Ok(None),
+            Some(offset) if offset >= master.offset => return Ok(master.address),
             Some(offset) if offset > reached => (reached, since) = (offset, Instant::now()),
             _ => {}
         }

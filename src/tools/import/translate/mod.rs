@@ -23,8 +23,8 @@ use resp::Reply;
 
 use self::late_checks::{check_setrange, needs_trial};
 use self::rewrite::{rewrite, split_message};
-pub(super) use self::search::Indexes;
-use self::search::changes_only_indexes;
+pub(super) use self::search::describe_index;
+use self::search::{Indexes, changes_only_indexes};
 pub(super) use self::skipped::Skipped;
 pub(super) use self::uses::{Effect, reads_by_pattern, uses};
 use self::uses::{Use, has_key_list};
@@ -103,7 +103,7 @@ pub(super) struct Translator {
     pub version: Version,
     /// Whether the input has stated `version`. Otherwise that is only the oldest one possible.
     pub is_version_known: bool,
-    pub indexes: Indexes,
+    indexes: Indexes,
     /// The store on which commands are tried. It is opened when it is first needed.
     empty_store: Option<EmptyStore>,
     skipped: Skipped,
@@ -144,7 +144,7 @@ impl Translator {
                     self.skip_and_delete(database, &key, &reason)?;
                 }
                 Item::Finding(finding) => self.report(finding.reason.to_string()),
-                Item::Indexes(_) | Item::Aux { .. } => {}
+                Item::UnreadIndexes | Item::Aux { .. } => {}
             }
         }
     }
@@ -187,8 +187,7 @@ impl Translator {
             }
             _ if is_ignored(name) => return Ok(()),
             _ if changes_only_indexes(name, &command.args)? => {
-                self.indexes.follow(name, &command.args);
-                return Ok(());
+                return self.change_index(name, command);
             }
             ("FLUSHALL" | "FLUSHDB" | "SWAPDB", _) => return self.change_databases(name, command),
             // A node of a Redis Cluster logs the keys that it receives under this name.
@@ -403,6 +402,7 @@ impl Translator {
 
     /// Translates FLUSHALL, FLUSHDB or SWAPDB, and does the same to the skipped keys.
     fn change_databases(&mut self, name: &str, command: Incoming) -> anyhow::Result<()> {
+        self.indexes.forget();
         let database = match (name, &command.args[1..]) {
             ("FLUSHALL", _) => {
                 self.skipped = Skipped::default();

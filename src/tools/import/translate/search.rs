@@ -1,74 +1,32 @@
-//! The commands of Redis' search module that change indexes instead of keys.
+//! Translates the commands that change search indexes instead of keys.
 //!
-//! Indexes are not imported, because a snapshot holds their definitions in a private format of that
-//! module. These commands are left out as well, so that the result does not depend on the kind of input.
+//! An index of the input replaces one of the same name, like a key. The importer need not know which indexes the
+//! cluster has, because a group passes over the change of an index or alias that is missing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::ensure;
 use bytes::Bytes;
 
-use super::NEEDS_SNAPSHOT;
-use crate::command::parse::is;
+use super::{Incoming, NEEDS_SNAPSHOT, Translator};
+use crate::command::arakoon::import::importable;
+use crate::command::parse::{is, shown};
+use crate::keyspace::Rules;
+use crate::rdb::load::Reason;
 
-/// The most names that the note lists.
-const LISTED_MAX: usize = 1000;
-
-/// The search indexes of the input, which are left out.
-#[derive(Clone, Default)]
-pub(in crate::import) struct Indexes {
-    names: BTreeSet<Bytes>,
-    /// Whether the input has something of the search module whose name is not known.
-    has_unnamed: bool,
-    /// Whether a server has refused to list its indexes.
-    is_refused: bool,
+/// The indexes that the input has shown, each with its database.
+#[derive(Default)]
+pub(super) struct Indexes {
+    /// The latest call of FT.CREATE for each, whether it fits or not. Every shard of a cluster repeats it.
+    created: BTreeMap<(u32, Bytes), Vec<Bytes>>,
+    /// The reports that have been made, since the same command may recur.
+    reported: BTreeSet<String>,
 }
 
 impl Indexes {
-    /// Adds the indexes of a snapshot or a server. An empty list stands for unknown names.
-    pub fn add(&mut self, names: Vec<Bytes>) {
-        self.has_unnamed |= names.is_empty();
-        self.names.extend(names);
-    }
-
-    /// Records that a server has refused to list its indexes.
-    pub fn note_refusal(&mut self) {
-        self.is_refused = true;
-    }
-
-    /// Follows a command for which [`changes_only_indexes`] is true.
-    pub(super) fn follow(&mut self, name: &str, args: &[Bytes]) {
-        match (stem(name).unwrap_or_default(), args.get(1)) {
-            (name, Some(index)) if name.starts_with("CREATE") => {
-                self.names.insert(Bytes::copy_from_slice(index));
-            }
-            (name, Some(index)) if name.starts_with("DROP") && self.names.contains(index) => {
-                self.names.remove(index);
-            }
-            (name, _) => self.has_unnamed |= name.starts_with("RESTORE") || self.names.is_empty(),
-        }
-    }
-
-    /// Returns what an import says about the indexes, if there are any.
-    pub fn note(&self) -> Option<String> {
-        let listed = self.names.iter().take(LISTED_MAX);
-        let mut listed: Vec<_> =
-            listed.map(|name| format!("\"{}\"", name.escape_ascii())).collect();
-        if self.names.len() > LISTED_MAX {
-            listed.push(format!("and {} more", self.names.len() - LISTED_MAX));
-        }
-        let which = match &listed[..] {
-            [] if self.is_refused => {
-                ", if it has any; this user may not run FT._LIST, which names them".to_owned()
-            }
-            [] if !self.has_unnamed => return None,
-            [] => "; FT._LIST on the source names them".to_owned(),
-            names => format!(": {}", names.join(", ")),
-        };
-        Some(format!(
-            "Note: the source's search indexes are not imported{which}. Create them again with \
-             FT.CREATE, as docs/operate/import.md shows."
-        ))
+    /// Forgets the indexes, because some may be gone.
+    pub fn forget(&mut self) {
+        self.created.clear();
     }
 }
 
@@ -96,14 +54,92 @@ pub(super) fn changes_only_indexes(name: &str, args: &[Bytes]) -> anyhow::Result
     Ok(STEMS.iter().any(|stem| name.starts_with(stem)))
 }
 
-#[test]
-fn the_note_names_the_indexes_that_exist_at_the_end_of_the_input() {
-    let mut indexes = Indexes::default();
-    assert_eq!(indexes.note(), None);
-    indexes.note_refusal();
-    assert!(indexes.note().is_some_and(|note| note.contains("may not run FT._LIST")));
-    indexes.add(vec!["old".into(), "two\nlines".into()]);
-    indexes.follow("_FT._CREATEIFNX", &["".into(), "new".into()]);
-    indexes.follow("FT._DROPINDEXIFX", &["".into(), "old".into()]);
-    assert!(indexes.note().is_some_and(|note| note.contains(r#": "new", "two\nlines". "#)));
+/// Names an index in a message.
+pub(in crate::import) fn describe_index(database: u32, name: &[u8]) -> String {
+    format!("the search index {:?} in database {database}", shown(name))
+}
+
+impl Translator {
+    /// Returns whether the input has created an index, even one that does not fit.
+    pub fn has_seen_index(&self, database: u32, name: &Bytes) -> bool {
+        self.indexes.created.contains_key(&(database, name.clone()))
+    }
+
+    /// Adds a command for which [`changes_only_indexes`] is true.
+    pub(super) fn change_index(&mut self, name: &str, mut command: Incoming) -> anyhow::Result<()> {
+        ensure!(command.args.len() > 1, "it names no index");
+        let (stem, database, first) =
+            (stem(name).unwrap_or_default(), command.database, command.args[1].clone());
+        let index = describe_index(database, &first);
+        let with_first = |name: &'static str| vec![name.into(), first.clone()];
+        let name = match stem {
+            "CREATE" | "CREATEIFNX" => "FT.CREATE",
+            "ALTER" | "ALTERIFNX" => "FT.ALTER",
+            "ALIASADD" | "ALIASADDIFNX" | "ALIASUPDATE" => "FT.ALIASUPDATE",
+            "ALIASDEL" | "ALIASDELIFX" => "FT.ALIASDEL",
+            _ if stem.starts_with("DROP") => {
+                // The name may be an alias of any index.
+                if self.indexes.created.remove(&(database, first.clone())).is_none() {
+                    self.indexes.forget();
+                }
+                command.args.truncate(2);
+                "FT.DROPINDEX"
+            }
+            _ => {
+                self.report_once(match stem {
+                    _ if stem.starts_with("SYN") => {
+                        format!("the synonyms of {index} are not supported")
+                    }
+                    _ if stem.starts_with("DICT") => Reason::Dictionaries.to_string(),
+                    _ => format!("the command {name} is not supported"),
+                });
+                return Ok(());
+            }
+        };
+        command.args[0] = name.into();
+        if name == "FT.CREATE" {
+            let earlier =
+                self.indexes.created.insert((database, first.clone()), command.args.clone());
+            if earlier.is_some_and(|args| args == command.args) {
+                return Ok(());
+            }
+        }
+        let obstacle = match importable(&command.args, Rules::newest()) {
+            _ if database >= self.databases => {
+                Some(Reason::Database { last: self.databases - 1 }.to_string())
+            }
+            Ok(spec) => self.refusal(spec, name, &command)?,
+            Err(error) => Some(format!("{name} is refused: {}", error.trim_start_matches("ERR "))),
+        };
+        match (name, obstacle) {
+            (_, Some(reason)) => {
+                // Without its new field, the index would answer differently.
+                if name == "FT.ALTER" && database < self.databases {
+                    self.send(database, with_first("FT.DROPINDEX"));
+                }
+                self.report_once(format!("{index}: {reason}"));
+                return Ok(());
+            }
+            ("FT.CREATE", _) => self.send(database, with_first("FT.DROPINDEX")),
+            // The alias must leave its old index even if the new one was left out.
+            ("FT.ALIASUPDATE", _) => self.send(database, with_first("FT.ALIASDEL")),
+            _ => {}
+        }
+        self.send(database, command.args);
+        Ok(())
+    }
+
+    /// Adds the indexes of a file whose definitions cannot be read.
+    pub fn add_unread_indexes(&mut self) {
+        self.report_once(
+            "the search indexes are in an unknown format; an import with --from can copy them"
+                .into(),
+        );
+    }
+
+    fn report_once(&mut self, misfit: String) {
+        if self.indexes.reported.insert(misfit.clone()) {
+            self.report(misfit);
+        }
+    }
 }

@@ -9,7 +9,7 @@ fn ask(cluster: &Cluster, line: &str) -> String {
 }
 
 #[test]
-fn a_restore_keeps_documents_and_indexes_and_an_export_only_documents() {
+fn a_restore_and_an_export_keep_documents_and_indexes() {
     let mut cluster = Cluster::single_node();
     let create = "FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.t AS t TAG";
     let search = "FT.SEARCH i @t:{x} NOCONTENT";
@@ -33,11 +33,12 @@ fn a_restore_keeps_documents_and_indexes_and_an_export_only_documents() {
     };
     export("").fails_with(&["2 JSON documents (\"d:1\", \"d:2\")", "--target redis-8"]);
     export("--drop-unsupported").succeeds_with(&["left out 2 JSON documents", "Exported 1 key"]);
-    export("--target redis-8").succeeds_with(&["definitions of search indexes", "Exported 3 keys"]);
+    export("--target redis-8").fails_with(&["1 search index", "--drop-unsupported"]);
+    export("--target redis-8 --drop-unsupported")
+        .succeeds_with(&["1 search index", "Exported 3 keys"]);
     ask(&cluster, "FT.DROPINDEX i DD");
     arakoon(&cluster, "import --config cluster.toml --file x.rdb --replace").succeeds_with(&[]);
     assert_eq!(ask(&cluster, "JSON.GET d:2"), r#""{\"t\":\"x\",\"n\":1.0}""#);
     assert_ne!(ask(&cluster, "TTL d:2"), ":-1");
-    ask(&cluster, create);
     assert_eq!(ask(&cluster, search), "[:1, \"d:2\"]");
 }

@@ -9,23 +9,25 @@
 //! within the same savepoint, and refuses the writes of other clients.
 
 mod group;
+mod loading;
 mod status;
 
 use bytes::Bytes;
 use resp::Reply;
 
 pub use self::group::{Groups, HEADER_ARGUMENTS, importable};
-pub use self::status::{parse_databases, parse_status};
+pub use self::loading::{LOADING, check_loaded, reads_keys};
+pub use self::status::{fills_indexes, parse_databases, parse_status};
 use crate::command::acl::counterparts;
 use crate::command::audit;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer_argument, is, shown};
-use crate::command::spec::access::EDIT;
+use crate::command::spec::access::{EDIT, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, Kind, More, Reach, Spec, read_kind, write_kind,
 };
-use crate::keyspace::{ImportRecord, ImportState, Keyspace, V2, View};
+use crate::keyspace::{ImportRecord, ImportState, Keyspace, V2, V10, View};
 use crate::store::StoreError;
 
 /// The longest name of an import, name of a source, or replication id.
@@ -76,7 +78,7 @@ const fn change(
     let more = More {
         behaviours,
         counterparts: counterparts::IMPORT,
-        min_version: group::min_version,
+        min_version,
         reach: Some(|_| Some(Reach { prefix: b"", flags: EDIT, option: None })),
         ..More::NONE
     };
@@ -84,11 +86,19 @@ const fn change(
     Spec { name, arity, kind, flags, syntax, summary, more, ..HELP }
 }
 
+fn min_version(args: &[Bytes]) -> u16 {
+    match args {
+        [_, name, ..] if is(name, "SERVE") => V10,
+        [_, name, _, _, .., last] if is(name, "BEGIN") && is(last, "LOADING") => V10,
+        _ => group::min_version(args),
+    }
+}
+
 static SUBCOMMANDS: &[Spec] = &[
     change(
         ("ak.import|begin", -4, write_kind!(Begin::parse, begin, Changes)),
         &[],
-        "run name [MERGE | REPLACE]",
+        "run name [MERGE | REPLACE] [LOADING]",
         "Opens an import, or takes over the open import of that name.",
     ).audited(audit::import_mode),
     change(
@@ -98,6 +108,12 @@ static SUBCOMMANDS: &[Spec] = &[
         "Atomically applies a source's commands and stores its position, unless that has been done.",
     )
     .complexity("Depends on the commands"),
+    change(
+        ("ak.import|serve", 4, write_kind!(run_and_groups, serve, Changes)),
+        &[],
+        "run groups",
+        "Lets clients read an import that was begun with LOADING, until it is reset.",
+    ),
     change(
         ("ak.import|reset", 4, write_kind!(run_and_groups, reset, Changes)),
         &[Behaviour::Deletes],
@@ -123,6 +139,23 @@ static SUBCOMMANDS: &[Spec] = &[
         summary: "Returns the state of the latest import, and the position of each source.",
         complexity: "O(N) for N sources",
         more: More { counterparts: counterparts::IMPORT, ..HELP.more },
+        ..HELP
+    },
+    Spec {
+        name: "ak.import|read",
+        arity: -6,
+        kind: read_kind!(loading::read),
+        cost: Cost::MANY,
+        flags: &[Flag::Admin, Flag::NoScript, Flag::NoMulti],
+        syntax: "(ZRANGE | XRANGE) name start stop [option ...]",
+        summary: "Runs a read for the importer, even while clients get LOADING.",
+        complexity: "Depends on the command",
+        more: More {
+            counterparts: counterparts::IMPORT,
+            min_version: |_| V10,
+            reach: Some(|_| Some(Reach { prefix: b"", flags: READ, option: None })),
+            ..HELP.more
+        },
         ..HELP
     },
     Spec { flags: &[Flag::NoScript, Flag::NoMulti], ..HELP },
@@ -186,21 +219,24 @@ struct Begin<'a> {
     name: &'a Bytes,
     merge: bool,
     replace: bool,
+    /// Whether reads are refused until the first copy is complete.
+    loading: bool,
 }
 
 impl Begin<'_> {
     fn parse(args: &[Bytes]) -> Result<Begin<'_>, Failure> {
-        let (merge, replace) = match &args[4..] {
+        let loading = args[4..].last().is_some_and(|last| is(last, "LOADING"));
+        let (merge, replace) = match &args[4..args.len() - usize::from(loading)] {
             [] => (false, false),
             [option] if is(option, "MERGE") => (true, false),
             [option] if is(option, "REPLACE") => (false, true),
             _ => return Err(SYNTAX.into()),
         };
-        Ok(Begin { run: number(&args[2])?, name: label(&args[3])?, merge, replace })
+        Ok(Begin { run: number(&args[2])?, name: label(&args[3])?, merge, replace, loading })
     }
 }
 
-fn begin(keyspace: &mut Keyspace, Begin { run, name, merge, replace }: Begin) -> Outcome {
+fn begin(keyspace: &mut Keyspace, Begin { run, name, merge, replace, loading }: Begin) -> Outcome {
     let record = keyspace.view().import()?;
     let is_open = record.state == ImportState::Open;
     if is_open && record.name != name {
@@ -218,7 +254,7 @@ fn begin(keyspace: &mut Keyspace, Begin { run, name, merge, replace }: Begin) ->
         return Ok(Reply::OK);
     }
     if replace {
-        delete_data(keyspace)?;
+        delete_data(keyspace, keyspace.rules().imports_indexes)?;
     }
     if !keyspace.delete_expired_before_import()? {
         return Ok(Reply::error("TRYAGAIN many expired keys are still being deleted"));
@@ -228,12 +264,20 @@ fn begin(keyspace: &mut Keyspace, Begin { run, name, merge, replace }: Begin) ->
         return Ok(Reply::error(format!("{NOT_EMPTY} the cluster has keys or functions")));
     }
     let (state, name) = (ImportState::Open, name.clone());
-    keyspace.put_import(&ImportRecord { state, name, run, merges, ..ImportRecord::default() });
+    let is_loading = (loading && !merges).then_some(true);
+    keyspace.put_import(&ImportRecord {
+        state,
+        name,
+        run,
+        merges,
+        is_loading,
+        ..ImportRecord::default()
+    });
     Ok(Reply::OK)
 }
 
-fn delete_data(keyspace: &mut Keyspace) -> Result<(), StoreError> {
-    keyspace.flush_all()?;
+fn delete_data(keyspace: &mut Keyspace, keeps_indexes: bool) -> Result<(), StoreError> {
+    if keeps_indexes { keyspace.flush_all_but_indexes() } else { keyspace.flush_all() }?;
     keyspace.delete_libraries()
 }
 
@@ -277,6 +321,15 @@ fn advance(keyspace: &mut Keyspace, groups: Groups) -> Outcome {
     Ok(Reply::OK)
 }
 
+/// The number of groups keeps a delayed request from revealing a later copy.
+fn serve(keyspace: &mut Keyspace, (run, groups): (u64, u64)) -> Outcome {
+    let record = keyspace.view().import()?;
+    check_open(&record, Some(run))?;
+    check_groups(&record, groups)?;
+    keyspace.put_import(&ImportRecord { is_loading: record.is_loading.map(|_| false), ..record });
+    Ok(Reply::OK)
+}
+
 /// Counts as one group, so that a delayed reset cannot delete what was imported after it.
 fn reset(keyspace: &mut Keyspace, (run, groups): (u64, u64)) -> Outcome {
     let record = keyspace.view().import()?;
@@ -291,8 +344,9 @@ fn reset(keyspace: &mut Keyspace, (run, groups): (u64, u64)) -> Outcome {
              cluster had; end it with AK.IMPORT ABORT",
         ));
     }
-    delete_data(keyspace)?;
-    keyspace.put_import(&ImportRecord { groups: groups + 1, sources: Vec::new(), ..record });
+    delete_data(keyspace, keyspace.rules().imports_indexes)?;
+    let (groups, is_loading) = (groups + 1, record.is_loading.map(|_| true));
+    keyspace.put_import(&ImportRecord { groups, sources: Vec::new(), is_loading, ..record });
     Ok(Reply::OK)
 }
 
@@ -311,7 +365,7 @@ fn abort(keyspace: &mut Keyspace, (): ()) -> Outcome {
     let record = keyspace.view().import()?;
     check_open(&record, None)?;
     if !record.merges {
-        delete_data(keyspace)?;
+        delete_data(keyspace, false)?;
     }
     keyspace.put_import(&ImportRecord { state: ImportState::Aborted, ..record });
     Ok(Reply::OK)

@@ -28,7 +28,20 @@ pub(super) fn status(view: &View, _: &[Bytes]) -> Outcome {
     if databases > DATABASES_MIN {
         fields.push((Reply::bulk("databases"), Reply::Integer(databases as i64)));
     }
+    if record.state == ImportState::Open {
+        fields.extend(
+            record.is_loading.map(|it| (Reply::bulk("loading"), Reply::Integer(it.into()))),
+        );
+        fields.extend(
+            view.fills_indexes()?.then(|| (Reply::bulk("fills-indexes"), Reply::Integer(1))),
+        );
+    }
     Ok(Reply::Map(fields))
+}
+
+/// Returns whether the RESP2 reply of AK.IMPORT STATUS says that an index is being filled.
+pub fn fills_indexes(reply: &Reply) -> bool {
+    number(reply, "fills-indexes") == Some(1)
 }
 
 /// Returns the number of databases from the RESP2 reply of AK.IMPORT STATUS.
@@ -57,6 +70,7 @@ pub fn parse_status(reply: &Reply) -> Option<ImportRecord> {
         groups: number(reply, "groups")?,
         merges: number(reply, "merges")? != 0,
         sources: sources.iter().map(source).collect::<Option<_>>()?,
+        is_loading: number(reply, "loading").map(|it| it != 0),
     })
 }
 

@@ -1,0 +1,247 @@
+//! Asks a running server for its search indexes. A snapshot is the better source, because FT.INFO lacks the aliases
+//! and some options. But a scan has none, and that of Valkey cannot be read.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use resp::Reply;
+
+use super::output::Output;
+use super::server::items;
+use super::shards::Shard;
+use crate::command::parse::is;
+use crate::import::translate::{Incoming, describe_index, name_of};
+
+/// The entries of `index_definition` that have one value, each with its option of FT.CREATE.
+const OPTIONS: [(&str, &str); 7] = [
+    ("key_type", "ON"),
+    ("filter", "FILTER"),
+    ("default_language", "LANGUAGE"),
+    ("language_field", "LANGUAGE_FIELD"),
+    ("default_score", "SCORE"),
+    ("score_field", "SCORE_FIELD"),
+    ("payload_field", "PAYLOAD_FIELD"),
+];
+const FIELD_FLAGS: [&str; 8] = [
+    "CASESENSITIVE",
+    "NOSTEM",
+    "WITHSUFFIXTRIE",
+    "INDEXEMPTY",
+    "INDEXMISSING",
+    "SORTABLE",
+    "UNF",
+    "NOINDEX",
+];
+/// The entries of a vector field in Redis and Valkey, each with its option.
+const VECTOR_OPTIONS: [(&str, &str); 7] = [
+    ("data_type", "TYPE"),
+    ("dim", "DIM"),
+    ("dimensions", "DIM"),
+    ("distance_metric", "DISTANCE_METRIC"),
+    ("M", "M"),
+    ("ef_construction", "EF_CONSTRUCTION"),
+    ("ef_runtime", "EF_RUNTIME"),
+];
+
+/// Which of the source's indexes are added.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wanted {
+    /// All, because nothing else shows them.
+    All,
+    /// Those that neither this run nor the cluster has seen, as after an import that an older release began.
+    Missing,
+}
+
+/// Adds the commands that create the indexes of a shard to the open group.
+pub(super) fn copy_indexes(
+    shard: &mut Shard,
+    output: &mut Output,
+    wanted: Wanted,
+) -> anyhow::Result<()> {
+    let mut databases = BTreeSet::from([0]);
+    let info = shard.info()?;
+    // Redis lists the indexes of database 0 in every database.
+    if info.text("valkey_version").is_some() {
+        databases.extend(info.key_counts().into_keys());
+    }
+    for database in databases {
+        let listed = shard.server.call(database, &["FT._LIST"])?;
+        // A server without the search module does not know the command, whatever the user may do.
+        if let Reply::Error(text) = &listed
+            && wanted == Wanted::All
+            && !text.contains("unknown command")
+        {
+            return output
+                .skip(&format_args!("the search indexes: the source does not list them ({text})"));
+        }
+        for name in words(&listed) {
+            let is_done = output.has_seen_index(database, &name)
+                || (wanted == Wanted::Missing && output.has_index(database, &name)?);
+            if !is_done {
+                copy_index(shard, output, database, &name)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+fn copy_index(
+    shard: &mut Shard,
+    output: &mut Output,
+    database: u32,
+    name: &Bytes,
+) -> anyhow::Result<()> {
+    let mut ask = |command: &str| shard.server.call(database, &[command.as_bytes(), name]);
+    let (info, aliases, synonyms) = (ask("FT.INFO")?, ask("FT.ALIASLIST")?, ask("FT.SYNDUMP")?);
+    let index = describe_index(database, name);
+    let Some(creation) = creation(name, &info) else {
+        let cause =
+            if let Reply::Error(text) = &info { text } else { "its reply lacks the definition" };
+        return output.skip(&format_args!("{index}: FT.INFO does not describe it ({cause})"));
+    };
+    if matches!(aliases, Reply::Error(_)) {
+        output.note(&format!(
+            "Note: the source does not list the aliases of {index}. Add any with FT.ALIASADD."
+        ));
+    }
+    let aliases = words(&aliases).map(|alias| vec!["FT.ALIASADD".into(), alias, name.clone()]);
+    let synonyms =
+        (!items(&synonyms).is_empty()).then(|| vec!["FT.SYNUPDATE".into(), name.clone()]);
+    let mut commands = [creation].into_iter().chain(aliases).chain(synonyms);
+    commands.try_for_each(|args| output.add(shard, &name_of(&args), Incoming::new(database, args)))
+}
+
+fn word(reply: &Reply) -> Option<Bytes> {
+    match reply {
+        Reply::Bulk(text) => Some(text.clone()),
+        Reply::Simple(text) => Some(text.to_string().into()),
+        Reply::Integer(number) => Some(number.to_string().into()),
+        _ => None,
+    }
+}
+
+pub(super) fn words(list: &Reply) -> impl Iterator<Item = Bytes> {
+    items(list).iter().filter_map(word)
+}
+
+fn is_word(reply: &Reply, name: &str) -> bool {
+    word(reply).is_some_and(|it| is(&it, name))
+}
+
+/// Returns the value for `name` in a list of names and values.
+fn entry<'a>(list: &'a [Reply], name: &str) -> Option<&'a Reply> {
+    list.chunks_exact(2).find(|pair| is_word(&pair[0], name)).map(|pair| &pair[1])
+}
+
+/// Converts the reply of FT.INFO to a call of FT.CREATE.
+fn creation(name: &Bytes, info: &Reply) -> Option<Vec<Bytes>> {
+    let (info, mut args) = (items(info), vec!["FT.CREATE".into(), name.clone()]);
+    let definition = items(entry(info, "index_definition")?);
+    for (name, option) in OPTIONS {
+        // Old versions report the defaults of these fields.
+        let is_set =
+            |value: &Bytes| !matches!(&value[..], b"" | b"__language" | b"__score" | b"__payload");
+        if let Some(value) = entry(definition, name).and_then(word).filter(is_set) {
+            args.extend([option.into(), value]);
+        }
+    }
+    for (list, option) in
+        [(entry(definition, "prefixes"), "PREFIX"), (entry(info, "stopwords_list"), "STOPWORDS")]
+    {
+        if let Some(list) = list {
+            args.extend([option.into(), words(list).count().to_string().into()]);
+            args.extend(words(list));
+        }
+    }
+    args.extend(entry(info, "index_options").into_iter().flat_map(words));
+    args.push("SCHEMA".into());
+    items(entry(info, "attributes")?).iter().try_for_each(|it| add_field(items(it), &mut args))?;
+    Some(args)
+}
+
+fn add_field(field: &[Reply], args: &mut Vec<Bytes>) -> Option<()> {
+    let value = |name| entry(field, name).and_then(word);
+    let kind = value("type")?;
+    args.extend([value("identifier")?, "AS".into(), value("attribute")?, kind.clone()]);
+    if is(&kind, "VECTOR") {
+        // Valkey nests these entries.
+        let index = entry(field, "index").map_or(field, items);
+        let algorithm = entry(index, "algorithm")?;
+        let mut options = Vec::new();
+        for (name, option) in VECTOR_OPTIONS {
+            let found = entry(index, name).or_else(|| entry(items(algorithm), name));
+            options
+                .extend(found.and_then(word).into_iter().flat_map(|value| [option.into(), value]));
+        }
+        args.push(word(entry(items(algorithm), "name").unwrap_or(algorithm))?);
+        args.push(options.len().to_string().into());
+        args.append(&mut options);
+    }
+    for option in ["WEIGHT", "SEPARATOR"] {
+        args.extend(
+            value(option)
+                .filter(|it| !it.is_empty())
+                .into_iter()
+                .flat_map(|it| [option.into(), it]),
+        );
+    }
+    // The first six words are the path, the name and the type. Valkey spells a flag with underscores, and gives it the value 0 or 1.
+    let rest = field.get(6..)?;
+    for flag in FIELD_FLAGS {
+        let letters = |text: Bytes| text.into_iter().filter(|byte| *byte != b'_');
+        let is_flag = |it: &Reply| word(it).is_some_and(|it| letters(it).eq(flag.bytes()));
+        let at = rest.iter().position(is_flag);
+        args.extend(
+            at.filter(|at| !rest.get(at + 1).is_some_and(|it| is_word(it, "0")))
+                .map(|_| flag.into()),
+        );
+    }
+    Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Parses words and lists in brackets. `''` is the empty string.
+    fn reply<'a>(words: &mut impl Iterator<Item = &'a str>) -> Reply {
+        let mut list = Vec::new();
+        while let Some(word) = words.next().filter(|it| *it != "]") {
+            list.push(match word {
+                "[" => reply(words),
+                _ => Reply::Simple(word.replace("''", "").into()),
+            });
+        }
+        Reply::Array(list)
+    }
+
+    #[test]
+    fn the_replies_of_redis_and_valkey_become_definitions() {
+        for (info, expected) in [
+            (
+                "index_name i index_options [ NOFREQS ] index_definition [ key_type HASH prefixes [ a: b: ] filter @x \
+                 default_language german default_score 0.5 score_field __score ] attributes [ \
+                 [ identifier name attribute sortable type TEXT WEIGHT 2 NOSTEM ] \
+                 [ identifier c attribute c type TAG SEPARATOR '' CASESENSITIVE SORTABLE UNF ] \
+                 [ identifier v attribute v type VECTOR algorithm HNSW data_type FLOAT64 dim 3 \
+                 distance_metric COSINE M 20 ef_construction 200 ] ] stopwords_list [ der ]",
+                "ON HASH FILTER @x LANGUAGE german SCORE 0.5 PREFIX 2 a: b: STOPWORDS 1 der NOFREQS SCHEMA \
+                 name AS sortable TEXT WEIGHT 2 NOSTEM c AS c TAG CASESENSITIVE SORTABLE UNF \
+                 v AS v VECTOR HNSW 10 TYPE FLOAT64 DIM 3 DISTANCE_METRIC COSINE M 20 EF_CONSTRUCTION 200",
+            ),
+            (
+                "index_name i index_definition [ key_type JSON prefixes [ d: ] default_score 1 ] attributes [ \
+                 [ identifier $.t attribute t type TAG SEPARATOR , CASESENSITIVE 0 size 7 ] \
+                 [ identifier $.x attribute x type TEXT WITH_SUFFIX_TRIE 0 NO_STEM 1 ] \
+                 [ identifier $.v attribute v type VECTOR index [ capacity 10240 dimensions 2 distance_metric L2 \
+                 size 0 data_type FLOAT32 algorithm [ name FLAT block_size 1024 ] ] ] ]",
+                "ON JSON SCORE 1 PREFIX 1 d: SCHEMA $.t AS t TAG SEPARATOR , $.x AS x TEXT NOSTEM \
+                 $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+            ),
+        ] {
+            let args = creation(&"i".into(), &reply(&mut info.split(' '))).expect("a definition");
+            assert_eq!(args[2..].join(&b' ').escape_ascii().to_string(), expected);
+        }
+        assert_eq!(creation(&"i".into(), &Reply::error("NOPERM")), None);
+    }
+}
