@@ -14,8 +14,8 @@ use crate::documents::{COUNTER, DATABASES};
 use crate::injector::{RunResult, Stop};
 
 const FILE: &str = "export.rdb";
-/// Only this target holds JSON documents.
-pub const EXPORT: &str = "export --target redis-8 --file export.rdb";
+/// Only this target holds JSON documents, and none holds their index.
+pub const EXPORT: &str = "export --target redis-8 --drop-unsupported --file export.rdb";
 
 impl Operator<'_> {
     pub(super) fn export(&mut self) -> RunResult {

@@ -78,7 +78,8 @@ fn maxmemory_holds_after_an_import_and_a_restore_and_through_the_proxy() {
     let import =
         format!("import --connect {} --from redis://{}", cluster.address(0), redis.address());
     let (succeeded, text) = tool(&cluster, &import);
-    assert!(succeeded && text.contains("has 155 bytes, but `maxmemory` is 70"), "{text}");
+    assert!(!succeeded && text.contains("has 155 bytes, but `maxmemory` is 70"), "{text}");
+    assert_eq!(ask(&mut master(&cluster), "DBSIZE; AK.IMPORT FINISH"), ":5 +OK");
     eventually("the excess is evicted", || {
         (ask(&mut master(&cluster), "DBSIZE") == ":2").then_some(())
     });
