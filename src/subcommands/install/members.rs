@@ -32,6 +32,10 @@ const LAG_MAX: Duration = Duration::from_secs(1);
 pub const WRITE_AGAIN: &str =
     "write the bundles again with `arakoon init --bundles`, and install the new one";
 
+/// The step that `install` leaves to the operator, because nodes whose disks are missing look like new ones.
+pub const UNFORMED: &str = "The nodes are empty. If the cluster is new, form it with `arakoon bootstrap --config \
+    cluster.toml` in the directory of `init`. Otherwise check that their data directories are mounted.";
+
 /// What answers at the addresses of a bundle.
 pub enum Found {
     Nothing,
@@ -182,7 +186,7 @@ impl Members {
         Ok(())
     }
 
-    /// Stores the members in the directory of `node`, so that it cannot bootstrap a second cluster. If the
+    /// Stores the members in the directory of `node`, so that it only ever joins them. If the
     /// cluster `grows` from a single node, the node is first added.
     pub fn join(&self, node: &NodeConfig, grows: bool) -> anyhow::Result<()> {
         self.with_master(|master| {
@@ -234,16 +238,25 @@ impl Members {
         }
     }
 
-    /// Waits until a new cluster serves, unless it still lacks a node.
-    pub fn await_bootstrap(&self) -> anyhow::Result<()> {
+    /// Returns whether several nodes wait for `arakoon bootstrap`, as far as they answer.
+    pub fn is_unformed(&self) -> bool {
+        matches!(self.survey(), Found::Nodes(node) if node.members.len() > 1 && awaits_bootstrap(&node))
+    }
+
+    /// Waits until the cluster serves, unless it still lacks a node or has not been formed.
+    pub fn await_new_cluster(&self) -> anyhow::Result<()> {
         let reports = self.reports();
-        if let Some((address, _)) =
-            reports.iter().find(|it| matches!(it.1, Err(ClientError::Unreachable(_))))
-        {
-            print_line(&format!("A new cluster serves once all nodes run. The next is {address}."));
-            return Ok(());
+        let missing = reports.iter().find(|it| matches!(it.1, Err(ClientError::Unreachable(_))));
+        if let Some((address, _)) = missing {
+            print_line(&format!("No node answers at {address} yet."));
         }
-        self.await_master()
+        // Behind NAT, the first machine reaches no node at all.
+        if self.is_unformed() || matches!(self.survey(), Found::Nothing) {
+            print_line(UNFORMED);
+        } else if missing.is_none() {
+            self.await_master()?;
+        }
+        Ok(())
     }
 
     /// Waits until `node` has applied the log and has its role, and any member that it replaces has left. `grows` is as

@@ -305,6 +305,10 @@ fn apply(bundle: &Bundle, options: &Options, plan: &Plan) -> anyhow::Result<()> 
     let (members, starts) = (|| Members::new(bundle, files), !options.is_offline);
     let Some(data) = data else {
         if starts && bundle.has_backup {
+            if members()?.is_unformed() {
+                print_line(members::UNFORMED);
+                return services::enable_without_waiting(services);
+            }
             members()?.await_master()?;
         }
         return services::enable(services, starts);
@@ -318,7 +322,7 @@ fn apply(bundle: &Bundle, options: &Options, plan: &Plan) -> anyhow::Result<()> 
     services::enable(services, starts)?;
     match entry {
         _ if !starts => Ok(()),
-        Entry::Bootstrap => members()?.await_bootstrap(),
+        Entry::Bootstrap => members()?.await_new_cluster(),
         Entry::Start | Entry::Join => members()?.await_role(&data.node, grows),
         Entry::ByCertificate => members::await_admission(&data.node),
     }

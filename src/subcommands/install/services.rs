@@ -225,6 +225,13 @@ pub fn enable(services: &[Service], starts: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Enables and starts the services. A backup becomes ready only once it has logged in to a cluster.
+pub fn enable_without_waiting(services: &[Service]) -> anyhow::Result<()> {
+    enable(services, false)?;
+    let mut wanted = services.iter().filter(|it| it.is_wanted);
+    wanted.try_for_each(|it| systemctl(&["start", "--no-block", it.unit]))
+}
+
 /// Starts `unit`, and shows its status line until it is ready.
 fn start(unit: &str) -> anyhow::Result<()> {
     let (running, ended) = mpsc::channel::<()>();
