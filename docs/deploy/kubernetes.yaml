@@ -1,8 +1,9 @@
 # Three nodes, and a Service with two proxies that follow the master. docs/operate/containers.md explains this file.
 # `compat/chart generate` writes it from the chart.
 #
-# It needs a Secret `arakoon` with the key `password`. Replace each `image` by the name under which you have pushed the
-# image of the Dockerfile. It works in any namespace, and assumes IPv4 and the cluster domain cluster.local.
+# It needs the Secrets `arakoon` and `arakoon-peer-tls`, and a new cluster needs `arakoon bootstrap`. Over a cluster of
+# 0.9.0, take the steps of that page. Replace each `image` by the name under which you have pushed the image of the
+# Dockerfile. It works in any namespace, and assumes IPv4 and the cluster domain cluster.local.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -20,7 +21,7 @@ spec:
         - port: 6379
     - ports:
         - port: 8000
-    # The password does not protect the peer port, so only the nodes may reach it.
+    # Only the nodes need the peer port.
     - ports:
         - port: 4500
         # The readiness probe asks the other nodes for a master.
@@ -87,6 +88,12 @@ data:
 
     [auth]
     password_env = "ARAKOON_PASSWORD"
+
+    [tls]
+    peers = "require"
+    peer_cert = "/etc/arakoon-peer-tls/tls.crt"
+    peer_key = "/etc/arakoon-peer-tls/tls.key"
+    peer_ca = "/etc/arakoon-peer-tls/ca.crt"
 
     [[node]]
     name = "arakoon-0"
@@ -272,7 +279,7 @@ spec:
         app.kubernetes.io/name: arakoon
         app.kubernetes.io/part-of: arakoon
       annotations:
-        checksum/config: 4b4b68957ae65b7ff60397d3949051b64487ae12fcd3bf5ad28ebf5d5125a6bd
+        checksum/config: 7dbb553d6b7e8a09419c57a0eac73a016f91b5de6ecc607ce6b11a475347aa64
         kubectl.kubernetes.io/default-container: arakoon
     spec:
       automountServiceAccountToken: false
@@ -352,9 +359,12 @@ spec:
           volumeMounts:
             - { name: config, mountPath: /etc/arakoon, readOnly: true }
             - { name: data, mountPath: /var/lib/arakoon }
+            - { name: peer-tls, mountPath: /etc/arakoon-peer-tls, readOnly: true }
       volumes:
         - name: config
           configMap: { name: arakoon }
+        - name: peer-tls
+          secret: { secretName: arakoon-peer-tls, defaultMode: 0440 }
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -99,7 +99,7 @@ proxy:
   resources:
     requests: { cpu: 250m, memory: 256Mi }
     limits: { memory: 1Gi }
-  # These also apply to the backup, the tools and the hook.
+  # These also apply to all other pods but the nodes.
   podLabels: {}
   podAnnotations: {}
   nodeSelector: {}
@@ -111,11 +111,15 @@ service:
   annotations: {}
 
 tls:
+  # Turns on TLS for clients, in the mode `clients` of the config's [tls] table. `accept` secures a running cluster.
   enabled: false
-  # The modes of the config's [tls] table. The weaker ones are the steps that secure a running cluster.
   clients: require
-  peers: require
-  # Two Secrets, each with tls.crt, tls.key and ca.crt. The defaults are FULLNAME-tls and FULLNAME-peer-tls.
+  # The mode between the nodes, by default `require`. A release that runs without TLS takes the steps `accept` and `dial`
+  # first. `off` is only for a private network. It is the default if extraEnv has ARAKOON_PRIVATE_NETWORK=yes and
+  # `enabled` is false.
+  peers: ""
+  # Two Secrets, each with tls.crt, tls.key and ca.crt. The defaults are FULLNAME-tls, and FULLNAME-peer-tls, which
+  # Helm creates if it does not exist.
   secretName: ""
   peerSecretName: ""
   # Lets cert-manager create and renew both Secrets.
@@ -137,6 +141,7 @@ objectStore:
 backup:
   # An s3://BUCKET/PREFIX turns the continuous backup on.
   to: ""
+  # A shorter time than the backup has had so far also needs --yes in extraArgs, for one upgrade.
   keep: 7d
   # A public key, age1..., to which the backup is encrypted. Separate several by commas. Other keys need a new prefix.
   encryptTo: ""
@@ -156,7 +161,7 @@ privateKey:
   existingSecret: ""
   existingSecretKey: key.txt
 
-# Starts a new release from a backup. It has no effect once any node has data.
+# Starts a new release from a backup. Only `helm install` begins that restore, and only if all nodes are empty.
 restore:
   from: ""
   # A time such as 2031-05-17T14:02Z, or a log index. The default is the end of the backup.
@@ -171,7 +176,7 @@ tools:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 2Gi }
 
-# The Job that runs before each upgrade and rollback.
+# The Job that runs before each upgrade and rollback. The chart's other small pods have its resources too.
 hook:
   # Lets an update begin although it will stop the cluster. The number of a revision, which the refusal names, allows
   # only that one. `true` allows the upgrade that first sets it, or with `helm template` each rendering that has it.
@@ -186,7 +191,7 @@ metrics:
   serviceMonitor:
     enabled: false
     interval: 15s
-    # A Secret with the `username` and `password` of a user that may run INFO. The default is the user `default`.
+    # A Secret with the `username` and `password` of a user that may run INFO. By default the chart creates one.
     existingSecret: ""
   # The project's alerts, limited to this release.
   prometheusRule:
@@ -195,7 +200,6 @@ metrics:
   labels: {}
 
 networkPolicy:
-  # Without TLS, only this policy protects the port between the nodes.
   enabled: true
   # Who may connect as a client, and who may read metrics, as lists of NetworkPolicy peers. An empty list admits all.
   clients: []

@@ -10,6 +10,8 @@ is_same() { [[ $(fact $present "$1") == "$(fact $wanted "$1")" ]]; }
 setting() { sed -n "s/^$2 = \"\(.*\)\"/\1/p" "$1/cluster.toml"; }
 has_same_members() { [[ $(setting $present name) == "$(setting $wanted name)" ]]; }
 list_members() { members=$(timeout 12 arakoon member list --config "$1/cluster.toml" 2>&1); }
+# A user without a password accepts any.
+is_open() (ARAKOON_PASSWORD=not-$ARAKOON_PASSWORD list_members $present && [[ $members == *"The cluster has"* ]])
 
 refuse() {
     echo "Nothing was changed. $*"
@@ -58,9 +60,12 @@ fi
 if [[ $kind == template ]] && is_same backup && differs backup_keys; then
     refuse_outage "A backup keeps its keys, so another backup.encryptTo needs another prefix in backup.to."
 fi
-if [[ $(fact $wanted needs_tls_secrets) && ! (-e /etc/arakoon-tls/ca.crt && -e /etc/arakoon-peer-tls/ca.crt) ]]; then
-    refuse_outage "A Secret for TLS does not exist, or lacks ca.crt. Create both, or correct their names in tls."
-fi
+for secret in tls peer-tls; do
+    name=$(fact $wanted needs_$secret)
+    if [[ $name && ! -e /etc/arakoon-$secret/ca.crt ]]; then
+        refuse_outage "A Secret for TLS, $name, does not exist or lacks ca.crt. See 'Use TLS' in the chart's README."
+    fi
+done
 service=$(fact $wanted service)
 if getent hosts "${service%%.*}" >/dev/null && ! getent hosts "$service" >/dev/null; then
     refuse "$service does not resolve. Correct clusterDomain."
@@ -74,6 +79,10 @@ if list_members $present; then
             check_step peers "off, accept, dial, require"
         fi
         check_step clients "off, accept, require"
+    fi
+    if [[ ! $(fact $wanted may_be_open) ]] && is_open; then
+        refuse_outage "The user default needs no password, so the new pods would refuse its clients. Give it one with" \
+            "ACL SETUSER, or set ARAKOON_PRIVATE_NETWORK=yes in extraEnv and proxy.extraEnv."
     fi
 elif [[ $members != *WRONGPASS* ]] && ! cmp -s {$present,$wanted}/cluster.toml && list_members $wanted; then
     running=$wanted

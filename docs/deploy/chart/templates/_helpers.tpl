@@ -164,6 +164,42 @@ env:
 {{- .Values.tls.peerSecretName | default (printf "%s-peer-tls" (include "arakoon.fullname" .)) -}}
 {{- end -}}
 
+{{/* Takes a list of variables, and is empty unless they declare a private network. */}}
+{{- define "arakoon.isPrivate" -}}
+{{- range . }}{{ if and (eq .name "ARAKOON_PRIVATE_NETWORK") (eq (toString .value) "yes") }}true{{ end }}{{ end -}}
+{{- end -}}
+
+{{/* The mode of TLS between the nodes. A release of 0.9.0 can get the variable ahead of its upgrade. */}}
+{{- define "arakoon.peers" -}}
+{{- $isPlain := and (not .Values.tls.enabled) (include "arakoon.isPrivate" .Values.extraEnv) -}}
+{{- .Values.tls.peers | default (empty $isPlain | ternary "require" "off") -}}
+{{- end -}}
+
+{{/* It is empty unless the nodes have certificates for each other. */}}
+{{- define "arakoon.hasPeerTls" -}}
+{{- if ne (include "arakoon.peers" .) "off" }}true{{ end -}}
+{{- end -}}
+
+{{/*
+It is empty unless the chart provides the nodes' certificate. Without `lookup` it would make another one each time, and
+a Secret that someone else has created is theirs.
+*/}}
+{{- define "arakoon.makesPeerSecret" -}}
+{{- if and (include "arakoon.hasPeerTls" .) (include "arakoon.seesCluster" .) (not (or .Values.tls.peerSecretName .Values.tls.certManager.enabled)) -}}
+  {{- $live := lookup "v1" "Secret" .Release.Namespace (include "arakoon.peerSecret" .) -}}
+  {{- if or (not $live) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $live) .Release.Name) }}true{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* All names that a member can get, as a JSON list. A new member thus never waits for a new certificate. */}}
+{{- define "arakoon.peerNames" -}}
+{{- $names := list (printf "%s-witness-0" (include "arakoon.fullname" .)) -}}
+{{- range $group := include "arakoon.groups" . | fromJsonArray }}{{ range until (ternary 0 7 $group.isWitness) -}}
+  {{- $names = append $names (printf "%s-%d" $group.name .) -}}
+{{- end }}{{ end -}}
+{{- toJson $names -}}
+{{- end -}}
+
 {{/* It is empty unless clients must use TLS. */}}
 {{- define "arakoon.requiresTls" -}}
 {{- if and .Values.tls.enabled (eq .Values.tls.clients "require") }}true{{ end -}}

@@ -89,14 +89,18 @@ id = {{ include "arakoon.fullname" . | quote }}
 
 [auth]
 password_env = "ARAKOON_PASSWORD"
-{{- if .Values.tls.enabled }}
+{{- if or .Values.tls.enabled (include "arakoon.hasPeerTls" .) }}
 
 [tls]
+{{- end }}
+{{- if .Values.tls.enabled }}
 clients = {{ quote .Values.tls.clients }}
-peers = {{ quote .Values.tls.peers }}
 cert = "/etc/arakoon-tls/tls.crt"
 key = "/etc/arakoon-tls/tls.key"
 ca = "/etc/arakoon-tls/ca.crt"
+{{- end }}
+{{- if include "arakoon.hasPeerTls" . }}
+peers = {{ include "arakoon.peers" . | quote }}
 peer_cert = "/etc/arakoon-peer-tls/tls.crt"
 peer_key = "/etc/arakoon-peer-tls/tls.key"
 peer_ca = "/etc/arakoon-peer-tls/ca.crt"

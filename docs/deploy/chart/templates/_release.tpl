@@ -82,6 +82,12 @@ so files/hook.sh checks those by the facts.
 {{- if not $keepsData -}}
   {{- fail (printf "These values would replace the nodes of %s by empty ones. The names and zones cannot change after the installation." (keys $sets | sortAlpha | join ", ")) -}}
 {{- end -}}
+{{- $config := lookup "v1" "ConfigMap" .Release.Namespace (include "arakoon.fullname" .) | dig "data" "cluster.toml" "" -}}
+{{- $isPlain := and $sets $config (not (regexMatch `(?m)^peers = "(accept|dial|require)"` $config)) -}}
+{{- $dialsTls := has (include "arakoon.peers" .) (list "dial" "require") -}}
+{{- if and $isPlain $dialsTls (gt (int .Values.replicaCount) 1) (not (include "arakoon.allowsOutage" .)) -}}
+  {{- fail (printf "Nothing was changed. The running nodes talk to each other without TLS, so a node that demands it would be cut off. Upgrade with --set tls.peers=accept, then with dial, and then with require, one upgrade each; the chart makes the certificate. On a private network, tls.peers=off keeps them as they are. To accept an outage once, add --set hook.allowOutage=%d." .Release.Revision) -}}
+{{- end -}}
 {{- $backup := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-backup" (include "arakoon.fullname" .)) -}}
 {{- /* If the backup does not work, other keys may be what repairs it. */ -}}
 {{- if dig "status" "availableReplicas" 0 $backup -}}

@@ -1,3 +1,21 @@
+{{- if include "arakoon.makesPeerSecret" . }}
+{{- $data := lookup "v1" "Secret" .Release.Namespace (include "arakoon.peerSecret" .) | dig "data" dict }}
+{{- if not $data }}
+{{- /* Nothing renews this certificate, so it must not expire. The authority's key is dropped, and signs no other. */}}
+{{- $authority := genCA (printf "%s-peer-ca" (include "arakoon.fullname" .)) 36500 }}
+{{- $own := genSignedCert (include "arakoon.fullname" .) nil (include "arakoon.peerNames" . | fromJsonArray) 36500 $authority }}
+{{- $data = dict "tls.crt" (b64enc $own.Cert) "tls.key" (b64enc $own.Key) "ca.crt" (b64enc $authority.Cert) }}
+{{- end }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ include "arakoon.peerSecret" . }}
+  {{- include "arakoon.namespace" $ }}
+  labels:
+    {{- include "arakoon.labels" (list . "node") | nindent 4 }}
+data:
+  {{- toYaml $data | nindent 2 }}
+{{- end }}
 {{- if .Values.tls.certManager.enabled }}
 {{- $fullname := include "arakoon.fullname" . }}
 {{- $labels := include "arakoon.labels" (list . "node") }}
@@ -78,12 +96,5 @@ spec:
   usages: [digital signature, server auth, client auth]
   privateKey: { algorithm: ECDSA, size: 256 }
   issuerRef: { kind: Issuer, name: {{ $fullname }}-peer-ca }
-  # These are all names that a member can get, so a new one does not wait for a new certificate.
-  dnsNames:
-    - {{ $fullname }}-witness-0
-    {{- range $group := include "arakoon.groups" . | fromJsonArray }}
-    {{- range until (ternary 0 7 $group.isWitness) }}
-    - {{ $group.name }}-{{ . }}
-    {{- end }}
-    {{- end }}
+  dnsNames: {{ include "arakoon.peerNames" . }}
 {{- end }}

@@ -17,8 +17,16 @@ data:
   facts: |
     {{- include "arakoon.facts" . | nindent 4 }}
     service={{ $fullname }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
-    {{- if and .Values.tls.enabled (not .Values.tls.certManager.enabled) }}
-    needs_tls_secrets=true
+    {{- if not .Values.tls.certManager.enabled }}
+    {{- if .Values.tls.enabled }}
+    needs_tls={{ include "arakoon.tlsSecret" . }}
+    {{- end }}
+    {{- if and (include "arakoon.hasPeerTls" .) (not (include "arakoon.makesPeerSecret" .)) }}
+    needs_peer-tls={{ include "arakoon.peerSecret" . }}
+    {{- end }}
+    {{- end }}
+    {{- if and (include "arakoon.isPrivate" .Values.extraEnv) (include "arakoon.isPrivate" .Values.proxy.extraEnv) }}
+    may_be_open=true
     {{- end }}
     {{- if include "arakoon.allowsOutage" . }}
     allows_outage=true

@@ -5,16 +5,54 @@
 {{- $labels := merge (dict) .Values.metrics.labels (include "arakoon.labels" (list . "node") | fromYaml) | toYaml }}
 {{- if $monitor.enabled }}
 {{- if not $monitor.existingSecret }}
-# A ServiceMonitor takes the user's name only from a Secret.
+{{- $name := printf "%s-metrics" $fullname }}
+{{- $keeper := list . "metrics" }}
+{{- $password := include "arakoon.secretValue" (list . (dict "name" $name "key" "password")) | default (randAlphaNum 32) }}
+# The login of Prometheus, which may only run INFO.
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ $fullname }}-metrics
+  name: {{ $name }}
   {{- include "arakoon.namespace" $ }}
   labels:
     {{- $labels | nindent 4 }}
 data:
-  username: {{ b64enc "default" }}
+  username: {{ b64enc "arakoon-metrics" }}
+  password: {{ b64enc $password | quote }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ $name }}-user
+  {{- include "arakoon.namespace" $ }}
+  labels:
+    {{- include "arakoon.labels" $keeper | nindent 4 }}
+spec:
+  replicas: 1
+  strategy: { type: Recreate }
+  selector:
+    matchLabels:
+      {{- include "arakoon.selector" $keeper | nindent 6 }}
+  template:
+    metadata:
+      {{- include "arakoon.podMetadata" $keeper | nindent 6 }}
+    spec:
+      {{- include "arakoon.podSpec" $keeper | nindent 6 }}
+      terminationGracePeriodSeconds: 1
+      containers:
+        - name: metrics-user
+          {{- include "arakoon.container" (list . .Values.hook.resources) | nindent 10 }}
+          command:
+            {{- include "arakoon.script" (list . "metrics-user") | nindent 12 }}
+          env:
+            {{- include "arakoon.env" . | nindent 12 }}
+          volumeMounts:
+            {{- include "arakoon.toolMounts" . | nindent 12 }}
+            - { name: login, mountPath: /etc/arakoon-metrics, readOnly: true }
+      volumes:
+        {{- include "arakoon.toolVolumes" . | nindent 8 }}
+        - name: login
+          secret: { secretName: {{ $name }} }
 {{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -33,13 +71,9 @@ spec:
     - port: http
       interval: {{ $monitor.interval }}
       basicAuth:
-        {{- with $monitor.existingSecret }}
-        username: { name: {{ . }}, key: username }
-        password: { name: {{ . }}, key: password }
-        {{- else }}
-        username: { name: {{ $fullname }}-metrics, key: username }
-        password: { {{ include "arakoon.passwordRef" . }} }
-        {{- end }}
+        {{- $login := $monitor.existingSecret | default (printf "%s-metrics" $fullname) }}
+        username: { name: {{ $login }}, key: username }
+        password: { name: {{ $login }}, key: password }
       {{- if include "arakoon.requiresTls" . }}
       scheme: https
       tlsConfig:

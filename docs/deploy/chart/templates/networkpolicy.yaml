@@ -41,7 +41,7 @@ spec:
               app.kubernetes.io/instance: {{ quote $.Release.Name }}
               {{- end }}
         {{- /* The user may replace the label above, but not those of the selectors. */}}
-        {{- range list "node" "proxy" "backup" "tools" "hook" "test" }}
+        {{- range list "node" "proxy" "backup" "tools" "metrics" "hook" "test" }}
         - podSelector:
             matchLabels:
               {{- include "arakoon.selector" (list $ .) | nindent 14 }}
@@ -55,7 +55,7 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- if $isNode }}
-    # The password does not protect the peer port, so only the nodes may reach it.
+    # Only the nodes need the peer port.
     - ports:
         - port: 4500
         # The readiness probe asks the other nodes for a master.

@@ -135,22 +135,17 @@ spec:
       {{- if $restores }}
         - name: restore
           {{- include "arakoon.container" (list $ $resources) | nindent 10 }}
-          args:
-            - restore
-            - --first-start
-            - --config=/etc/arakoon/cluster.toml
-            - --node=$(POD_NAME)
-            - {{ printf "--from=%s" $.Values.restore.from | quote }}
-            {{- with $.Values.restore.until }}
-            {{- /* A number in a values file is a float, which would be printed with an exponent. */}}
-            - {{ printf "--until=%v" (kindIs "string" . | ternary . (int64 .)) | quote }}
-            {{- end }}
-            {{- if $.Values.restore.resetUsers }}
-            - --reset-users
-            {{- end }}
-            {{- if $decrypts }}
-            - --decrypt-with=/etc/arakoon-key/key.txt
-            {{- end }}
+          {{- $options := list (printf "--from=%s" $.Values.restore.from) }}
+          {{- with $.Values.restore.until }}
+          {{- /* A number in a values file is a float, which would be printed with an exponent. */}}
+          {{- $options = append $options (printf "--until=%v" (kindIs "string" . | ternary . (int64 .))) }}
+          {{- end }}
+          {{- if $.Values.restore.resetUsers }}{{ $options = append $options "--reset-users" }}{{ end }}
+          {{- if $decrypts }}{{ $options = append $options "--decrypt-with=/etc/arakoon-key/key.txt" }}{{ end }}
+          {{- $first := printf "%s-0" (include "arakoon.groups" $ | fromJsonArray | first).name }}
+          {{- $job := printf "%s-first-start.%s.svc.%s" $fullname $.Release.Namespace $.Values.clusterDomain }}
+          command:
+            {{- include "arakoon.script" (concat (list $ "restore" $first $job) $options) | nindent 12 }}
           {{- include "arakoon.storeEnv" $ | nindent 10 }}
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -188,6 +183,11 @@ spec:
             # A pod may find the volume of a removed member of its name. Unlike a flag, this suits every release.
             - name: ARAKOON_REJOIN
               value: "true"
+            {{- if and (ne (include "arakoon.peers" $) "require") (not (include "arakoon.isPrivate" $.Values.extraEnv)) }}
+            # The values have chosen a peer port that accepts plain connections.
+            - name: ARAKOON_PRIVATE_NETWORK
+              value: "yes"
+            {{- end }}
             {{- include "arakoon.env" $ | nindent 12 }}
             {{- include "arakoon.more" (list $.Values.extraEnv 12) }}
           ports:
@@ -228,7 +228,7 @@ spec:
           volumeMounts:
             {{- include "arakoon.toolMounts" $ | nindent 12 }}
             - { name: data, mountPath: /var/lib/arakoon }
-            {{- if $.Values.tls.enabled }}
+            {{- if include "arakoon.hasPeerTls" $ }}
             - { name: peer-tls, mountPath: /etc/arakoon-peer-tls, readOnly: true }
             {{- end }}
             {{- include "arakoon.more" (list $.Values.extraVolumeMounts 12) }}
@@ -238,6 +238,8 @@ spec:
         {{- if $.Values.tls.enabled }}
         - name: tls
           secret: { secretName: {{ include "arakoon.tlsSecret" $ }}, defaultMode: 0440 }
+        {{- end }}
+        {{- if include "arakoon.hasPeerTls" $ }}
         - name: peer-tls
           secret: { secretName: {{ include "arakoon.peerSecret" $ }}, defaultMode: 0440 }
         {{- end }}
