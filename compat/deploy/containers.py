@@ -10,6 +10,7 @@ import json
 import re
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -37,6 +38,8 @@ class Spec:
     files: dict[str, str] = field(default_factory=dict)
     # The path at which the container's lasting volume is mounted.
     volume: str | None = None
+    # Maps further paths to the host names of the containers whose volumes are mounted there.
+    shared: dict[str, str] = field(default_factory=dict)
     is_ready: Callable[[Machine], bool] = lambda _: True
     is_live: Callable[[Machine], bool] = lambda _: True
 
@@ -48,6 +51,8 @@ class Deployment:
     nodes: list[Spec]
     proxy: Spec
     port: int
+    # The containers that must succeed before the nodes start.
+    preparations: list[Spec] = field(default_factory=list)
 
 
 def python_with_yaml() -> str | None:
@@ -100,21 +105,45 @@ def command_probe(command: list[str]) -> Callable[[Machine], bool]:
     return passes
 
 
-def compose() -> Deployment:
+def rename(text: str, prefix: str) -> str:
+    """Gives the hosts of compose.yaml a prefix, because all tests share one name server."""
+    return re.sub(r"\b(n\d:\d|n\d(?=[ ;]))", rf"{prefix}\1", text)
+
+
+def compose(prefix: str = "") -> Deployment:
     (document,) = read_yaml("compose.yaml")
     specs = {}
     for name, service in document["services"].items():
-        spec = specs[name] = Spec(name, image_command(service["command"]))
+        command = service.get("entrypoint") or image_command(service["command"])
+        spec = specs[name] = Spec(prefix + name, [rename(it, prefix) for it in command])
+        # A variable without a value comes from the shell, which has none.
         for key, value in service.get("environment", {}).items():
-            spec.environment[key] = re.sub(r"\$\{ARAKOON_PASSWORD.*\}", PASSWORD, value)
+            spec.environment |= {key: re.sub(r"\$\{ARAKOON_PASSWORD.*\}", PASSWORD, value)} if value else {}
         for config in service.get("configs", []):
-            spec.files[config["target"]] = (DEPLOY / document["configs"][config["source"]]["file"]).read_text()
+            text = (DEPLOY / document["configs"][config["source"]]["file"]).read_text()
+            spec.files[config["target"]] = rename(text, prefix)
         expect((DEPLOY / service["build"] / "Dockerfile").exists(), f"{name} does not build the Dockerfile")
-        spec.volume = service["volumes"][0].partition(":")[2] if "volumes" in service else image("VOLUME")[0]
-        spec.is_ready = command_probe(service["healthcheck"]["test"][1:])
+        own, *others = (it.split(":") for it in service.get("volumes", [f":{image('VOLUME')[0]}"]))
+        spec.volume = own[1]
+        for volume, path, _ in others:
+            (owner,) = service["depends_on"]
+            expect(document["services"][owner]["volumes"][0].startswith(f"{volume}:"), f"nothing fills {volume}")
+            spec.shared[path] = prefix + owner
+        if "test" in service["healthcheck"]:
+            spec.is_ready = command_probe(service["healthcheck"]["test"][1:])
     port = int(document["services"]["master"]["ports"][0].rpartition(":")[2])
-    proxy = specs.pop("master")
-    return Deployment(list(specs.values()), proxy, port)
+    proxy, certificates = specs.pop("master"), specs.pop("certificates")
+    return Deployment(list(specs.values()), proxy, port, [certificates])
+
+
+def peer_secret() -> dict[str, str]:
+    """Returns the files of the Secret that the chart's README creates for the nodes."""
+    readme = (DEPLOY / "chart/README.md").read_text()
+    (script,) = re.findall(r"^openssl req .*peer\.key \\\n.*\n", readme, re.MULTILINE)
+    with tempfile.TemporaryDirectory() as directory:
+        run("bash", "-ec", f"cd {directory}; {script}")
+        key, certificate = (Path(directory, f"peer.{it}").read_text() for it in ["key", "crt"])
+    return {"tls.key": key, "tls.crt": certificate, "ca.crt": certificate}
 
 
 def kubernetes() -> Deployment:
@@ -136,6 +165,8 @@ def kubernetes() -> Deployment:
     rules = objects["NetworkPolicy", "arakoon-proxy"]["spec"]["ingress"]
     expect(any({"port": proxy_port} in it["ports"] and "from" not in it for it in rules), "the proxies are closed")
 
+    secret = peer_secret()
+
     def pod(workload: Any, name: str) -> Spec:
         template = workload["template"]["spec"]
         (container,), context = template["containers"], template["securityContext"]
@@ -147,11 +178,11 @@ def kubernetes() -> Deployment:
             reference = variable.get("valueFrom", {}).get("fieldRef")
             value = fields[reference["fieldPath"]] if reference else variable.get("value", PASSWORD)
             spec.environment[variable["name"]] = value
-        config_maps = {volume["name"]: volume["configMap"]["name"] for volume in template.get("volumes", [])}
+        volumes = {volume["name"]: volume for volume in template.get("volumes", [])}
         spec.volume = image("VOLUME")[0]
         for mount in container.get("volumeMounts", []):
-            if mount["name"] in config_maps:
-                data = objects["ConfigMap", config_maps[mount["name"]]]["data"]
+            if volume := volumes.get(mount["name"]):
+                data = secret if "secret" in volume else objects["ConfigMap", volume["configMap"]["name"]]["data"]
                 spec.files |= {f"{mount['mountPath']}/{file}": text for file, text in data.items()}
             else:
                 spec.volume = mount["mountPath"]
@@ -174,10 +205,37 @@ class Engine:
     def machine(self, spec: Spec) -> Machine:
         return self.running[spec.host_name][0]
 
+    def volume(self, host_name: str) -> Path:
+        return self.network.scratch / f"volume-{host_name}"
+
+    def await_exit(self, spec: Spec) -> tuple[int, str]:
+        """Runs a container that ends by itself, and returns its exit code and its output."""
+        self.start(spec)
+        machine, process = self.running.pop(spec.host_name)
+        code = process.wait(STEP_SECONDS_MAX)
+        machine.remove()
+        return code, machine.log.read_text()
+
+    def run(self, spec: Spec) -> None:
+        code, output = self.await_exit(spec)
+        expect(code == 0, f"{spec.host_name} exits with {code}: {output}")
+
+    def refusal(self, spec: Spec) -> str:
+        code, output = self.await_exit(spec)
+        expect(code != 0, f"{spec.host_name} succeeds: {output}")
+        return output
+
+    def execute(self, spec: Spec, *command: str) -> str:
+        """Runs a command with the variables of a running container."""
+        variables = [f"{name}={value}" for name, value in spec.environment.items()]
+        return self.machine(spec).run("env", *variables, *command)
+
     def start(self, spec: Spec) -> None:
         machine = Machine(self.network, f"{self.subnet}.{next(self.numbers)}")
         if spec.volume:
-            self.install_image(machine, spec.volume, self.network.scratch / f"volume-{spec.host_name}")
+            self.install_image(machine, spec.volume, self.volume(spec.host_name))
+        for path, owner in spec.shared.items():
+            machine.run("mount", "--mkdir", "-o", "bind,ro", self.volume(owner), path)
         for path, text in spec.files.items():
             machine.write(path, text)
         user, group = spec.user or image("USER")[0].split(":")

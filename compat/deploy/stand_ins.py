@@ -17,7 +17,7 @@ link = socket.socket(socket.AF_UNIX)
 link.connect({path!r})
 link.sendall(" ".join(sys.argv[1:]).encode() + b"\\n")
 reply = link.makefile().read()
-sys.exit(0 if reply == "ok" else reply)
+print(reply.partition("ok")[2], end="") if reply.startswith("ok") else sys.exit(reply)
 """
 # With `-f -L PORT:HOST:PORT`, two relays meet at a Unix socket, which both machines can reach.
 SSH = """#!/bin/bash
@@ -50,13 +50,19 @@ class Manager:
         self.enabled: set[str] = set()
         # The name of the unit at each start.
         self.starts: list[str] = []
-        execute = self.execute
+        # The variables that `systemctl show` reports for each unit.
+        self.variables: dict[str, str] = {}
+        execute, variables = self.execute, self.variables
 
         class Handler(socketserver.StreamRequestHandler):
             def handle(self) -> None:
                 try:
-                    execute(*self.rfile.readline().decode().split())
-                    self.wfile.write(b"ok")
+                    match self.rfile.readline().decode().split():
+                        case ["show", "--value", "--property", "Environment", name]:
+                            self.wfile.write(f"ok{variables.get(name, '')}\n".encode())
+                        case words:
+                            execute(*words)
+                            self.wfile.write(b"ok")
                 except Failure as failure:
                     self.wfile.write(str(failure).encode())
 
@@ -81,6 +87,8 @@ class Manager:
             case ["start", name] if name not in self.running:
                 self.running[name] = self.start(self.machine, f"{name}.service")
                 self.starts.append(name)
+            case ["start", "--no-block", name]:
+                threading.Thread(target=self.execute, args=("start", name), daemon=True).start()
             case ["stop", name] if name in self.running:
                 self.running.pop(name).stop()
             case ["is-active", name]:

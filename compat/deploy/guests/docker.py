@@ -64,6 +64,7 @@ def build(guest: Shell, command: str) -> None:
 def test_image(guest: Shell) -> None:
     for count in ["1", "2"]:
         container = guest.sh(from_manual("containers.md", "docker run").replace("docker run", "docker run --detach"))
+        guest.profile += "\nexport ARAKOON_PASSWORD=$(cat ~/.arakoon-password) REDISCLI_AUTH=$(cat ~/.arakoon-password)"
         guest.until("redis-cli -e -p 4000 get starts")
         expect(guest.sh("redis-cli -p 4000 incr starts") == count, "the volume does not keep the data")
         expect(guest.sh("ps -o uid= -C arakoon") == "10001", "the node runs as another user")
@@ -72,10 +73,9 @@ def test_image(guest: Shell) -> None:
 
 
 def start_compose(guest: Shell) -> Target:
-    output = guest.sh(from_manual("containers.md", "docker compose") + "echo $ARAKOON_PASSWORD")
+    output = guest.sh(from_manual("containers.md", "exec n1") + "echo $ARAKOON_PASSWORD")
     *_, reply, password = output.splitlines()
     expect(reply == "OK", f"the first write gets {reply}")
-    guest.profile += f"\nexport ARAKOON_PASSWORD={password}"
     guest.publish(4000)
     passed("started the Compose file")
     return Target(guest.address, password)
@@ -87,7 +87,7 @@ def test_new_address(guest: Shell, counters: Counters) -> None:
     guest.sh(f"docker kill arakoon-{node}-1")
     counters.check()
     # Docker gives out the lowest free address, here to an unrelated node with the same client port.
-    stranger = guest.sh("docker run --detach --network arakoon_default arakoon")
+    stranger = guest.sh("docker run --detach --network arakoon_default -e ARAKOON_PASSWORD arakoon")
     guest.sh(f"docker start arakoon-{node}-1")
     new = address(guest, node)
     expect(new != old, f"{node} has its old address")

@@ -122,10 +122,10 @@ def settle(operator: Operator) -> None:
 def install(guest: Shell, operator: Operator) -> Target:
     for number in range(4):
         add_volume(guest, operator, f"volume-{number}")
-    installing, connecting = blocks("Install")
+    installing, connecting, _ = blocks("Install")
     operator.sh(f"{installing.strip()} {SMALL} {QUICK} --timeout 20m")
     target = operator.target()
-    operator.sh(connecting.replace("@arakoon:", f"@{target.host}:"))
+    operator.sh(connecting.replace("-h arakoon", f"-h {target.host}"))
     expect(target.call("GET greeting") == "hello", "the README's write is missing")
     operator.sh("helm test arakoon")
     operator.sh("kubectl exec arakoon-0 -c arakoon -- grep -q '^Seccomp:.2' /proc/1/status")

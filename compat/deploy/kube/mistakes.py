@@ -3,13 +3,13 @@
 import json
 import os
 import random
+import re
 from collections.abc import Callable
 from dataclasses import replace
 
-from deploy.containers import LAST_RELEASE, PROJECT
 from deploy.kube.clients import Counters
-from deploy.kube.scenarios import NODES, QUICK, UPGRADE, Operator, blocks
-from lib.machines import Failure, eventually, expect
+from deploy.kube.scenarios import NODES, QUICK, UPGRADE, Operator, blocks, install_released
+from lib.machines import eventually, expect
 
 SMALL = f"{QUICK},proxy.replicaCount=1,proxy.stopDelaySeconds=0,settings.log_segment=4MiB"
 INSTALL = f"helm install arakoon docs/deploy/chart {SMALL}"
@@ -78,6 +78,11 @@ def await_rollout(operator: Operator, count: int) -> None:
     operator.settle(count)
 
 
+def bootstrap_repaired(operator: Operator) -> None:
+    """An update replaces the first pod last, so the old one may still be there."""
+    eventually("the cluster forms", lambda: operator.sh(f"{blocks('Install')[2].strip()} --timeout 20s"), 1)
+
+
 def uninstall(operator: Operator) -> None:
     operator.sh(blocks("Uninstall")[0].replace("--wait", "--wait --cascade foreground"))
 
@@ -106,8 +111,10 @@ class Sequence:
         reply = self.operator.sh('redis-cli -u "$URL" incr writes', URL=self.operator.secret("arakoon", "url"))
         expect(reply.split()[-1:] == [str(self.writes)], f"write {self.writes} gets {reply}")
 
-    def apply(self, command: str) -> None:
+    def apply(self, command: str, is_new: bool = False) -> None:
         self.operator.sh(command)
+        if is_new:
+            bootstrap_repaired(self.operator)
         await_rollout(self.operator, int(self.values["replicaCount"]))
         self.history.append((revision(self.operator), dict(self.values)))
 
@@ -115,7 +122,7 @@ class Sequence:
         self.operator.sh(self.command(mistake))
         eventually("the pods exist", lambda: len(self.operator.pods()) >= 3)
         self.operator.await_alerts("ArakoonServiceDown")
-        self.apply(self.command())
+        self.apply(self.command(), is_new=True)
         return f"installed with {mistake}, and corrected that"
 
     def change(self, key: str | None = None) -> str:
@@ -187,20 +194,17 @@ def test_repairs(operator: Operator) -> None:
     operator.sh(f"{INSTALL} --set replicaCount=2,witness.enabled=true,image.tag=missing")
     eventually("the pods exist", lambda: len(operator.pods()) == 3)
     operator.sh(f"{UPGRADE} --set image.tag=")
+    bootstrap_repaired(operator)
     await_rollout(operator, 3)
     operator.passed("corrected the image of two nodes and a witness")
 
 
 def test_refusals(operator: Operator) -> None:
     """The release begins with the released chart, if the repository has that."""
-    try:
-        operator.sh(f"git -C {PROJECT} archive --prefix=released/ {LAST_RELEASE}:docs/deploy/chart | tar -x")
-        chart = "./released"
-    except Failure:
-        print(f"chart, refusals: REDUCED: the repository lacks the commit {LAST_RELEASE}")
-        chart = "docs/deploy/chart"
-    operator.sh(f"helm install arakoon {chart} {SMALL} --wait")
-    operator.sh("helm upgrade arakoon docs/deploy/chart --reuse-values")
+    if not install_released(operator, SMALL):
+        print("chart, refusals: REDUCED: ARAKOON_RELEASED or the commit of the last release is missing")
+        operator.sh(f"{INSTALL},tls.peers=off --wait")
+    operator.sh("helm upgrade arakoon docs/deploy/chart --reuse-values --set tls.peers=accept")
     await_rollout(operator, 3)
     with Counters(old := operator.target()) as counters:
         for mistake, words in REFUSED.items():
@@ -249,7 +253,7 @@ def test_refusals(operator: Operator) -> None:
 
 def test_template(operator: Operator) -> None:
     def apply(values: str) -> str:
-        return blocks("Use helm template or Argo CD")[0].replace(" >", f" {SMALL},{values} >")
+        return blocks("Use helm template or Argo CD")[1].replace(" >", f" {SMALL},{values} >")
 
     def run_hook(values: str) -> str:
         """Returns the commands that run only the hook, as Argo CD does before a sync."""
@@ -262,7 +266,8 @@ def test_template(operator: Operator) -> None:
         """
 
     operator.sh("kubectl create secret generic arakoon --from-literal=password=test-password")
-    operator.sh(run_hook("replicaCount=5") + apply("replicaCount=5"))
+    operator.sh(blocks("Use helm template or Argo CD")[0] + run_hook("replicaCount=5") + apply("replicaCount=5"))
+    operator.bootstrap()
     await_rollout(operator, 5)
     with Counters(operator.target()) as counters:
         operator.sh(run_hook("replicaCount=5,engine=fjall"))
@@ -320,19 +325,19 @@ def test_recover(operator: Operator) -> None:
 def test_tls(operator: Operator) -> None:
     operator.sh(f"{INSTALL} --wait")
     authorities, certificates, _ = blocks("Use TLS")
+    certificates = re.sub("(?m)^secret arakoon-peer-tls.*\n", "", certificates)
     operator.sh(authorities + certificates)
     expect_refusal(operator, f"{UPGRADE} --set tls.enabled=true", "one upgrade each")
     with Counters(plain := operator.target()) as counters:
         counters.may_reconnect = True
-        operator.sh(f"{UPGRADE} --set tls.enabled=true,tls.clients=accept,tls.peers=accept")
+        operator.sh(f"{UPGRADE} --set tls.enabled=true,tls.clients=accept")
         await_rollout(operator, 3)
         operator.passed("accepted TLS beside plain clients", counters)
     with Counters(replace(plain, authority=operator.secret("arakoon-tls", "ca.crt"))) as counters:
         counters.may_reconnect = True
-        for step in ["tls.peers=dial", "tls.peers=require,tls.clients=require"]:
-            operator.sh(f"{certificates}{UPGRADE} --set {step}")
-            await_rollout(operator, 3)
-            operator.passed(f"renewed the certificates, and set {step}", counters)
+        operator.sh(f"{certificates}{UPGRADE} --set tls.clients=require")
+        await_rollout(operator, 3)
+        operator.passed("renewed the certificates, and demanded TLS", counters)
     expect("requires TLS" in operator.sh(f"redis-cli -h {plain.host} ping || true"), "a plain client is served")
 
 

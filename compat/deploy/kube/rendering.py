@@ -1,5 +1,6 @@
 """The files that are generated for and from the chart, and the checks that need only Helm."""
 
+import json
 import os
 import re
 import shutil
@@ -16,8 +17,9 @@ MANIFEST_HEADING = """\
 # Three nodes, and a Service with two proxies that follow the master. docs/operate/containers.md explains this file.
 # `compat/chart generate` writes it from the chart.
 #
-# It needs a Secret `arakoon` with the key `password`. Replace each `image` by the name under which you have pushed the
-# image of the Dockerfile. It works in any namespace, and assumes IPv4 and the cluster domain cluster.local.
+# It needs the Secrets `arakoon` and `arakoon-peer-tls`, and a new cluster needs `arakoon bootstrap`. Over a cluster of
+# 0.9.0, take the steps of that page. Replace each `image` by the name under which you have pushed the image of the
+# Dockerfile. It works in any namespace, and assumes IPv4 and the cluster domain cluster.local.
 """
 ALERTS_HEADING = "# `compat/chart generate` copies this file from docs/deploy/monitoring.\n"
 
@@ -114,6 +116,31 @@ def check_pods(rendered: list[Object]) -> None:
             expect(name == "tools" or "--extra" in container["args"], f"{name} lacks the extra argument")
 
 
+def check_closed(rendered: list[Object]) -> None:
+    """Checks a rendering that sees no release: it has no key, forms no cluster, and keeps the administrator's login."""
+    for it in rendered:
+        name = it["metadata"]["name"]
+        expect("tls.key" not in it.get("data", {}), f"{name} has a private key")
+        expect(not name.endswith("first-start"), f"{name} would run at each update")
+        if it["kind"] == "ConfigMap":
+            expect(tomllib.loads(it["data"]["cluster.toml"])["tls"]["peers"] == "require", "the peer port is open")
+        if it["kind"] == "ServiceMonitor":
+            logins = {ref["name"] for ref in it["spec"]["endpoints"][0]["basicAuth"].values()}
+            expect(logins == {f"{name}-metrics"}, f"Prometheus logs in with {logins}")
+    expect('ARAKOON_PRIVATE_NETWORK"' not in json.dumps(rendered), "the network is declared private")
+
+
+def check_private_network() -> None:
+    """The nodes get the variable exactly once if they accept plain connections."""
+    ahead = ["extraEnv[0].name=ARAKOON_PRIVATE_NETWORK", "extraEnv[0].value=yes"]
+    for values, mode in [(ahead, None), (["tls.peers=accept"], "accept"), ([*ahead, "tls.peers=dial"], "dial")]:
+        rendered = {it["kind"]: it for it in objects(values, "--no-hooks")}
+        config = tomllib.loads(rendered["ConfigMap"]["data"]["cluster.toml"])
+        variables = rendered["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]["env"]
+        count = variables.count({"name": "ARAKOON_PRIVATE_NETWORK", "value": "yes"})
+        expect((config.get("tls", {}).get("peers"), count) == (mode, 1), f"{values} give {config} and {variables}")
+
+
 def check_metadata(rendered: list[Object]) -> None:
     for metadata in (it["metadata"] for it in rendered):
         annotations = metadata.get("annotations", {})
@@ -180,6 +207,7 @@ def check() -> None:
         run("helm", "lint", "--strict", CHART, *options(values))
         rendered = objects(values, "--namespace=store", release="shop")
         check_metadata(rendered)
+        check_closed(rendered)
         check_selectors(rendered)
         configs = [tomllib.loads(it["data"]["cluster.toml"]) for it in rendered if it["kind"] == "ConfigMap"]
         sets = [it for it in rendered if it["kind"] == "StatefulSet"]
@@ -188,6 +216,7 @@ def check() -> None:
             expect([node["name"] for node in config["node"]] == pods, f"the config does not list {pods}")
     check_alerts(rendered)
     check_pods(rendered)
+    check_private_network()
     for_nodes = ["replicaCount=5", "podAnnotations.a=b", "podLabels.a=b", f"image.digest=sha256:{'0' * 64}"]
     updates = [[], [*for_nodes, f"proxy.imageTag={version}"]]
     before, after = (render(values, "--show-only=templates/proxies.yaml") for values in updates)

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 
 from deploy.containers import LAST_RELEASE, PROJECT, parse_yaml
+from deploy.guests.shell import from_manual
 from deploy.kube import alerts, rendering
 from deploy.kube.clients import Counters, Target
 from deploy.kube.lab import Lab
@@ -82,12 +83,24 @@ class Operator:
 
         eventually(f"{count} members are ready", is_settled)
 
+    def bootstrap(self) -> None:
+        eventually("the first node runs", lambda: self.sh("kubectl exec arakoon-0 -c arakoon -- echo runs"), 1)
+        self.sh(blocks("Install")[2])
+
+    def lose_volumes(self, release: str = "arakoon") -> None:
+        selector = f"{NODES},app.kubernetes.io/instance={release}"
+        self.sh(f"kubectl delete pvc {selector} --wait=false; kubectl delete pod {selector} --force --grace-period=0")
+
+    def await_log(self, subject: str, words: str) -> None:
+        eventually(f"{subject} logs `{words}`", lambda: words in self.sh(f"kubectl logs {subject}"), 1)
+
     def await_alerts(self, *names: str, values: tuple[str, ...] = ()) -> None:
         """Waits until the release's metrics would raise these alerts. Without names, they must raise none."""
         if not shutil.which("promtool"):
             print(f"chart, {self.namespace}: REDUCED: promtool is not installed")
             return
         rendered = rendering.objects([*rendering.MONITORED, *values], "--namespace", self.namespace)
+        # The release under test has no monitor, and so no user for it.
         password = ""
         with contextlib.suppress(Failure):
             password = self.secret("arakoon", "password")
@@ -185,11 +198,11 @@ def test_sidecar(operator: Operator, target: Target) -> None:
 
 
 def test_lifecycle(operator: Operator) -> None:
-    install, connect = blocks("Install")
+    install, connect, _ = blocks("Install")
     operator.sh(install)
     target = operator.target()
     # This shell resolves short names in the namespace `default`.
-    operator.sh(connect.replace("@arakoon:", f"@{target.host}:"))
+    operator.sh(connect.replace("-h arakoon", f"-h {target.host}"))
     expect("hello" in operator.sh('redis-cli -u "$URL" get greeting', URL=operator.secret("arakoon", "url")), "bad url")
     follow_notes(operator)
     operator.sh("helm test arakoon")
@@ -269,6 +282,16 @@ def test_backup(operator: Operator) -> None:
         operator.settle(3, "arakoon-restored-0", f"{NODES},app.kubernetes.io/instance=arakoon-restored")
         expect("Nothing was restored" in operator.sh("kubectl logs arakoon-restored-0 -c restore"), "it restored again")
         operator.passed("replaced the volume of its first node", counters)
+    operator.lose_volumes("arakoon-restored")
+    operator.await_log("arakoon-restored-0 -c restore", "touch /dev/shm/restore")
+    operator.await_log("arakoon-restored-1 -c arakoon", "arakoon bootstrap")
+    log = operator.sh("kubectl logs arakoon-restored-0 -c restore")
+    expect("Restored" not in log, "it restored again")
+    operator.sh("kubectl create secret generic arakoon-private-key --from-file=key.txt")
+    operator.sh(log.rpartition("run: ")[2] + "kubectl rollout restart deployment/arakoon-restored-proxy")
+    operator.settle(3, "arakoon-restored-0", f"{NODES},app.kubernetes.io/instance=arakoon-restored")
+    expect(operator.target("arakoon-restored").call("GET order:3") == "three", "the backup was not restored")
+    operator.passed("lost all volumes, and restored only when it was asked to")
 
 
 def issue_certificates(operator: Operator, values: list[str]) -> None:
@@ -320,17 +343,113 @@ def test_manifest(operator: Operator) -> None:
         print(f"chart, manifest: SKIPPED: the repository lacks the commit {LAST_RELEASE}")
         return
     if not operator.lab.released:
-        print("chart, manifest: REDUCED: ARAKOON_RELEASED is not set, so the old pods run today's program")
+        print("chart, manifest: SKIPPED: ARAKOON_RELEASED is not set")
+        return
     operator.sh("kubectl create secret generic arakoon --from-literal=password=test-password")
-    operator.sh("kubectl apply -f -; kubectl rollout status statefulset/arakoon", released)
+    # The delay is for DNS caches, which the test cluster lacks.
+    quick = "sed 's/initialDelaySeconds: 30/initialDelaySeconds: 1/' | kubectl apply"
+    operator.sh(f"{quick} -f -; kubectl rollout status statefulset/arakoon", released)
     target = operator.target()
     target.call("SET greeting hello")
-    operator.sh("kubectl apply -f docs/deploy/kubernetes.yaml; kubectl rollout status deployment/arakoon-proxy")
     with Counters(target) as counters:
+        counters.may_reconnect = True
+        operator.sh(blocks("Use helm template or Argo CD")[0])
+        operator.sh(from_manual("containers.md", "kubectl set env").replace("kubectl apply", quick))
         operator.sh("kubectl rollout status statefulset/arakoon")
         operator.settle(3)
         expect(target.call("GET greeting") == "hello", "the data is gone")
         operator.passed("applied the file over the released one", counters)
+    operator.sh("kubectl delete -f docs/deploy/kubernetes.yaml --cascade foreground")
+    operator.sh("kubectl delete pvc --all; kubectl delete secret arakoon")
+    first_start = from_manual("containers.md", "create secret")
+    operator.sh(first_start.replace("kubectl apply -f ", f"cat docs/deploy/kubernetes.yaml | {quick} -f - #"))
+    expect(operator.target().call("GET greeting") == "", "the cluster is not new")
+    operator.passed("started a new cluster from the file")
+
+
+def test_lost(operator: Operator) -> None:
+    """Nothing but an installation and a person form a cluster. Prometheus gets its user in each."""
+
+    def expect_metrics_user() -> None:
+        login = f"REDISCLI_AUTH={operator.secret('arakoon-metrics', 'password')}"
+        cli = f"{login} redis-cli -h {target.host} --user {operator.secret('arakoon-metrics', 'username')}"
+        eventually("Prometheus has its user", lambda: "NOPERM" in operator.sh(f"{cli} get lock"), 1)
+        pod = f"arakoon-0.arakoon-nodes.{operator.namespace}.svc"
+        scrape = f'{login}; curl -fsS -u "arakoon-metrics:$REDISCLI_AUTH" http://{pod}:8000/metrics'
+        eventually("that user reads the metrics", lambda: "arakoon_master" in operator.sh(scrape), 1)
+
+    def expect_no_cluster(what: str) -> None:
+        for pod in operator.pods():
+            operator.await_log(f"{pod} -c arakoon", "arakoon bootstrap")
+        error = operator.refusal("kubectl exec arakoon-0 -c arakoon -- arakoon status").partition(" exits with ")[2]
+        expect("arakoon bootstrap" in error, f"status does not name the step: {error}")
+        operator.passed(f"formed no cluster {what}")
+
+    operator.sh(f"{blocks('Install')[0].strip()} {QUICK}")
+    target = operator.target()
+    target.call("SET lock held")
+    certificate = operator.secret("arakoon-peer-tls", "tls.crt")
+    # The test cluster lacks the kinds of the Prometheus operator, so only the chart's other objects are applied.
+    monitored = rendering.objects(rendering.MONITORED, "--namespace", operator.namespace)
+    own = [it for it in monitored if "-metrics" in it["metadata"]["name"]]
+    operator.sh("kubectl apply -f -", json.dumps({"apiVersion": "v1", "kind": "List", "items": own}))
+    expect_metrics_user()
+    operator.passed("installed, with a user for Prometheus")
+
+    target.call("ACL SETUSER default nopass")
+    operator.refusal(UPGRADE)
+    operator.await_log("job/arakoon-members", "ARAKOON_PRIVATE_NETWORK=yes")
+    set_password = f"acl setuser default '>{target.password}'"
+    operator.sh(f"kubectl exec {operator.master()} -c arakoon -- redis-cli -e -p 4000 {set_password}")
+    operator.passed("was refused an upgrade of a cluster without a password")
+
+    operator.lose_volumes()
+    eventually("the nodes are replaced", lambda: len(operator.pods()) == 3)
+    expect_no_cluster("after the loss of all volumes")
+    operator.sh(UPGRADE)
+    expect(operator.secret("arakoon-peer-tls", "tls.crt") == certificate, "the upgrade has made another certificate")
+    expect_no_cluster("in an upgrade")
+    operator.sh("helm rollback arakoon 1 --no-hooks")
+    operator.await_log("job/arakoon-first-start", "nothing was done")
+    expect_no_cluster("in a rollback to the installation")
+
+    operator.bootstrap()
+    operator.sh("kubectl rollout restart deployment/arakoon-proxy; kubectl rollout status deployment/arakoon-proxy")
+    expect(operator.target().call("GET lock") == "", "the cluster is not new")
+    expect_metrics_user()
+    operator.passed("formed a new cluster when it was asked to")
+
+
+def install_released(operator: Operator, options: str) -> bool:
+    """Installs the last release with its own chart. Returns false if the repository or ARAKOON_RELEASED lacks it."""
+    with contextlib.suppress(Failure):
+        expect(operator.lab.released, "no program")
+        operator.sh(f"git -C {PROJECT} archive --prefix=released/ {LAST_RELEASE}:docs/deploy/chart | tar -x")
+    if not (operator.lab.desk / "released").exists():
+        return False
+    operator.sh(f"helm install arakoon ./released {options} --wait")
+    return True
+
+
+def test_upgrade(operator: Operator) -> None:
+    if not install_released(operator, QUICK):
+        print(f"chart, upgrade: SKIPPED: it needs ARAKOON_RELEASED and the commit {LAST_RELEASE}")
+        return
+    with Counters(operator.target()) as counters:
+        before = operator.pods()
+        for command in [UPGRADE, f"{UPGRADE} --no-hooks", UPGRADE.replace("reset-then-", "")]:
+            expect("tls.peers=accept" in operator.refusal(command), f"{command} does not name the step")
+        expect(operator.pods() == before, "a refused upgrade has restarted a node")
+        operator.passed("was refused an upgrade that demands TLS at once", counters)
+        counters.may_reconnect = True
+        operator.sh(f"{UPGRADE} --set 'extraEnv[0].name=ARAKOON_PRIVATE_NETWORK,extraEnv[0].value=yes' --wait")
+        operator.sh("helm rollback arakoon 1 --wait")
+        operator.passed("upgraded on a private network, and rolled back", counters)
+        operator.sh(blocks("Upgrade from 0.9.0")[0])
+        operator.settle(3)
+        pod = operator.sh("kubectl get pod arakoon-0 -o jsonpath={.spec.containers[0].env}")
+        expect("PRIVATE_NETWORK" not in pod, "the nodes still accept plain connections")
+        operator.passed("upgraded, and turned on TLS between the nodes", counters)
 
 
 PARTS: dict[str, Callable[[Operator], None]] = {
@@ -339,6 +458,8 @@ PARTS: dict[str, Callable[[Operator], None]] = {
     "backup": test_backup,
     "zones": test_zones,
     "manifest": test_manifest,
+    "lost": test_lost,
+    "upgrade": test_upgrade,
 }
 
 

@@ -20,7 +20,7 @@ from lib.machines import Failure, expect, run
 
 MODULES = ["virtio_pci", "virtio_blk", "virtio_net", "crc32c_generic"]
 INIT = f"""#!/bin/sh
-export PATH=/bin
+export PATH=/bin ARAKOON_PRIVATE_NETWORK=yes
 busybox mount -t proc proc /proc
 mount -t devtmpfs dev /dev
 for module in $(cat /$file_system.modules); do insmod /$module; done

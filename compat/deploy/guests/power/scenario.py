@@ -10,7 +10,7 @@ from random import Random
 from deploy.guests.power.disk import Disk, create_image
 from deploy.guests.power.guest import Guest
 from deploy.guests.power.ledger import Counts, Ledger
-from deploy.guests.power.nodes import Cluster, status
+from deploy.guests.power.nodes import Cluster, make_original, status
 from lib.machines import Failure, expect
 
 # An emulated node on a busy host would lose a shorter lease.
@@ -101,6 +101,8 @@ class Scenario(ABC):
     def fill(self, program: Path | None = None) -> None:
         """Starts the cluster on the host, which is faster, and writes until all background work has happened."""
         self.cluster.start(*self.names, program=program)
+        if not program:
+            self.cluster.tool("bootstrap", "--config", "cluster.toml")
         self.ledger.create_index()
         with self.ledger.writing(*self.names):
             # A released program may log no merges.
@@ -114,6 +116,7 @@ class Scenario(ABC):
     def boot(self, log_keep: str = "1MiB") -> Iterator[Guest]:
         """Boots a guest. The first one gets a disk with the files in `data`."""
         if not self.image.exists():
+            make_original(self.data / "n1")
             create_image(self.image, self.settings.file_system, self.data)
         self.cluster.configure(GUEST_LEASE, log_keep)
         self.disk = Disk(self.image, self.ledger.counts)

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from deploy.guests.power.disk import Cut
 from deploy.guests.power.guest import Guest
 from deploy.guests.power.ledger import Counts, Lost
-from deploy.guests.power.nodes import NODES, ask, options_of, status
+from deploy.guests.power.nodes import NODES, ask, make_original, options_of, status
 from deploy.guests.power.scenario import Scenario, Stage, expect_no_rebuild
 from lib.machines import expect, run
 
@@ -117,6 +117,7 @@ class CatchUp(Scenario):
 
     def check(self, flush: int, counts: Counts) -> None:
         run("cp", "-a", self.directory / "stopped-n3", self.peers / "n3")
+        make_original(self.peers / "n3")
         self.cluster.start("n1", "n3")
         self.ledger.check(counts, "n1", "n3")
 
