@@ -1,5 +1,6 @@
 """Upgrades the package, the image and Compose from the last release, for `compat/deploy/packages`."""
 
+import re
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
@@ -10,7 +11,7 @@ from deploy.growth import at, replies
 from deploy.guests.shell import from_manual
 from deploy.kube.clients import Counters, Target
 from deploy.stand_ins import Manager
-from lib.machines import Failure, Machine, Network, eventually, expect
+from lib.machines import STEP_SECONDS_MAX, Failure, Machine, Network, eventually, expect, run
 
 PRIVATE_NETWORK = "ARAKOON_PRIVATE_NETWORK"
 CLI = f"REDISCLI_AUTH={PASSWORD} redis-cli -e"
@@ -88,6 +89,24 @@ def test_image(network: Network, released: Path, program: Path) -> None:
     engine.start(replace(spec, environment={"ARAKOON_PASSWORD": PASSWORD}))
     replies(engine.machine(spec), f"{CLI} -p 4000 get greeting", "hello")
     engine.stop(spec)
+
+
+def test_redis_image(network: Network, address: str, first: Path, program: Path) -> None:
+    """The image in Redis' place serves other machines without a password, also after `first` and without its volume."""
+    stage = (containers.PROJECT / "Dockerfile").read_text().partition(" AS redis\n")[2].partition("\nFROM ")[0]
+    variables = dict(re.findall(r"^ENV (\w+)=(.*)", stage, re.MULTILINE))
+    machine, entrypoint = Machine(network, address), "/usr/local/bin/docker-entrypoint.sh"
+    machine.write(entrypoint, (containers.DEPLOY / "redis-entrypoint").read_text(), "755")
+    machine.write("/usr/local/bin/redis-server", "")
+    for path, is_new, count in [(first, True, "1"), (program, False, "2"), (program, True, "1")]:
+        machine.run("mount", "--bind", path, "/usr/local/bin/redis-server")
+        if is_new:
+            machine.shell("rm -rf /var/data; install -d -o 999 -g 999 /var/data")
+        process = machine.start([entrypoint, "redis-server"], "999", "999", "/var/data", variables)
+        eventually("the server serves this machine", lambda: run("redis-cli", "-e", "-h", address, "exists", "starts"))
+        found = run("redis-cli", "-h", address, "incr", "starts").strip()
+        process.terminate()
+        expect(process.wait(STEP_SECONDS_MAX) == 0 and found == count, f"the server counts to {found}, not {count}")
 
 
 def test_compose(network: Network, released: Path, program: Path, released_config: str) -> None:
