@@ -35,7 +35,7 @@ def test_open_node(manager: Manager, install: Callable[[Machine], str], client: 
     machine = manager.machine
     machine.shell(f"""
         sed -i 's/^client = .*/client = "{machine.address}:4000"/' /etc/arakoon/cluster.toml
-        echo 'ARAKOON_PROXY_ARGS=--listen 0.0.0.0:6379 --connect {machine.address}:4000' >>/etc/default/arakoon
+        echo 'ARAKOON_PROXY_ARGS="--listen 0.0.0.0:6379 --connect {machine.address}:4000"' >>/etc/default/arakoon
     """)
     for unit in ["arakoon", "arakoon-proxy"]:
         manager.execute("start", unit)
