@@ -288,6 +288,8 @@ fn write_that_loses_its_place(races: &mut Races, key: &str) -> Option<()> {
 
 /// The second write would change nothing if it came first, and so would not need the log.
 fn write_without_effect(races: &mut Races, key: &str) -> Option<()> {
+    // A connection's first such write enters the log anyway, for an undo.
+    races.call(1, &format!("HDEL {key} field"))?;
     let first = races.send_in_any_form(0, &format!("HSET {key} field value"));
     let second = races.send_in_any_form(1, &format!("HDEL {key} field"));
     races.reply(0, first)?;

@@ -42,6 +42,8 @@ pub fn flush_of_another_database(races: &mut Races, key: &str) -> Option<()> {
 /// A write times out in the log. Its removal would change nothing in the master's view.
 pub fn uncertain_write(races: &mut Races, key: &str) -> Option<()> {
     let client = races.add_direct_client()?;
+    // A connection's first such removal enters the log anyway, for an undo.
+    races.call(client, &format!("HDEL {key} field"))?;
     races.stall_replicas(races.world.plan.write_timeout_us() + 200_000)?;
     let count = races.send_in_any_form(client, &format!("HSET {key} field value"));
     let first = races.any_reply(client, count)?;

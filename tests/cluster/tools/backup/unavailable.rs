@@ -135,8 +135,9 @@ fn a_backup_gets_a_new_snapshot_if_the_only_snapshot_is_damaged_or_missing() {
 fn a_backup_without_the_master_does_not_claim_to_be_complete() {
     // Every node advertises a port that accepts connections, but never replies.
     let silent = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let mut cluster = Cluster::stopped(3, LONG_LEASE);
+    let mut cluster = Cluster::stopped(3, LONG_LEASE).without_bootstrap();
     let mut config = std::fs::read_to_string(cluster.file()).expect("read the config");
+    std::fs::write(cluster.file().with_file_name("direct.toml"), &config).expect("write a copy");
     for (member, listener) in silent.iter().enumerate() {
         let client = format!("client = \"{}\"\n", cluster.address(member));
         let advertised = listener.local_addr().expect("an address");
@@ -144,6 +145,7 @@ fn a_backup_without_the_master_does_not_claim_to_be_complete() {
     }
     std::fs::write(cluster.file(), config).expect("write the config");
     cluster.start_all();
+    arakoon(&cluster, "bootstrap --config direct.toml").succeeds_with(&[]);
     let replica = cluster.replica();
     eventually("the replica serves backups", || {
         let reply = cluster.call(replica, &["AK.BACKUP", "SNAPSHOT", "0"]).ok()?;

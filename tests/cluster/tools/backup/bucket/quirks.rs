@@ -100,7 +100,10 @@ fn a_prefix_that_a_lifecycle_rule_empties_is_filled_again() {
     tools.run(VERIFY).succeeds_with(&["All files are intact"]);
 
     minio.lose("demo/manifest");
-    tools.run(RESTORE).succeeds_with(&["the manifest is missing", "Restored 2 keys"]);
+    let refused = tools.run(RESTORE);
+    refused.fails_with(&["the manifest is missing", "may have lost its end"]);
+    let (_, index) = refused.text.rsplit_once("--until ").expect("an index");
+    tools.run(&format!("{RESTORE} --until {}", index.trim())).succeeds_with(&["Restored 2 keys"]);
     tools.run(BACK_UP).succeeds_with(&["it is rebuilt", "complete and verified"]);
     tools.run("history --from s3://bucket/demo").succeeds_with(&["Listed 2 writes"]);
 }
