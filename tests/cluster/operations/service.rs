@@ -2,7 +2,8 @@
 //! environment, and listening addresses that differ from those at which it is reached.
 
 use std::net::TcpStream;
-use std::os::unix::net::UnixDatagram;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::process::Command;
 
 use resp::Reply;
@@ -39,6 +40,18 @@ impl Manager {
         }
         messages
     }
+}
+
+#[test]
+fn a_node_reports_to_an_abstract_socket() {
+    let mut cluster = Cluster::stopped(1, "");
+    let name = format!("arakoon-test-{}", cluster.port(0));
+    let address = SocketAddr::from_abstract_name(&name).expect("a short name");
+    let socket = UnixDatagram::bind_addr(&address).expect("create the socket");
+    socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
+    cluster.set_environment(&[("NOTIFY_SOCKET", &format!("@{name}"))]);
+    cluster.start_node(0);
+    Manager(socket).read_until("READY=1");
 }
 
 #[test]

@@ -5,6 +5,11 @@
 //! `NOTIFY_SOCKET` stays in the environment, so a node that restarts itself with `exec` goes on
 //! reporting.
 
+use std::ffi::OsStr;
+use std::io;
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
 use sd_notify::NotifyState;
@@ -18,7 +23,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Sets the line that `systemctl status` shows.
 pub fn status(text: &str) {
     // A line break would begin another field of the message.
-    send(&[NotifyState::Status(&text.replace('\n', " "))]);
+    send(&NotifyState::Status(&text.replace('\n', " ")));
 }
 
 /// Starts a task that reports when the node is ready, and keeps its status line current.
@@ -32,7 +37,7 @@ pub fn ready(node: Supervision, info: impl Fn() -> NodeInfo + Send + 'static) {
                 status(&format!("replaying the log: {done} of {all} entries"));
             }
         }
-        send(&[NotifyState::Ready]);
+        started();
         let mut shown = String::new();
         loop {
             let line = status_line(&info());
@@ -47,18 +52,18 @@ pub fn ready(node: Supervision, info: impl Fn() -> NodeInfo + Send + 'static) {
 
 /// Reports that a process without a status line is ready.
 pub fn started() {
-    send(&[NotifyState::Ready]);
+    send(&NotifyState::Ready);
 }
 
 /// Resets the timer of the service's watchdog.
 pub fn alive() {
-    send(&[NotifyState::Watchdog]);
+    send(&NotifyState::Watchdog);
 }
 
 /// Reports that the node has been asked to stop. It must not be called before a restart by `exec`,
 /// because systemd would kill the node once the stop timeout has passed.
 pub fn stopping() {
-    send(&[NotifyState::Stopping]);
+    send(&NotifyState::Stopping);
 }
 
 fn status_line(info: &NodeInfo) -> String {
@@ -70,8 +75,18 @@ fn status_line(info: &NodeInfo) -> String {
     }
 }
 
-fn send(states: &[NotifyState]) {
-    if let Err(error) = sd_notify::notify(states) {
+fn send(state: &NotifyState) {
+    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else { return };
+    if let Err(error) = send_to(&socket, state) {
         tracing::warn!(%error, "cannot notify the service manager; check NOTIFY_SOCKET");
     }
+}
+
+/// Unlike `sd_notify::notify`, this takes a name that begins with `@` for an abstract one, as systemd does.
+fn send_to(socket: &OsStr, state: &NotifyState) -> io::Result<()> {
+    let address = match socket.as_bytes().strip_prefix(b"@") {
+        Some(name) => SocketAddr::from_abstract_name(name)?,
+        None => SocketAddr::from_pathname(socket)?,
+    };
+    UnixDatagram::unbound()?.send_to_addr(format!("{state}\n").as_bytes(), &address).map(drop)
 }
