@@ -12,7 +12,8 @@ use crate::keyspace::replica::Feature;
 #[derive(Clone, Copy)]
 pub(crate) enum Effect {
     /// The call itself. Redis 7.0 and all later servers must have the command with all its options, and
-    /// the result must depend on neither time, chance nor encoding.
+    /// the result must depend on neither time, chance nor encoding. The servers parse floats and stream ids
+    /// differently, and overflow in different ways, so a call with those must be described instead.
     Same,
     /// The call itself, on a server with a feature that its first key needs.
     SameWith(Feature),
@@ -22,6 +23,8 @@ pub(crate) enum Effect {
     /// deletions, expiry times, whole strings and documents, hash fields and stream entries. Users,
     /// settings, scripts and indexes have no description.
     Changes,
+    /// Only the commands that the handler passes to `replicate_in`.
+    Own,
     /// The value that the call has stored in its one destination. The call's own work must grow with
     /// the size of that value.
     Value,
@@ -55,6 +58,7 @@ impl WriteContext<'_, '_> {
             self.require_of_replica(feature, &args[1]);
         }
         match effect {
+            Effect::Own => {}
             Effect::Value => self.replicate_stored(),
             Effect::Unblocked(name) => {
                 self.replicate_in(database, [&[name.into()], &args[1..args.len() - 1]].concat())

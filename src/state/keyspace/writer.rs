@@ -190,7 +190,9 @@ impl<'a> Keyspace<'a> {
 
     /// Sets the offset by which the replicated clock is ahead of real time.
     pub fn correct_clock(&mut self, ahead_ms: i64) {
-        self.meta.ahead_ms = ahead_ms;
+        if std::mem::replace(&mut self.meta.ahead_ms, ahead_ms) != ahead_ms {
+            self.refuse_clock_correction();
+        }
     }
 
     /// Returns the replicated clock: the time that expiry times refer to.

@@ -1,7 +1,7 @@
 //! The exact commands for what the fuzzer cannot reach, or cannot see in a replica's data.
 
-use arakoon_state::command::batch::encode_command;
 use arakoon_state::command::batch::{Standby, StandbyClient, StandbyQueue};
+use arakoon_state::command::batch::{encode_command, encode_real_time, seal};
 use arakoon_state::export::Target;
 use arakoon_state::keyspace::CLUSTER_VERSION;
 use bytes::{Bytes, BytesMut};
@@ -163,7 +163,7 @@ fn a_served_pop_follows_the_write_that_fills_its_key() {
     let clients = vec![StandbyClient { id: 1, from: 0 }, StandbyClient { id: 2, from: 0 }];
     let queues = vec![StandbyQueue { db: 0, key: text("q"), clients: vec![0, 1], has_more: false }];
     let entry = Standby { since: 1, clients, queues }.add_to(&entry(&source, "rpush q a b"), &pops);
-    assert_eq!(commands(&mut source, &entry), "MULTI; rpush q a b; RPOPLPUSH q r; LPOP q; EXEC");
+    assert_eq!(commands(&mut source, &entry), "rpush q a b; RPOPLPUSH q r; LPOP q");
 }
 
 #[test]
@@ -194,4 +194,55 @@ fn releasing_a_deleted_entry_does_not_send_the_stream() {
     commands(&mut source, &fill);
     let expected = "MULTI; XACK s g 1-0; XCLAIM s g  0 2-0 TIME 0 RETRYCOUNT 1 FORCE JUSTID; EXEC";
     check(&mut source, &[("xnack s g fail ids 2 1 2", expected)]);
+}
+
+#[test]
+fn each_item_has_its_own_transaction_and_database() {
+    let mut source = source(Target::Redis8);
+    let call = |db, line: &str| (db, crate::values::words(line));
+    let entry = source.entry(&[
+        vec![call(0, "incr a")],
+        vec![call(0, "incr b"), call(1, "json.set j $ 1")],
+        vec![call(1, "incr c")],
+    ]);
+    let expected = "incr a; MULTI; incr b; SELECT 1; JSON.SET j $ 1; EXEC; SELECT 1; incr c";
+    assert_eq!(commands(&mut source, &entry), expected);
+}
+
+#[test]
+fn arguments_on_which_the_servers_differ_are_not_passed_on() {
+    let (mut source, lowest) = (source(Target::Redis8_6), i64::MIN);
+    let padded = format!("{:0>200}", 5);
+    check(
+        &mut source,
+        &[
+            (
+                &format!("bitfield b overflow sat set i8 0 {lowest} overflow fail incrby u2 #9 7"),
+                "BITFIELD b SET i8 0 -128 SET u2 18 0",
+            ),
+            ("rpush l a b a", "rpush l a b a"),
+            (&format!("lrem l {lowest} a"), "LREM l -9223372036854775807 a"),
+            ("zadd z 0x10 a -inf b", "ZADD z 16 a -inf b"),
+            ("zincrby z 0x1p-1 a", "ZADD z 16.5 a"),
+            ("geoadd g 0x0 0 a", "ZADD g 3377699720527872 a"),
+            ("xadd s 5 f v", "XADD s 5-0 f v"),
+            (&format!("xsetid s {padded} entriesadded 3"), "XSETID s 5-0 ENTRIESADDED 3"),
+            (&format!("xdel s {padded}"), "XDEL s 5-0"),
+            (
+                "xadd t idmp p i * f v",
+                "MULTI; XADD t 1000-0 f v; EVAL redis.pcall('XIDMPRECORD',KEYS[1],unpack(ARGV)) 1 t p i 1000-0; EXEC",
+            ),
+            ("xgroup create u g 0 mkstream", "XGROUP CREATE u g 0-0 MKSTREAM ENTRIESREAD -1"),
+        ],
+    );
+    let reset = entry(&source, "xsetid u 0");
+    assert!(commands(&mut source, &reset).starts_with("RESTORE u 0 "));
+}
+
+#[test]
+fn a_correction_of_the_clock_ends_the_stream() {
+    let mut item = BytesMut::new();
+    encode_real_time(&mut item, 600_000);
+    let error = commands(&mut source(Target::Redis7_0), &seal(1000, 1, 1, &[item]));
+    assert!(error.contains("corrected its time of day"), "{error}");
 }

@@ -65,7 +65,9 @@ impl Applying<'_> {
 
     /// Adopts what the log records about the item.
     pub(super) fn begin(&mut self, next: &NextItem) -> Result<(), ApplyError> {
+        self.keyspace.end_replicated_transaction();
         self.update_feeds_for(&next.item)?;
+        self.keyspace.end_replicated_transaction();
         self.level = next.level;
         self.scripts.seed.set(next.script_seed);
         self.scripts.time_us.set(0);

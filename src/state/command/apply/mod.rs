@@ -480,6 +480,7 @@ impl<'a> Applying<'a> {
 
     /// Ends the entry, and collects the effects that the keyspace does not record.
     fn finish(mut self, outcomes: Vec<ItemOutcome>) -> Result<Effects, ApplyError> {
+        self.keyspace.end_replicated_transaction();
         self.keyspace.sessions().leave_round()?;
         for update in std::mem::take(&mut self.subscriptions) {
             self.keyspace.update_subscriptions(update)?;

@@ -20,7 +20,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "geoadd",
         arity: -5,
-        kind: write_kind!(parse_geoadd, zadd, Same),
+        kind: write_kind!(parse_geoadd, zadd, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom],

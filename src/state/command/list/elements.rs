@@ -13,6 +13,7 @@ use crate::command::parse::{SYNTAX, integer, integer_argument, is};
 use crate::command::reply_builder::ReplyBuilder;
 use crate::command::spec::access::{ADD, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
+use crate::keyspace::replica::words;
 use crate::keyspace::{Collection, EventClass, Keyspace, Metering, OldCharges, Type, View};
 
 /// The specs of the commands in this module.
@@ -90,7 +91,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "lrem",
         arity: 4,
-        kind: write_kind!(count_and_element, lrem, Same),
+        kind: write_kind!(count_and_element, lrem, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[],
@@ -217,6 +218,10 @@ fn lrem(keyspace: &mut Keyspace, (args, count): (&[Bytes], i64)) -> Outcome {
         true => remove_in_one_pass(&mut list, &args[3], count)?,
         false => remove_singly(&mut list, &args[3], count)?,
     };
+    if removed > 0 {
+        // Newer servers refuse the lowest count.
+        list.replicate(|key| words!["LREM", key, count.max(-i64::MAX), &args[3]]);
+    }
     list.finish_as("lrem")?;
     Ok(Reply::Integer(removed as i64))
 }

@@ -16,6 +16,7 @@ use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, all_arguments, is};
 use crate::command::spec::access::{CHANGE, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
+use crate::keyspace::replica::words;
 use crate::keyspace::{Keyspace, Metering, Random, ReadError, Type, View, score_of};
 
 /// The specs of the commands in this module.
@@ -23,7 +24,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zadd",
         arity: -4,
-        kind: write_kind!(Add::parse, zadd, Same),
+        kind: write_kind!(Add::parse, zadd, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -37,7 +38,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "zincrby",
         arity: 4,
-        kind: write_kind!(Add::parse_zincrby, zadd, Same),
+        kind: write_kind!(Add::parse_zincrby, zadd, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, CHANGE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -264,6 +265,11 @@ pub(in crate::command) fn zadd(keyspace: &mut Keyspace, call: Add) -> Outcome {
         }
         if !is_set && old != Some(score) {
             set.update_score(member, old, score)?;
+        }
+        // Storing an equal score in one search also counts as a change.
+        if is_set || old != Some(score) {
+            set.replicate_element(|key| words!["ZADD", key], score);
+            set.replicate_element(|key| words!["ZADD", key], *member);
         }
     }
     set.finish_as(if call.adds { "zincr" } else { "zadd" })?;

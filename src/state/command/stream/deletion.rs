@@ -19,7 +19,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xdel",
         arity: -3,
-        kind: write_kind!(all_arguments, delete, Same),
+        kind: write_kind!(all_arguments, delete, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],

@@ -84,7 +84,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xsetid",
         arity: -3,
-        kind: write_kind!(SetId::parse, set_id, Same),
+        kind: write_kind!(SetId::parse, set_id, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, UPDATE)],
         flags: &[Flag::DenyOom, Flag::Fast],
@@ -326,6 +326,7 @@ fn set_id(keyspace: &mut Keyspace, call: SetId) -> Outcome {
             stream.set_oldest_delivery(group, None)?;
         }
     }
+    stream.replicate_ids(call.last, call.added, call.deleted);
     stream.finish_as("xsetid")?;
     Ok(Reply::OK)
 }

@@ -45,7 +45,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "xack",
         arity: -4,
-        kind: write_kind!(all_arguments, acknowledge, Same),
+        kind: write_kind!(all_arguments, acknowledge, Changes),
         cost: Cost::ARGUMENTS,
         keys: &[KeySpec::at(1, DROP)],
         flags: &[Flag::Fast],
@@ -350,6 +350,7 @@ fn acknowledge(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     for id in ids {
         if let Some(pending) = stream.pending(group, id)? {
             stream.delete_pending(group, &pending)?;
+            stream.replicate_acknowledgement(&args[2], id);
             acknowledged += 1;
         }
     }

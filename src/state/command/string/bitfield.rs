@@ -13,6 +13,7 @@ use crate::command::spec::access::{CHANGE, READ};
 use crate::command::spec::{
     Cost, Flag, Group, KeyFlags, KeySpec, More, Purpose, Spec, has_word, read_kind, write_kind,
 };
+use crate::keyspace::replica::words;
 use crate::keyspace::{EventClass, Keyspace, View};
 
 /// The specs of the commands in this module.
@@ -20,7 +21,7 @@ pub static COMMANDS: &[Spec] = &[
     Spec {
         name: "bitfield",
         arity: -2,
-        kind: write_kind!(BitfieldCall::parse, bitfield, Same),
+        kind: write_kind!(BitfieldCall::parse, bitfield, Own),
         cost: Cost { asked: bytes_of_bitfield, ..Cost::PAGES },
         keys: &[KeySpec { flags_of_call: Some(access_of_bitfield), ..KeySpec::at(1, CHANGE) }],
         flags: &[Flag::DenyOom],
@@ -147,6 +148,12 @@ impl Field {
         Ok(Field { signed, bits, offset: bit_offset(offset, bits)? })
     }
 
+    /// Returns the operation that sets the field to a number that fits it.
+    fn setting(&self, number: i64) -> Vec<Bytes> {
+        let kind = Bytes::from(format!("{}{}", if self.signed { 'i' } else { 'u' }, self.bits));
+        words!["SET", &kind, self.offset, number]
+    }
+
     /// Returns the offset of the field's first byte in the string.
     fn first_byte(&self) -> usize {
         (self.offset / 8) as usize
@@ -211,6 +218,8 @@ fn access_of_bitfield(args: &[Bytes]) -> KeyFlags {
 fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
     let stored = keyspace.find(call.key)?;
     stored.as_ref().map(length_of).transpose()?;
+    // A replica gets the results, because Redis saturates some extreme numbers in the wrong direction.
+    let mut described = keyspace.has_replica().then(|| words!["BITFIELD", call.key]);
     // As in Redis, the string grows even for an operation that then fails.
     let mut string = keyspace.edit_string(call.key, stored.as_ref(), call.bytes)?;
     let mut replies = Vec::with_capacity(call.operations.len());
@@ -231,7 +240,11 @@ fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
             Operation::Set(number, overflow) => (i128::from(number), overflow),
             Operation::Add(number, overflow) => (i128::from(before) + i128::from(number), overflow),
         };
-        let Some(after) = field.fit(after, overflow) else {
+        let after = field.fit(after, overflow);
+        if let Some(command) = &mut described {
+            command.extend(field.setting(after.unwrap_or(before)));
+        }
+        let Some(after) = after else {
             replies.push(Reply::Null);
             continue;
         };
@@ -245,6 +258,9 @@ fn bitfield(keyspace: &mut Keyspace, call: BitfieldCall) -> Outcome {
     if string.has_changed() {
         string.finish()?;
         keyspace.notify(EventClass::String, "setbit", call.key);
+        if let Some(command) = described {
+            keyspace.replicate_in(keyspace.selected(), command);
+        }
     }
     Ok(Reply::Array(replies))
 }

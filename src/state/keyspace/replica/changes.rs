@@ -49,6 +49,21 @@ impl<'a> Keyspace<'a> {
         }
     }
 
+    /// Separates the following commands from the earlier ones. Redis discards a whole transaction that has
+    /// an unknown command, so the writes of two clients must never share one.
+    #[inline]
+    pub(crate) fn end_replicated_transaction(&mut self) {
+        if let Some(recorder) = &mut self.replica {
+            recorder.transaction += 1;
+        }
+    }
+
+    /// Ends the recording, because all expiry times have moved in real time.
+    pub(in crate::keyspace) fn refuse_clock_correction(&mut self) {
+        let cause = "the cluster has corrected its time of day, which moves all expiry times";
+        self.record(|recorder| recorder.fail(0, b"", |_| cause.to_owned()));
+    }
+
     /// Records a command in the selected database, unless the keyspace is silent.
     #[inline]
     pub(crate) fn replicate(&mut self, command: impl FnOnce() -> Vec<Bytes>) {
@@ -174,7 +189,10 @@ impl<'a> Keyspace<'a> {
         let Some(recorder) = self.replica.as_ref().filter(|it| !it.has_failed()) else { return };
         let (database, bytes_left) = (self.selected(), recorder.bytes_left());
         match self.replacing_command(recorder, key, bytes_max.min(bytes_left)) {
-            Ok(command) => self.replicate_in(database, command),
+            Ok((command, module)) => {
+                module.into_iter().for_each(|feature| self.require_of_replica(feature, key));
+                self.replicate_in(database, command);
+            }
             Err(error) => self.record(|recorder| match error {
                 DumpError::Lacks(feature) => recorder.require(feature, database, key),
                 DumpError::TooLarge if bytes_left < bytes_max => recorder.fail_for_size(database, key),
@@ -188,26 +206,35 @@ impl<'a> Keyspace<'a> {
         }
     }
 
+    /// Returns the command that stores the value of a key, and the module that it needs.
     fn replacing_command(
         &self,
         recorder: &Recorder,
         key: &[u8],
         bytes_max: usize,
-    ) -> Result<Vec<Bytes>, DumpError> {
+    ) -> Result<(Vec<Bytes>, Option<Feature>), DumpError> {
         let (view, unreadable) =
             (self.unmetered_view(), |error| DumpError::Unreadable(format!("{error}")));
         let Some(stored) = view.find(key).map_err(unreadable)? else {
-            return Ok(words!["UNLINK", key]);
+            return Ok((words!["UNLINK", key], None));
         };
         let deadline_ms = self.real_deadline_ms(stored.header.deadline_ms);
         if stored.header.kind != Type::String {
             let payload = recorder.target.dump(&view, key, bytes_max)?;
-            return Ok(words!["RESTORE", key, deadline_ms, &payload, "REPLACE", "ABSTTL"]);
+            let module = match stored.header.kind {
+                Type::Json => Some(Feature::Json),
+                Type::Bloom => Some(Feature::Bloom),
+                _ => None,
+            };
+            return Ok((
+                words!["RESTORE", key, deadline_ms, &payload, "REPLACE", "ABSTTL"],
+                module,
+            ));
         }
         if stored.header.size > bytes_max as u64 {
             return Err(DumpError::TooLarge);
         }
-        Ok(setting(key, view.string(stored).map_err(unreadable)?, deadline_ms))
+        Ok((setting(key, view.string(stored).map_err(unreadable)?, deadline_ms), None))
     }
 
     /// Notes what a replica still lacks at the end of the entry.

@@ -18,7 +18,7 @@ mod streams;
 use bytes::Bytes;
 
 pub(super) use self::recorder::Mark;
-pub use self::recorder::{Recorder, ReplicaCommands, Unreplicable};
+pub use self::recorder::{Modules, Recorder, ReplicaCommands, Unreplicable};
 use super::{StreamId, View};
 
 /// What only some servers can hold.
@@ -97,6 +97,18 @@ impl Word for &Bytes {
 impl Word for u64 {
     fn word(self) -> Bytes {
         self.to_string().into()
+    }
+}
+
+impl Word for i64 {
+    fn word(self) -> Bytes {
+        self.to_string().into()
+    }
+}
+
+impl Word for f64 {
+    fn word(self) -> Bytes {
+        resp::format_double(self).into()
     }
 }
 

@@ -15,10 +15,21 @@ const NAME_BYTES_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub struct ReplicaCommands {
     /// The consecutive parts of the commands in RESP. There are none if nothing has changed. The first
-    /// command is SELECT, and several further ones form one transaction.
+    /// command is SELECT. The commands of each item form one transaction, if there are several.
     pub parts: Vec<Bytes>,
+    /// The modules that the commands need.
+    pub modules: Modules,
     /// Whether a range deletion has hidden keys that later entries will delete on the replica.
     pub awaits_deletions: bool,
+}
+
+/// A set of the features for which Redis needs a module.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Modules {
+    /// JSON documents.
+    pub json: bool,
+    /// Bloom filters.
+    pub bloom: bool,
 }
 
 /// Why a replica cannot follow an entry.
@@ -31,6 +42,8 @@ struct Command {
     words: Vec<Bytes>,
     /// The number of words before the list that further elements can join, or 0 if there is none.
     head: usize,
+    /// Consecutive commands with the same number form a transaction.
+    transaction: u64,
 }
 
 /// A state of a [`Recorder`] to which it can return.
@@ -38,6 +51,7 @@ struct Command {
 pub(in crate::keyspace) struct Mark {
     commands: usize,
     bytes: usize,
+    modules: Modules,
     has_failed: bool,
 }
 
@@ -48,6 +62,9 @@ pub(in crate::keyspace) struct Mark {
 pub struct Recorder {
     pub(super) target: Box<dyn ReplicaTarget>,
     commands: Vec<Command>,
+    /// The number for the next command; see [`Command::transaction`].
+    pub(super) transaction: u64,
+    modules: Modules,
     bytes: usize,
     bytes_max: usize,
     failure: Option<Unreplicable>,
@@ -68,6 +85,8 @@ impl Recorder {
         Recorder {
             target: Box::new(target),
             commands: Vec::new(),
+            transaction: 0,
+            modules: Modules::default(),
             bytes: 0,
             bytes_max,
             failure: None,
@@ -85,23 +104,13 @@ impl Recorder {
         if let Some(failure) = self.failure {
             return Err(failure);
         }
-        let (mut out, is_transaction) = (Encoder::default(), self.commands.len() > 1);
-        let mut selected = None;
-        for Command { database, words, .. } in self.commands {
-            let before = selected.replace(database);
-            if before != selected {
-                out.add(words!["SELECT", u64::from(database)]);
-            }
-            if is_transaction && before.is_none() {
-                out.add(words!["MULTI"]);
-            }
-            out.add(words);
-        }
-        if is_transaction {
-            out.add(words!["EXEC"]);
+        let Recorder { mut commands, modules, awaits_deletions, .. } = self;
+        let mut out = Encoder::default();
+        for together in commands.chunk_by_mut(|one, next| one.transaction == next.transaction) {
+            out.add_together(together);
         }
         out.end_part();
-        Ok(ReplicaCommands { parts: out.parts, awaits_deletions: self.awaits_deletions })
+        Ok(ReplicaCommands { parts: out.parts, modules, awaits_deletions })
     }
 
     pub(in crate::keyspace) fn savepoint(&self) -> Mark {
@@ -110,6 +119,7 @@ impl Recorder {
 
     pub(in crate::keyspace) fn roll_back(&mut self, mark: Mark) {
         self.commands.truncate(mark.commands);
+        self.modules = mark.modules;
         self.failure.take_if(|_| !mark.has_failed);
         (self.bytes, self.settled, self.key, self.needs_value) = (mark.bytes, mark, None, false);
     }
@@ -120,8 +130,8 @@ impl Recorder {
 
     /// Keeps what is staged.
     pub(super) fn settle(&mut self) {
-        let has_failed = self.failure.is_some();
-        self.settled = Mark { commands: self.commands.len(), bytes: self.bytes, has_failed };
+        let (commands, has_failed) = (self.commands.len(), self.failure.is_some());
+        self.settled = Mark { commands, bytes: self.bytes, modules: self.modules, has_failed };
     }
 
     pub(super) fn has_staged(&self) -> bool {
@@ -139,7 +149,7 @@ impl Recorder {
     /// Stages a command.
     pub(super) fn add(&mut self, database: u8, words: Vec<Bytes>) {
         if self.hold(database, &words) {
-            self.commands.push(Command { database, words, head: 0 });
+            self.commands.push(Command { database, words, head: 0, transaction: self.transaction });
         }
     }
 
@@ -153,7 +163,8 @@ impl Recorder {
             last.head == head.len() && last.words.iter().zip(&head).all(is_same)
         });
         if !joins && self.hold(database, &head) {
-            self.commands.push(Command { database, head: head.len(), words: head });
+            let transaction = self.transaction;
+            self.commands.push(Command { database, head: head.len(), words: head, transaction });
         }
         if self.hold(database, std::slice::from_ref(&element))
             && let Some(last) = self.commands.last_mut()
@@ -174,6 +185,8 @@ impl Recorder {
 
     /// Stages a failure if the target lacks a feature that the key or library `name` needs.
     pub(super) fn require(&mut self, feature: Feature, database: u8, name: &[u8]) {
+        self.modules.json |= feature == Feature::Json;
+        self.modules.bloom |= feature == Feature::Bloom;
         if !self.target.has(feature) {
             self.fail_to_hold(feature.description(), database, name);
         }
@@ -206,9 +219,35 @@ impl Recorder {
 struct Encoder {
     parts: Vec<Bytes>,
     buffer: BytesMut,
+    /// The database that the replica is sure to have selected.
+    selected: Option<u8>,
 }
 
 impl Encoder {
+    /// Adds commands that take effect together, and takes their words.
+    fn add_together(&mut self, commands: &mut [Command]) {
+        let (first, is_transaction) = (commands[0].database, commands.len() > 1);
+        self.select(first);
+        if is_transaction {
+            self.add(words!["MULTI"]);
+        }
+        for command in commands {
+            self.select(command.database);
+            self.add(std::mem::take(&mut command.words));
+        }
+        if is_transaction {
+            self.add(words!["EXEC"]);
+        }
+        // A replica that discards the transaction stays in the first database.
+        self.selected.take_if(|last| *last != first);
+    }
+
+    fn select(&mut self, database: u8) {
+        if self.selected.replace(database) != Some(database) {
+            self.add(words!["SELECT", u64::from(database)]);
+        }
+    }
+
     fn add(&mut self, words: Vec<Bytes>) {
         self.add_length(b'*', words.len());
         for word in words {

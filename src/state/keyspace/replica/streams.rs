@@ -14,6 +14,10 @@ use crate::keyspace::tree::Found;
 use crate::keyspace::{Collection, Pending, StreamGroup, StreamId, StreamState};
 use crate::store::StoreError;
 
+/// Runs XIDMPRECORD, and ignores its error. Redis forgets ids only in a periodic job, and until then refuses
+/// one that has added another entry here. Redis 8.6.0 and 8.6.1 lack the command.
+const RECORD_MESSAGE: &str = "redis.pcall('XIDMPRECORD',KEYS[1],unpack(ARGV))";
+
 /// Returns XGROUP CREATE or SETID with the position of a group.
 fn group_command(head: Vec<Bytes>, group: StreamGroup, options: &[&'static str]) -> Vec<Bytes> {
     let read = group.read.map_or("-1".word(), Word::word);
@@ -126,7 +130,9 @@ impl Collection<'_, '_> {
         entry: StreamId,
     ) {
         self.stage(|recorder, database, key| recorder.require(Feature::Producers, database, key));
-        self.replicate_reference(entry, |key| words!["XIDMPRECORD", key, producer, message, entry]);
+        self.replicate_reference(entry, |key| {
+            words!["EVAL", RECORD_MESSAGE, "1", key, producer, message, entry]
+        });
     }
 
     /// Records a command that works only if the entry `id` exists, or else asks for the whole value.
@@ -173,6 +179,24 @@ impl Collection<'_, '_> {
     pub(crate) fn replicate_deleted_id(&mut self, state: StreamState) {
         let deleted = state.deleted.max(StreamId { ms: 0, sequence: 1 });
         self.replicate(|key| words!["XSETID", key, state.last, "MAXDELETEDID", deleted]);
+    }
+
+    /// Records XSETID.
+    pub(crate) fn replicate_ids(
+        &mut self,
+        last: StreamId,
+        added: Option<u64>,
+        deleted: Option<StreamId>,
+    ) {
+        if last == StreamId::MIN && self.describes_changes() {
+            // The replica would refuse an id below the stand-in of `replicate_deleted_id`.
+            return self.stage(|recorder, _, _| recorder.needs_value = true);
+        }
+        self.replicate(|key| {
+            let added = added.into_iter().flat_map(|it| words!["ENTRIESADDED", it]);
+            let deleted = deleted.into_iter().flat_map(|it| words!["MAXDELETEDID", it]);
+            words!["XSETID", key, last].into_iter().chain(added).chain(deleted).collect()
+        });
     }
 
     /// Returns the ids with which the names at `ranks` of a tree end, if changes are described.
