@@ -31,7 +31,8 @@ fn the_files_are_loaded_once_and_kept() {
     site.expect("GET n", r#""2""#);
     site.expect("SET n 3; SAVE", "+OK");
     assert_eq!(site.read(&format!("{}/{PART}", site.names("redis-original")[0])), original);
-    assert_eq!(site.names("appendonly"), ["appendonly.aof"]);
+    assert_eq!(site.names("appendonly."), ["appendonly.aof"]);
+    assert!(!site.path(PART).exists());
     site.expect("SET n 4", "+OK");
     drop(node);
     site.start("").stop();
@@ -50,10 +51,29 @@ fn an_outdated_append_only_file_is_removed_until_the_next_save() {
     site.expect("SAVE", "+OK");
     assert!(site.path("appendonly.aof").exists());
     site.expect("SET k later", "+OK");
-    eventually("the file is removed", || site.names("appendonly").is_empty().then_some(()));
+    eventually("the file is removed", || site.names("appendonly.").is_empty().then_some(()));
     assert!(site.path("dump.rdb").exists());
     node.stop();
     assert!(site.read("appendonly.aof").contains("later"));
+}
+
+#[test]
+fn redis_starts_only_with_every_write() {
+    if Command::new("redis-server").arg("-v").output().is_err() {
+        return test_support::report_skipped("the test needs redis-server");
+    }
+    let empty = Site::new();
+    for site in [with_append_only_file("SET k first"), empty] {
+        for commands in ["SET k unsaved", "SAVE; SET k last"] {
+            let node = site.start("--appendonly yes");
+            site.expect(commands, "+OK");
+            drop(node);
+            site.redis_refuses("--appendonly yes");
+        }
+        site.start("--appendonly yes").stop();
+        let _redis = site.redis("--appendonly yes");
+        site.expect("GET k", "last");
+    }
 }
 
 #[test]

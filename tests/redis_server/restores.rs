@@ -3,6 +3,7 @@
 use super::*;
 
 pub const DIR: &str = "--dir data";
+const MANIFEST: &str = "data/appendonlydir/appendonly.aof.manifest";
 const WAYS_TO_PUT_BACK: [&str; 5] = [
     "cp backup.rdb data/dump.rdb",
     "cp -p backup.rdb data/dump.rdb",
@@ -54,6 +55,13 @@ impl Site {
         let line = format!("--bind 127.0.0.1 --port {} {flags}", self.port);
         let redis = self.spawn(Command::new("redis-server").args(line.split_whitespace()));
         self.await_line(redis, "Ready to accept")
+    }
+
+    /// Checks that Redis does not start, because the node has later writes.
+    pub fn redis_refuses(&self, flags: &str) {
+        let line = format!("--bind 127.0.0.1 --port {} {flags}", self.port);
+        assert!(!self.spawn(Command::new("redis-server").args(line.split_whitespace())).succeeds());
+        assert!(self.read("output").contains("has-later-writes"), "{}", self.read("output"));
     }
 
     /// Returns what Redis finds in the RDB file.
@@ -349,6 +357,11 @@ fn run_sequence(seed: u64) {
             }
             (3, _) => {
                 sh(": Redis runs");
+                if persistence.ends_with("yes") && site.read(MANIFEST).contains("has-later-writes")
+                {
+                    site.redis_refuses(&flags);
+                    sh("rm -r data/appendonlydir");
+                }
                 let redis = site.redis(&flags);
                 let value = site.ask(&format!("SET k redis.{round}; GET k"));
                 site.shut_down(redis, "SAVE");
@@ -361,7 +374,7 @@ fn run_sequence(seed: u64) {
             _ => {
                 sh(&format!("tar -cf all.tar data; {}", random.choice(HARMLESS).unwrap()));
                 // Append-only files that were not in use make the node ask.
-                if site.path("data/appendonlydir").exists() && persistence.ends_with("yes") {
+                if site.read(MANIFEST).contains("file appendonly") && persistence.ends_with("yes") {
                     sh("touch data/arakoon-node/keep");
                 }
                 archived = Some(last.clone());

@@ -156,3 +156,29 @@ fn fewer_than_16_databases_are_enforced_and_hide_no_key() {
     site.expect("SELECT 7; GET k", r#""v""#);
     site.expect("SELECT 8", "out of range");
 }
+
+#[test]
+fn a_node_that_sentinel_demotes_stops_and_stays_stopped() {
+    let site = Site::new();
+    let rights =
+        "+multi +slaveof +ping +exec +subscribe +config|rewrite +role +publish +info +client|kill";
+    site.write(
+        "redis.conf",
+        format!("user sentinel on >s &* {rights}\nuser app on >a ~* +@all -@admin"),
+    );
+    let mut node = site.start("");
+    for slip in
+        ["SLAVEOF 127.0.0.1 1", "AUTH app a; MULTI; SLAVEOF 127.0.0.1 1", "MULTI; SLAVEOF NO ONE"]
+    {
+        site.expect(slip, "-ERR");
+    }
+    site.expect("SET k kept", "+OK");
+    assert!(!site.path("arakoon-node/demoted").exists());
+
+    site.ask("AUTH sentinel s; MULTI; SLAVEOF 127.0.0.1 1");
+    assert!(node.succeeds());
+    site.refuses("", "Sentinel has made 127.0.0.1:1 the master");
+    site.sh("rm arakoon-node/demoted");
+    let _node = site.start("");
+    site.expect("GET k", "kept");
+}

@@ -68,4 +68,5 @@ fn every_kind_of_message_keeps_its_frame() {
     check(PeerMessage::Parameters(vec![(5, "a".into(), "b".into())]), b"\x7f\x01\x05\x01a\x01b");
     assert_eq!(PeerMessage::decode(&[30, 0, 0]), None);
     assert_eq!(PeerMessage::decode(&[99, 0, 0]), None);
+    check(PeerMessage::StreamEnd(5), &[122, 5]);
 }

@@ -16,6 +16,8 @@ const PARAMETERS: u8 = 127;
 const SUBSCRIPTIONS: u8 = 120;
 /// The first byte of [`PeerMessage::Scopes`].
 const SCOPES: u8 = 121;
+/// The first byte of [`PeerMessage::StreamEnd`].
+const STREAM_END: u8 = 122;
 
 /// A message between two nodes, encoded with postcard. The order of the variants and fields is the
 /// wire format. The connection's handshake carries the version. A node drops a variant that it does
@@ -204,6 +206,9 @@ pub enum PeerMessage {
     /// The settings that clients of proxies have changed: the version, name and value of each.
     #[serde(skip)]
     Parameters(Vec<(u64, String, String)>),
+    /// Tells the master the offset at which the sender's stream for Redis replicas ends.
+    #[serde(skip)]
+    StreamEnd(u64),
 }
 
 /// Identifies a snapshot. Snapshots of the same index have the same hash on all nodes.
@@ -246,6 +251,7 @@ impl PeerMessage {
                 postcard::to_stdvec(&(SCOPES, reported, needed))
             }
             PeerMessage::Parameters(changes) => postcard::to_stdvec(&(PARAMETERS, changes)),
+            PeerMessage::StreamEnd(end) => postcard::to_stdvec(&(STREAM_END, end)),
             _ => postcard::to_stdvec(self),
         };
         frame.expect("writing to memory cannot fail").into()
@@ -279,6 +285,7 @@ impl PeerMessage {
                 PeerMessage::Scopes { reported, needed }
             }
             PARAMETERS => PeerMessage::Parameters(postcard::from_bytes(content).ok()?),
+            STREAM_END => PeerMessage::StreamEnd(postcard::from_bytes(content).ok()?),
             _ => decode(frame)?,
         })
     }

@@ -11,7 +11,9 @@ pub struct ReplicaStream {
     pub backlog_bytes: u64,
     /// The connected replicas.
     pub replicas: Vec<RedisReplica>,
-    /// Whether a replica has recently been refused, because its target cannot hold the data.
+    /// The addresses of the replicas that have gone, separated by commas.
+    pub lost: String,
+    /// Whether a replica has recently been refused.
     pub refuses: bool,
     /// How often a replica has begun with a full copy.
     pub copies: u64,
@@ -24,7 +26,7 @@ pub struct ReplicaStream {
 pub struct RedisReplica {
     /// Its host, with the port that it has announced.
     pub address: String,
-    /// `copying`, `loading` or `online`.
+    /// `copying`, `loading`, `online`, or `differs` once it has skipped a write.
     pub state: String,
     /// The offset that it has acknowledged.
     pub offset: u64,
@@ -34,7 +36,7 @@ pub struct RedisReplica {
     pub lag_ms: u64,
     /// The log index up to which it has all writes, or 0.
     pub index: u64,
-    /// Whether it has every write that this node has applied.
+    /// Whether it has acknowledged every write that this node has applied.
     pub is_complete: bool,
 }
 

@@ -137,9 +137,10 @@ pub(super) const GROUPS: &[Group] = &[
         computed!(|it| it.stream.replicas.len()).info("stream_replicas")
             .gauge("stream_replicas", "The Redis replicas that follow this node."),
         field!(stream.refuses).info("stream_refused")
-            .gauge("stream_refused", "Whether Redis replicas are refused, because their target cannot hold the data."),
+            .gauge("stream_refused", "Whether a Redis replica has recently been refused."),
         field!(stream.copies).info("stream_copies").counter("stream_copies", "Full copies begun for Redis replicas."),
         field!(stream.continuations).info("stream_continuations"),
+        field!(stream.lost).info_if_set("stream_lost"),
         field!(engine).info_if_set("engine"),
         field!(replay_left_entries).info_if_set("replay_left_entries"),
         field!(dump_failure).info_if_set("dump_failure").presence(

@@ -26,6 +26,7 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 pub fn prepare(plan: &Plan) -> anyhow::Result<Option<Loader>> {
     let files = &plan.mode.files;
     let node_dir = files.node_dir();
+    files.check_not_demoted()?;
     if !files.is_append_only && !files.append_only_files()?.is_empty() {
         tracing::warn!(
             "the append-only files are neither loaded nor renewed, because appendonly is no"

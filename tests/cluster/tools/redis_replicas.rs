@@ -318,11 +318,15 @@ fn a_silent_connection_ends_when_its_replica_has_a_newer_one() {
     let redis = redis_7(&cluster, 0);
     assert_follows(&cluster, 0, &redis);
     redis.signal(Signal::STOP);
+    let next = (report(&cluster, 0).number("stream_offset").expect("an offset") + 1).to_string();
     let mut newer = cluster.connect(0).expect("connect");
     newer.call(&["REPLCONF", "listening-port", &redis.port.to_string()]).expect("a reply");
-    newer.send(&["PSYNC", report(&cluster, 0).text("stream_id"), "2"]).expect("send");
+    newer.send(&["PSYNC", report(&cluster, 0).text("stream_id"), &next]).expect("send");
     cluster.wait_for_log(0, "it has a newer connection");
-    assert_eq!(report(&cluster, 0).number("stream_replicas"), Some(1));
+    eventually("it has ended", || {
+        (cluster.report(0)?.number("stream_replicas")? == 1).then_some(())
+    });
+    assert!(!report(&cluster, 0).has("stream_lost"));
 }
 
 #[test]
@@ -336,8 +340,10 @@ fn redis_cli_prints_the_stream_without_a_copy() {
         cluster.report(0)?.text("stream_replica0").contains("online").then_some(())
     });
     ask(&cluster, 0, "SADD s only;SPOP s");
+    // It acknowledges nothing, so it is never complete.
     eventually("the writes are sent", || {
-        cluster.report(0)?.text("stream_replica0").ends_with("complete=1").then_some(())
+        let end = "lag_bytes=0,lag_ms=0,index=0,complete=0";
+        cluster.report(0)?.text("stream_replica0").ends_with(end).then_some(())
     });
     let lines = BufReader::new(cli.stdout.take().expect("a pipe")).lines().map_while(Result::ok);
     let lines = lines.map(|line| line.to_lowercase()).filter(|line| line.contains("\"s\""));
@@ -358,7 +364,11 @@ fn a_replica_without_capabilities_gets_a_length_and_no_replies() {
     let mut input = BufReader::new(socket);
     let mut lines = (&mut input).lines().map_while(Result::ok).filter(|line| !line.is_empty());
     let (reply, length) = (lines.next().expect("a reply"), lines.next().expect("a length"));
-    assert_eq!(reply, format!("+FULLRESYNC {} 1", report(&cluster, 0).text("stream_id")));
+    let stream = report(&cluster, 0);
+    assert_eq!(
+        reply,
+        format!("+FULLRESYNC {} {}", stream.text("stream_id"), stream.text("stream_offset"))
+    );
     let mut file = vec![0; length[1..].parse().expect("a number")];
     input.read_exact(&mut file).expect("the file");
     assert!(file.starts_with(b"REDIS0010") && file.windows(6).any(|it| it == b"before"));
@@ -421,4 +431,162 @@ fn a_replica_needs_the_rights_of_an_export_works_with_tls_and_is_audited() {
     set_user(&cluster, "follower -psync");
     wait_for_log(&redis, "NOPERM", 1);
     assert_eq!(report(&cluster, node).number("stream_replicas"), Some(0));
+}
+
+/// Returns `master_repl_offset` of a node.
+fn offset_of(cluster: &Cluster, node: usize) -> u64 {
+    eventually("the node shows its offset", || {
+        let info = try_ask(cluster, node, "INFO replication")?;
+        let digits = info.split_once("master_repl_offset:")?.1;
+        digits.split(|it: char| !it.is_ascii_digit()).next()?.parse().ok()
+    })
+}
+
+/// Waits until `redis` has reached the offset of `node`, and returns its own.
+fn await_offset(cluster: &Cluster, node: usize, redis: &Redis) -> u64 {
+    eventually("the replica reaches the node's offset", || {
+        let goal = offset_of(cluster, node);
+        redis.info("slave_repl_offset").parse().ok().filter(|offset| *offset >= goal)
+    })
+}
+
+#[test]
+fn a_replica_that_lacks_a_write_has_not_reached_the_offset_of_its_node() {
+    let mut cluster = Cluster::single_node();
+    write(&cluster, 0);
+    let redis = redis_7(&cluster, 0);
+    assert_follows(&cluster, 0, &redis);
+    write_mib(&cluster, 1);
+    await_offset(&cluster, 0, &redis);
+    redis.signal(Signal::STOP);
+    let sent = offset_of(&cluster, 0);
+    assert_eq!(ask(&cluster, 0, "SET k later"), "+OK");
+    assert!(offset_of(&cluster, 0) > sent);
+
+    assert_eq!(ask(&cluster, 0, "JSON.SET ends-the-stream $ 1"), "+OK");
+    assert!(!report(&cluster, 0).has("stream_id") && offset_of(&cluster, 0) > sent);
+    eventually("it is reserved", || cluster.dir(0).join("replica-offset").exists().then_some(()));
+    cluster.kill(0);
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    assert!(offset_of(&cluster, 0) > sent);
+}
+
+#[test]
+fn the_replica_of_another_node_never_reaches_the_offset_of_the_master() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    write(&cluster, 0);
+    let node = cluster.replica();
+    let redis = redis_7(&cluster, node);
+    assert_follows(&cluster, node, &redis);
+    let reached = await_offset(&cluster, node, &redis);
+    eventually("the master is out of reach", || {
+        let master = cluster.master_now()?;
+        (master == node || offset_of(&cluster, master) > reached + (1 << 30)).then_some(())
+    });
+}
+
+#[test]
+fn a_node_that_has_lost_its_disk_copies_no_earlier_state() {
+    let mut cluster = Cluster::start_with("lease = \"2s\"");
+    write_mib(&cluster, 8);
+    write(&cluster, 0);
+    let node = cluster.replica();
+    cluster.kill(node);
+    std::fs::remove_dir_all(cluster.dir(node)).expect("remove the directory");
+    cluster.start_node(node);
+    let file = eventually("the node sends a copy", || {
+        let mut socket = TcpStream::connect(cluster.address(node)).ok()?;
+        socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
+        socket.write_all(b"PSYNC ? -1\r\n").ok()?;
+        let mut input = BufReader::new(socket);
+        let mut lines = (&mut input).lines().map_while(Result::ok).filter(|it| !it.is_empty());
+        lines.next().filter(|reply| reply.starts_with("+FULLRESYNC"))?;
+        let mut file = vec![0; lines.next()?[1..].parse().expect("a number")];
+        input.read_exact(&mut file).ok().map(|()| file)
+    });
+    assert!(file.windows(7).any(|it| it == b"lease:0"));
+}
+
+#[test]
+fn two_replicas_with_one_address_keep_their_backlogs_and_the_one_that_goes_is_shown() {
+    let cluster = Cluster::single_node();
+    write(&cluster, 0);
+    let [first, second] =
+        [(); 2].map(|()| start("redis-server", &cluster, 0, "replica-announce-port 6379"));
+    let await_both = || {
+        await_offset(&cluster, 0, &first);
+        await_offset(&cluster, 0, &second);
+        eventually("both have acknowledged", || {
+            let report = cluster.report(0)?;
+            let is_complete = |name: &&str| report.text(name).ends_with("complete=1");
+            ["stream_replica0", "stream_replica1"].iter().all(is_complete).then_some(())
+        });
+    };
+    await_both();
+    first.signal(Signal::STOP);
+    assert_eq!(ask(&cluster, 0, "CLIENT KILL TYPE replica"), ":2");
+    write_mib(&cluster, 1);
+    eventually("only the second has returned", || {
+        let report = cluster.report(0)?;
+        let has_one = report.number("stream_replicas") == Some(1)
+            && report.text("stream_lost") == "127.0.0.1:6379";
+        (has_one && report.text("stream_replica0").ends_with("complete=1")).then_some(())
+    });
+    let warning = "127.0.0.1:6379 no longer follows n1";
+    arakoon(&cluster, "status --strict --config cluster.toml").fails_with(&[warning]);
+    first.signal(Signal::CONT);
+    await_both();
+    assert_eq!(counts(&cluster, 0), [2, 2]);
+    assert!(!report(&cluster, 0).has("stream_lost"));
+
+    drop(first);
+    eventually("it has gone", || cluster.report(0)?.has("stream_lost").then_some(()));
+    assert_eq!(ask(&cluster, 0, "CONFIG RESETSTAT"), "+OK");
+    assert!(!report(&cluster, 0).has("stream_lost"));
+}
+
+#[test]
+fn a_replica_without_a_right_is_told_the_rule_and_pauses() {
+    let cluster = Cluster::single_node();
+    for (name, rules, advice) in [
+        ("usual", "+psync +replconf +ping", "the rule %R~*"),
+        ("tool", "%R~* +sync +ping", "+psync"),
+    ] {
+        assert_eq!(ask(&cluster, 0, &format!("ACL SETUSER {name} on >sesame {rules}")), "+OK");
+        let settings = format!("masteruser {name}\nmasterauth sesame");
+        let redis = start("redis-server", &cluster, 0, &settings);
+        wait_for_log(&redis, advice, 1);
+        assert!(!redis.log().contains("Retrying with SYNC"), "{}", redis.log());
+    }
+    arakoon(&cluster, "status --strict --config cluster.toml").fails_with(&["refuses a Redis"]);
+    assert_eq!(ask(&cluster, 0, "ACL SETUSER default resetpass >sesame"), "+OK");
+    wait_for_log(&redis_7(&cluster, 0), "NOMASTERLINK NOAUTH", 1);
+}
+
+#[test]
+fn a_replica_that_lacks_a_module_is_not_complete() {
+    let Some(program) = std::env::var_os("ARAKOON_REDIS_8").filter(|it| !it.is_empty()) else {
+        return report_skipped("set ARAKOON_REDIS_8 to a server program");
+    };
+    let cluster = Cluster::single_node();
+    assert_eq!(ask(&cluster, 0, "CONFIG SET arakoon-replica-target redis-8;SET k v"), "+OK");
+    // Renamed commands stand in for the module.
+    let module = "rename-command TYPE JSON.TYPE\nrename-command HSET JSON.SET";
+    let replicas = [module, "propagation-error-behavior ignore"];
+    let replicas = replicas.map(|settings| start(&program, &cluster, 0, settings));
+    let await_line = |redis: &Redis, end: &str| {
+        eventually(end, || {
+            let (report, start) = (cluster.report(0)?, format!("address={},", redis.address()));
+            let mut lines =
+                ["stream_replica0", "stream_replica1"].into_iter().map(|it| report.text(it));
+            lines.any(|line| line.starts_with(&start) && line.contains(end)).then_some(())
+        })
+    };
+    replicas.iter().for_each(|redis| await_line(redis, "complete=1"));
+    assert_eq!(ask(&cluster, 0, "JSON.SET j $ 1"), "+OK");
+    await_line(&replicas[0], "complete=1");
+    await_line(&replicas[1], "state=differs");
+    await_line(&replicas[1], "index=0,complete=0");
+    arakoon(&cluster, "status --strict --config cluster.toml").fails_with(&["lacks the module"]);
 }

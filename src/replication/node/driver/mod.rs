@@ -666,6 +666,7 @@ impl Driver {
             | PeerMessage::HasUsers
             | PeerMessage::IsOpen(_)
             | PeerMessage::Parameters(_)
+            | PeerMessage::StreamEnd(_)
             | PeerMessage::ReportRequest
             | PeerMessage::Report { .. } => {}
             other => assert!(!IS_ENABLED || other.is_for_subscribers(), "{other:?} has no handler"),

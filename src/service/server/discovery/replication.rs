@@ -1,27 +1,35 @@
 //! ROLE and the section `replication` of INFO, in Redis' format. HAProxy's tcp-check, exporters and
 //! clients use them to find the master.
 //!
-//! Replication offsets are log indexes. As in Redis, a replica's lag is the time since its last
-//! message, in seconds.
+//! Replication offsets are log indexes, until Redis replicas raise the node's own (`replicas/offsets.rs`). The
+//! listed members keep their distance to it. As in Redis, a replica's lag is the time since its last message,
+//! in seconds.
 
 use std::fmt::Display;
 
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::server::Shared;
 use crate::server::discovery::topology::{Topology, replication_id};
 use crate::status::{NodeInfo, NodeRole};
 
+/// Returns how far the node's offset is above its log index.
+fn offset_shift(node: &NodeInfo, shared: &Shared) -> u64 {
+    shared.replicas.shown_offset(node.applied_index) - node.applied_index
+}
+
 /// Returns the reply to ROLE. It uses Redis' terms, because clients match on them.
-pub(in crate::server) fn role(node: &NodeInfo) -> Reply {
+pub(in crate::server) fn role(node: &NodeInfo, shared: &Shared) -> Reply {
     let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
     let topology = Topology::of(node);
     if node.role == NodeRole::Master {
+        let shift = offset_shift(node, shared);
         let replicas = topology.replicas().filter(|member| member.reachable).map(|member| {
-            let (port, offset) = (member.port.to_string(), member.offset.to_string());
+            let (port, offset) = (member.port.to_string(), (member.offset + shift).to_string());
             Reply::Array(vec![text(member.host), text(&port), text(&offset)])
         });
-        let offset = Reply::Integer(node.applied_index as i64);
+        let offset = Reply::Integer((node.applied_index + shift) as i64);
         return Reply::Array(vec![text("master"), offset, Reply::Array(replicas.collect())]);
     }
     let shown = topology.shown_master();
@@ -45,17 +53,18 @@ pub(in crate::server) fn count_replicas(node: &NodeInfo) -> usize {
 /// addresses, to which the client must not connect.
 pub(in crate::server) fn section(
     node: &NodeInfo,
+    shared: &Shared,
     hidden: usize,
     add: &mut dyn FnMut(&str, &dyn Display),
 ) {
-    let topology = Topology::of(node);
+    let (topology, shift) = (Topology::of(node), offset_shift(node, shared));
     if node.role == NodeRole::Master {
         add("role", &"master");
         let replicas: Vec<_> = topology.replicas().filter(|member| member.reachable).collect();
         add("connected_slaves", &(replicas.len() + hidden));
         add("min_slaves_good_slaves", &(replicas.len() + hidden));
         for (number, member) in replicas.iter().enumerate() {
-            let (host, port, offset) = (member.host, member.port, member.offset);
+            let (host, port, offset) = (member.host, member.port, member.offset + shift);
             let lag = member.silent_ms / 1000;
             let value = format!("ip={host},port={port},state=online,offset={offset},lag={lag}");
             add(&format!("slave{number}"), &value);
@@ -95,7 +104,7 @@ pub(in crate::server) fn section(
     add("master_failover_state", &node.handover);
     add("master_replid", &replication_id(&node.cluster_id));
     add("master_replid2", &"0".repeat(40));
-    add("master_repl_offset", &node.applied_index);
+    add("master_repl_offset", &(node.applied_index + shift));
     add("second_repl_offset", &-1);
     // Replicas catch up from the log and from snapshots, so there is no backlog buffer.
     add("repl_backlog_active", &0);

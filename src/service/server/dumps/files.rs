@@ -15,6 +15,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, bail};
 use parking_lot::Mutex;
 
+use super::guards::is_guard;
 use super::record::{Fingerprint, Generations, RECORD, Record, Stamp, id_of, preallocate};
 use super::unloaded::requested_ids;
 
@@ -99,7 +100,7 @@ impl RedisFiles {
                 fs::read_dir(&path).with_context(|| format!("cannot read {}", path.display()))?
             {
                 let name = Path::new(&self.append_dir).join(entry?.file_name());
-                if self.is_append_name(&name) {
+                if self.is_append_name(&name) && !is_guard(&self.dir.join(&name)) {
                     names.push(name);
                 }
             }
@@ -118,7 +119,7 @@ impl RedisFiles {
         names.iter().filter_map(|name| Fingerprint::of(&self.dir, name).transpose()).collect()
     }
 
-    fn manifest(&self) -> PathBuf {
+    pub(super) fn manifest(&self) -> PathBuf {
         Path::new(&self.append_dir).join(format!("{}.manifest", self.append_file))
     }
 
@@ -483,7 +484,7 @@ fn remove_if_present(path: &Path) -> io::Result<()> {
     }
 }
 
-fn sync(path: &Path) -> io::Result<()> {
+pub(super) fn sync(path: &Path) -> io::Result<()> {
     File::open(path)?.sync_all()
 }
 

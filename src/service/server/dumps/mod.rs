@@ -4,6 +4,7 @@
 //! Sessions request a file here, and the thread in `startup/dump_writer.rs` writes it.
 
 mod files;
+mod guards;
 mod jobs;
 mod record;
 mod unloaded;

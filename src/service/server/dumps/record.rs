@@ -11,6 +11,7 @@ use anyhow::Context;
 use rustix::fs::{FallocateFlags, fallocate};
 use serde::{Deserialize, Serialize};
 
+use super::guards::is_guard;
 use crate::store::{RealFile, SmallFile};
 
 /// The name of the [`Record`] in the node's directory.
@@ -39,6 +40,7 @@ impl Fingerprint {
     pub(super) fn of(dir: &Path, name: &Path) -> anyhow::Result<Option<Fingerprint>> {
         let (path, mut hasher) = (dir.join(name), blake3::Hasher::new());
         match File::open(&path).and_then(|file| hasher.update_reader(file).map(drop)) {
+            Ok(()) if is_guard(&path) => Ok(None),
             Ok(()) => {
                 Ok(Some(Fingerprint { name: name.into(), blake3: hasher.finalize().to_string() }))
             }
@@ -89,7 +91,7 @@ pub(super) struct Stamp {
 
 impl Stamp {
     pub fn of(path: &Path) -> Option<Stamp> {
-        let file = path.metadata().ok()?;
+        let file = path.metadata().ok().filter(|_| !is_guard(path))?;
         let created = file.created().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok());
         Some(Stamp {
             inode: file.ino(),

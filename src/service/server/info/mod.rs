@@ -98,7 +98,7 @@ const SECTIONS: [Section; 14] = [
     ("Persistence", Shown::Default, persistence),
     ("Stats", Shown::Default, stats),
     ("Replication", Shown::Default, |facts, add| {
-        replication::section(facts.node, facts.presentation.hidden_replicas, add);
+        replication::section(facts.node, facts.shared, facts.presentation.hidden_replicas, add);
     }),
     ("CPU", Shown::Default, cpu),
     ("Modules", Shown::Default, |_, add| {

@@ -6,14 +6,17 @@
 //! The apply thread never waits for any of them: `spill` moves what lagging replicas need to the disk,
 //! and a replica whose bytes are lost gets a new copy.
 
+mod absent;
 mod backlog;
+mod offsets;
+mod probes;
 mod recorder;
 mod sender;
 mod spill;
 mod stream;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
@@ -22,6 +25,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use self::offsets::Reservation;
 use self::recorder::{Recorder, State};
 use self::sender::Sender;
 use self::stream::{BREAK_MAX, Phase, Replica, Stream};
@@ -30,8 +34,8 @@ use super::exports::{self, Exports, Part, RunningExport};
 use super::parameters::{Parameters, REPLICA_DATABASES_SETTING, REPLICA_TARGET_SETTING};
 use crate::export::{self, Control, ExportError, Options, Target};
 use crate::keyspace::Meta;
-use crate::node::Handle;
 use crate::node::snapshot::SnapshotDirectory;
+use crate::node::{Handle, Role};
 use crate::status::redis_replicas::ReplicaStream;
 use crate::store::Rows;
 
@@ -45,9 +49,14 @@ const COPY_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// After a search for data that the target cannot hold, the node pauses for this many times as long.
 const PAUSE_PER_CHECK: u32 = 20;
 
+/// How long the status shows a replica that has gone.
+const LOST_SHOWN: Duration = Duration::from_secs(24 * 3600);
+
 /// What a replica asks for.
 pub(super) struct Request {
     pub address: SocketAddr,
+    /// Whether it has announced its port, which tools do not.
+    pub is_server: bool,
     /// The stream's id and the offset in PSYNC. It is `None` for SYNC.
     pub position: Option<(Bytes, Option<u64>)>,
     /// The mark that ends the copy, if the replica accepts one.
@@ -64,6 +73,16 @@ struct Source {
 }
 
 impl Source {
+    /// Fails if this node follows a master, and lacks writes that it has missed.
+    fn check_caught_up(&self) -> Result<(), String> {
+        let is_fit = self.node.status().is_some_and(|it| {
+            matches!(it.role, Role::Master | Role::Leader)
+                || it.has_caught_up && it.catch_up.is_none()
+        });
+        let cause = "this node has not caught up with the master yet; try again later";
+        if is_fit { Ok(()) } else { Err(cause.to_owned()) }
+    }
+
     /// Fails if the cluster has more databases than a replica. After a SELECT that has failed, that replica
     /// would write to the wrong database.
     fn check_databases(&self, of_replica: usize) -> Result<(), String> {
@@ -96,8 +115,9 @@ impl Replicas {
         Replicas { recorder, source, seed, isolated_at, copies, continuations }
     }
 
-    /// Connects to the node's applier. It must precede the first client.
-    pub fn attach(&self, node: &Handle, snapshots: SnapshotDirectory) {
+    /// Connects to the applier of the node in `directory`. It must precede the first client.
+    pub fn attach(&self, node: &Handle, snapshots: SnapshotDirectory, directory: &Path) {
+        Reservation::new(directory).read().into_iter().for_each(|it| self.note_position(it));
         node.counts().send_commands_to(self.recorder.clone());
         self.source.get_or_init(|| Source { node: node.clone(), snapshots });
     }
@@ -140,6 +160,7 @@ impl Replicas {
         let source = self.source.get().ok_or("this node has no snapshots to copy")?.clone();
         let databases =
             if request.wants_data { parameters.replica_databases() } else { usize::MAX };
+        source.check_caught_up()?;
         source.check_databases(databases)?;
         let (applied, id) = (source.node.store().applied(), connection.id());
         let (mut state, target) = (self.recorder.state.lock(), parameters.replica_target());
@@ -150,15 +171,20 @@ impl Replicas {
             refusal.told_at = Instant::now();
             return Err(explained(cause));
         }
-        let is_new = state.stream.is_none();
+        let (is_new, offset) = (state.stream.is_none(), state.first_offset(applied));
         let stream = state.stream.get_or_insert_with(|| {
             let seed = [self.seed, id, crate::node::clock::wall_ms()].map(u64::to_le_bytes);
             let name = blake3::hash(seed.as_flattened()).to_hex()[..40].to_owned();
-            Stream::new(name, target, self.recorder.switch_on(applied), parameters.memory_bytes())
+            let start = (self.recorder.switch_on(applied), offset);
+            Stream::new(name, target, start, parameters.memory_bytes())
         });
         let (name, continues) = (stream.id.clone(), join(stream, connection, &request)?);
+        state.lost.remove(request.address);
+        state.refused.remove(request.address);
         drop(state);
-        let member = StreamMember { recorder: self.recorder.clone(), id };
+        let server = request.is_server.then_some(request.address);
+        let member =
+            StreamMember { recorder: self.recorder.clone(), id, server, joined_at: Instant::now() };
         if is_new {
             let (recorder, files) = (self.recorder.clone(), spill::Files::new(scratch));
             let spill = move || spill::run(&recorder, &name, files);
@@ -180,6 +206,19 @@ impl Replicas {
             let _ = queue.push(Part::End(Err(reason)));
         })?;
         Ok(Link { member, parts })
+    }
+
+    /// Records that the server at `address` was refused.
+    pub fn note_refused(&self, address: SocketAddr) {
+        let mut state = self.recorder.state.lock();
+        state.refused.remove(address);
+        state.refused.add(address);
+    }
+
+    /// Forgets the replicas that have gone or were refused.
+    pub fn forget_absent(&self) {
+        let mut state = self.recorder.state.lock();
+        (state.lost, state.refused) = Default::default();
     }
 
     /// Ends what was decided for another target.
@@ -237,13 +276,16 @@ impl Replicas {
     pub fn report(&self) -> ReplicaStream {
         let state = self.recorder.state.lock();
         let (stream, refusal) = (state.stream.as_ref(), state.refusal.as_ref());
+        let lost = Vec::from_iter(state.lost.within(LOST_SHOWN).map(|it| it.to_string()));
         ReplicaStream {
+            lost: lost.join(","),
             id: stream.map(|it| it.id.clone()),
             offset: stream.map_or(0, Stream::written_offset),
             backlog_bytes: stream.map_or(0, |it| it.backlog.end() - it.backlog.start()),
             replicas: stream.map(Stream::lags).unwrap_or_default(),
             refuses: refusal
-                .is_some_and(|it| it.cause.is_some() && it.told_at.elapsed() < BREAK_MAX),
+                .is_some_and(|it| it.cause.is_some() && it.told_at.elapsed() < BREAK_MAX)
+                || state.refused.within(BREAK_MAX).next().is_some(),
             copies: self.copies.load(Ordering::Relaxed),
             continuations: self.continuations.load(Ordering::Relaxed),
         }
@@ -258,8 +300,15 @@ fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Res
     }
     let asked = request.position.as_ref().filter(|(asked, _)| asked == id).and_then(|it| it.1);
     let offset = asked.filter(|offset| (backlog.start()..=backlog.end()).contains(offset));
-    let is_earlier = |it: &Replica| it.address == request.address && it.connection.is_none();
-    let earlier = replicas.iter().rfind(|it| is_earlier(it));
+    // Replicas behind one NAT can share an address, and each needs its own backlog.
+    let may_be_same = |it: &Replica| {
+        it.address == request.address
+            && offset
+                .map_or(it.phase != Phase::Online, |offset| (it.kept..=it.sent).contains(&offset))
+    };
+    let differs = offset.is_some() && replicas.iter().any(|it| may_be_same(it) && it.differs);
+    let position = replicas.iter().rposition(|it| may_be_same(it) && it.connection.is_none());
+    let earlier = position.map(|position| &replicas[position]);
     let failed_copies = earlier.filter(|_| offset.is_none()).map_or(0, |it| it.failed_copies);
     let pause = COPY_PAUSE_MAX.min(Duration::from_secs(1 << failed_copies.min(10)));
     if failed_copies >= FAILED_COPIES_MAX && earlier.is_some_and(|it| it.heard_at.elapsed() < pause)
@@ -271,7 +320,9 @@ fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Res
             stream.target.name()
         ));
     }
-    replicas.retain(|it| !is_earlier(it));
+    if let Some(position) = position {
+        replicas.remove(position);
+    }
     if replicas.len() >= 2 * REPLICAS_MAX
         && let Some(oldest) = replicas.iter().position(|it| it.connection.is_none())
     {
@@ -285,9 +336,12 @@ fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Res
         acknowledges: request.position.is_some(),
         kept: offset.unwrap_or(backlog.end()),
         sent: offset.unwrap_or(backlog.end()),
+        joined_at: Instant::now(),
         heard_at: Instant::now(),
         failed_copies,
         snapshot: None,
+        awaited: None,
+        differs,
     });
     Ok(offset.is_some())
 }
@@ -320,18 +374,23 @@ impl Link {
 
     /// Records that the replica has sent something, which may be the acknowledgement of an offset.
     pub fn heard(&self, acknowledged: Option<u64>) {
-        self.member.with_replica(|replica| {
-            if replica.phase == Phase::Copying {
+        let StreamMember { recorder, id, .. } = &self.member;
+        let mut state = recorder.state.lock();
+        let Some(Stream { replicas, probes, .. }) = &mut state.stream else { return };
+        let has_copy = |it: &&mut Replica| it.id == *id && it.phase != Phase::Copying;
+        let Some(replica) = replicas.iter_mut().find(has_copy) else { return };
+        replica.heard_at = Instant::now();
+        let Some(offset) = acknowledged else { return };
+        if replica.acknowledges {
+            // A lower offset does not confirm the copy.
+            if offset < replica.kept {
                 return;
             }
-            replica.heard_at = Instant::now();
-            let Some(offset) = acknowledged else { return };
-            (replica.phase, replica.failed_copies) = (Phase::Online, 0);
-            if replica.acknowledges {
-                replica.kept = offset.clamp(replica.kept, replica.sent);
-            }
-            self.member.recorder.changed.notify_all();
-        });
+            replica.kept = offset.min(replica.sent);
+            probes.judge(replica, offset);
+        }
+        (replica.phase, replica.failed_copies) = (Phase::Online, 0);
+        recorder.changed.notify_all();
     }
 }
 
@@ -339,20 +398,23 @@ impl Link {
 struct StreamMember {
     recorder: Arc<Recorder>,
     id: u64,
-}
-
-impl StreamMember {
-    fn with_replica(&self, work: impl FnOnce(&mut Replica)) {
-        let mut state = self.recorder.state.lock();
-        if let Some(replica) = state.stream.as_mut().and_then(|stream| stream.replica(self.id)) {
-            work(replica);
-        }
-    }
+    /// The replica's address, unless it is a tool.
+    server: Option<SocketAddr>,
+    joined_at: Instant,
 }
 
 impl Drop for StreamMember {
     fn drop(&mut self) {
         let mut state = self.recorder.state.lock();
+        if let Some(address) = self.server {
+            let has_returned = state.stream.as_mut().is_some_and(|stream| {
+                let heard_at = stream.replica(self.id).map_or(self.joined_at, |it| it.heard_at);
+                stream.has_joined_after(address, heard_at)
+            });
+            if !has_returned {
+                state.lost.add(address);
+            }
+        }
         let Some(stream) = &mut state.stream else { return };
         let Some(replica) = stream.replica(self.id) else { return };
         (replica.connection, replica.heard_at) = (None, Instant::now());

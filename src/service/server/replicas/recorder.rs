@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
+use super::absent::Absent;
 use super::stream::Stream;
 use crate::export::Target;
 use crate::keyspace::replica::{ReplicaCommands, Unreplicable};
@@ -31,6 +32,12 @@ pub struct Refusal {
 pub struct State {
     pub stream: Option<Stream>,
     pub refusal: Option<Refusal>,
+    /// The servers that have disconnected, and have not returned.
+    pub lost: Absent,
+    /// The servers whose last request was refused.
+    pub refused: Absent,
+    /// See [`super::offsets`].
+    pub base: u64,
 }
 
 impl State {
@@ -64,8 +71,10 @@ impl Recorder {
     /// Ends the stream. Its replicas need a new copy.
     pub fn end(&self, state: &mut State, reason: &str) {
         self.is_on.store(false, Ordering::SeqCst);
-        let replicas = state.stream.take().into_iter().flat_map(|stream| stream.replicas);
-        replicas.for_each(|replica| replica.disconnect(reason));
+        if let Some(stream) = state.stream.take() {
+            state.stay_above(stream.backlog.end());
+            stream.replicas.iter().for_each(|replica| replica.disconnect(reason));
+        }
         self.changed.notify_all();
     }
 

@@ -105,6 +105,7 @@ impl Sender {
     ) -> Result<(), Ended> {
         let (mut rows, mut _permit) = (None, None);
         if self.request.wants_data {
+            self.await_current_data()?;
             _permit = Some(self.poll(|| Ok(self.permits.try_acquire().ok()))?);
             rows = Some(self.open_snapshot()?);
         }
@@ -140,6 +141,19 @@ impl Sender {
         })?;
         tracing::info!(bytes, "sent a copy to the Redis replica {}", self.request.address);
         queue.write_all(self.request.mark.as_deref().unwrap_or_default().as_bytes()).map_err(text)
+    }
+
+    /// Waits until this node has applied every write that the cluster has acknowledged so far. A copy
+    /// replaces all data of the replica, so no older state may be copied.
+    fn await_current_data(&self) -> Result<(), Ended> {
+        let node = &self.source.node;
+        if !node.has_read_lease() {
+            let barrier = node.read_barrier();
+            self.poll(|| Ok(barrier.is_passed().then_some(())))?;
+        }
+        self.with_stream(|stream| {
+            stream.current_from.get_or_insert(stream.index);
+        })
     }
 
     /// Opens a snapshot that the backlog continues, and moves the replica to the offset behind it. A new

@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::backlog::Piece;
+use super::offsets::Reservation;
 use super::recorder::Recorder;
 
 /// The files take at most one of this many parts of the space above the disk's reserve.
@@ -56,10 +57,12 @@ impl Files {
     }
 }
 
-/// Runs until the stream `id` has ended.
+/// Runs until the stream `id` has ended. It also reserves the stream's offsets.
 pub fn run(recorder: &Recorder, id: &str, mut files: Files) {
-    let mut has_failed = false;
+    let (mut has_failed, mut reservation) = (false, Reservation::new(&files.directory));
     loop {
+        let end = recorder.state.lock().stream_with(id).map(|stream| stream.backlog.end());
+        end.into_iter().for_each(|end| reservation.cover(end));
         files.open.retain(|(file, _)| Arc::strong_count(file) > 1);
         let mut state = recorder.state.lock();
         let Some(stream) = state.stream_with(id) else { return };

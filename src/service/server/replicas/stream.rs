@@ -11,13 +11,13 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use super::backlog::Backlog;
+use super::offsets::OUT_OF_REACH;
+use super::probes::Probes;
 use crate::export::Target;
 use crate::keyspace::replica::ReplicaCommands;
 use crate::server::clients::registry::Client;
 use crate::status::redis_replicas::RedisReplica;
 
-/// RedisShake acknowledges nothing while its offset is 0.
-const FIRST_OFFSET: u64 = 1;
 /// How long the backlog is kept for a replica that has disconnected.
 pub const BREAK_MAX: Duration = Duration::from_secs(120);
 /// A replica that sends nothing for this long is disconnected. It is the default of Redis' `repl-timeout`.
@@ -26,7 +26,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 const REPLACED_SILENCE_MAX: Duration = Duration::from_secs(3);
 /// An idle stream gets a PING this often, so that replicas do not time out.
 const PING_EVERY: Duration = Duration::from_secs(5);
-const PING: Bytes = Bytes::from_static(b"*1\r\n$4\r\nPING\r\n");
+pub const PING: Bytes = Bytes::from_static(b"*1\r\n$4\r\nPING\r\n");
 /// The backlog takes at most one of this many parts of the node's `memory`, and one entry twice as much.
 const MEMORY_PARTS: u64 = 8;
 const MEMORY_BYTES_MAX: u64 = 256 << 20;
@@ -56,12 +56,18 @@ pub struct Replica {
     pub kept: u64,
     /// The offset of the next byte to send.
     pub sent: u64,
+    /// When it connected.
+    pub joined_at: Instant,
     /// When it connected, began to load, last sent something after that, or disconnected.
     pub heard_at: Instant,
     /// How many copies in a row it has not loaded.
     pub failed_copies: u32,
     /// The index of the snapshot that its copy reads.
     pub snapshot: Option<u64>,
+    /// The offset with which it must answer the second request of a probe.
+    pub awaited: Option<u64>,
+    /// Whether it has skipped a write.
+    pub differs: bool,
 }
 
 impl Replica {
@@ -87,6 +93,9 @@ pub struct Stream {
     pub replicas: Vec<Replica>,
     /// The index of the last entry that the stream includes.
     pub index: u64,
+    /// The first index at which the node was known to have caught up. No older state is copied.
+    pub current_from: Option<u64>,
+    pub probes: Probes,
     /// The most that the commands of one entry may take.
     pub entry_bytes_max: usize,
     memory_bytes_max: u64,
@@ -103,27 +112,41 @@ pub struct Stream {
 }
 
 impl Stream {
-    /// Begins a stream behind the entry at `index`. `memory_bytes` is the node's `memory`.
-    pub fn new(id: String, target: Target, index: u64, memory_bytes: u64) -> Stream {
+    /// Begins a stream at `offset`, behind the entry at `index`. `memory_bytes` is the node's `memory`.
+    pub fn new(
+        id: String,
+        target: Target,
+        (index, offset): (u64, u64),
+        memory_bytes: u64,
+    ) -> Stream {
         Stream {
             id,
             target,
-            backlog: Backlog::new(FIRST_OFFSET),
+            backlog: Backlog::new(offset),
             replicas: Vec::new(),
             index,
+            current_from: None,
+            probes: Probes::default(),
             entry_bytes_max: (memory_bytes / MEMORY_PARTS * 2).try_into().unwrap_or(usize::MAX),
             memory_bytes_max: MEMORY_BYTES_MAX.min(memory_bytes / MEMORY_PARTS),
             largest_bytes: 0,
-            written: Progress { offset: FIRST_OFFSET, index },
+            written: Progress { offset, index },
             samples: VecDeque::new(),
-            snapshots: VecDeque::from([(index, FIRST_OFFSET)]),
-            idle: (FIRST_OFFSET, Instant::now()),
+            snapshots: VecDeque::from([(index, offset)]),
+            idle: (offset, Instant::now()),
         }
     }
 
     /// Returns the connected replica with this id.
     pub fn replica(&mut self, id: u64) -> Option<&mut Replica> {
         self.replicas.iter_mut().find(|it| it.id == id && it.connection.is_some())
+    }
+
+    /// Returns whether a replica at `address` has connected after `time`. If the connection that was last
+    /// heard then has the same address, that may be its replica.
+    pub fn has_joined_after(&self, address: SocketAddr, time: Instant) -> bool {
+        let mut connected = self.replicas.iter().filter(|it| it.connection.is_some());
+        connected.any(|it| it.address == address && it.joined_at > time)
     }
 
     /// Appends the next entry. It never waits: if the memory is used up, the oldest bytes are lost.
@@ -139,6 +162,7 @@ impl Stream {
         if !self.needs_spill() {
             self.largest_bytes = 0;
         }
+        self.probes.append(commands.modules, &self.id, &mut self.backlog);
         commands.parts.into_iter().for_each(|part| self.backlog.append(part));
         let end = self.backlog.end();
         self.written.offset = end;
@@ -165,19 +189,29 @@ impl Stream {
             self.snapshots.pop_front();
         }
         self.snapshots.push_back((self.index, self.backlog.end()));
+        self.probes.renew(self.backlog.start());
     }
 
     /// Returns the offset that follows the snapshot at `index`, if the backlog reaches back to it.
     pub fn offset_after(&self, index: u64) -> Option<u64> {
         let noted = self.snapshots.iter().rfind(|it| it.0 == index).map(|it| it.1);
         let offset = (index == self.index).then(|| self.backlog.end()).or(noted);
-        offset.filter(|offset| *offset >= self.backlog.start())
+        offset.filter(|offset| *offset >= self.backlog.start() && Some(index) >= self.current_from)
     }
 
     /// Does the periodic work. A replica may lag by `lag_bytes_max`, unless that is 0.
     pub fn tick(&mut self, now: Instant, lag_bytes_max: u64) {
         let (start, end) = (self.backlog.start(), self.backlog.end());
-        let connections = Vec::from_iter(self.replicas.iter().map(|it| (it.address, it.id)));
+        for replica in &self.replicas {
+            // Its backlog stays, because it may be another replica behind the same NAT.
+            if replica.acknowledges
+                && replica.phase != Phase::Copying
+                && now.saturating_duration_since(replica.heard_at) > REPLACED_SILENCE_MAX
+                && self.has_joined_after(replica.address, replica.heard_at)
+            {
+                replica.disconnect("it has a newer connection");
+            }
+        }
         self.replicas.retain(|replica| {
             let silence = now.saturating_duration_since(replica.heard_at);
             if replica.sent < start || (1..end - replica.sent).contains(&lag_bytes_max) {
@@ -185,15 +219,6 @@ impl Stream {
                 return false;
             }
             let Some(connection) = &replica.connection else { return silence < BREAK_MAX };
-            // Replicas behind one NAT can share an address, but they are not silent.
-            if replica.acknowledges
-                && replica.phase != Phase::Copying
-                && silence > REPLACED_SILENCE_MAX
-                && connections.iter().any(|it| it.0 == replica.address && it.1 > replica.id)
-            {
-                replica.disconnect("it has a newer connection");
-                return false;
-            }
             match replica.phase {
                 // Its session sends a keepalive.
                 Phase::Copying => connection.notify(),
@@ -223,28 +248,41 @@ impl Stream {
         self.written.offset
     }
 
+    /// Returns an offset that no replica reaches unless it has every write so far.
+    pub fn goal(&self) -> u64 {
+        let differs = self.replicas.iter().any(|it| it.differs && it.connection.is_some());
+        let is_unfinished = self.written.index < self.index;
+        self.backlog.end() + if differs { OUT_OF_REACH } else { u64::from(is_unfinished) }
+    }
+
     pub fn lags(&self) -> Vec<RedisReplica> {
-        let lag = |&Replica { address, phase, kept: offset, .. }: &Replica| {
-            let bytes = self.written.offset.saturating_sub(offset);
-            let reached = self.samples.partition_point(|(_, it)| it.offset <= offset);
-            let (time, index) = match phase {
-                Phase::Online if bytes == 0 => (Duration::ZERO, self.written.index),
-                Phase::Online => (
-                    self.samples.get(reached).map_or(Duration::ZERO, |(at, _)| at.elapsed()),
-                    self.samples.range(..reached).next_back().map_or(0, |(_, it)| it.index),
-                ),
-                _ => (self.samples.get(reached).map_or(Duration::ZERO, |it| it.0.elapsed()), 0),
+        let lag =
+            |&Replica { address, phase, kept: offset, acknowledges, differs, .. }: &Replica| {
+                let bytes = self.written.offset.saturating_sub(offset);
+                let reached = self.samples.partition_point(|(_, it)| it.offset <= offset);
+                let (time, index) = match phase {
+                    Phase::Online if bytes == 0 => (Duration::ZERO, self.written.index),
+                    Phase::Online => (
+                        self.samples.get(reached).map_or(Duration::ZERO, |(at, _)| at.elapsed()),
+                        self.samples.range(..reached).next_back().map_or(0, |(_, it)| it.index),
+                    ),
+                    _ => (self.samples.get(reached).map_or(Duration::ZERO, |it| it.0.elapsed()), 0),
+                };
+                // What is sent to a client of SYNC may never arrive.
+                let is_confirmed = acknowledges && !differs;
+                let index = if is_confirmed { index } else { 0 };
+                let is_complete =
+                    is_confirmed && phase == Phase::Online && bytes == 0 && index == self.index;
+                let state = match phase {
+                    _ if differs => "differs",
+                    Phase::Copying => "copying",
+                    Phase::Loading => "loading",
+                    Phase::Online => "online",
+                };
+                let (address, state) = (address.to_string(), state.to_owned());
+                let (lag_bytes, lag_ms) = (bytes, time.as_millis() as u64);
+                RedisReplica { address, state, offset, lag_bytes, lag_ms, index, is_complete }
             };
-            let is_complete = phase == Phase::Online && bytes == 0 && index == self.index;
-            let state = match phase {
-                Phase::Copying => "copying",
-                Phase::Loading => "loading",
-                Phase::Online => "online",
-            };
-            let (address, state) = (address.to_string(), state.to_owned());
-            let (lag_bytes, lag_ms) = (bytes, time.as_millis() as u64);
-            RedisReplica { address, state, offset, lag_bytes, lag_ms, index, is_complete }
-        };
         self.replicas.iter().filter(|it| it.connection.is_some()).map(lag).collect()
     }
 }
@@ -257,12 +295,12 @@ mod tests {
 
     fn write(stream: &mut Stream, bytes: u64) {
         let parts = vec![vec![0; bytes as usize].into()];
-        stream.append(ReplicaCommands { parts, awaits_deletions: false });
+        stream.append(ReplicaCommands { parts, ..ReplicaCommands::default() });
     }
 
     #[test]
     fn the_memory_is_bounded_but_one_large_entry_fits() {
-        let mut stream = Stream::new(String::new(), Target::default(), 7, 32 * MIB);
+        let mut stream = Stream::new(String::new(), Target::default(), (7, 1), 32 * MIB);
         write(&mut stream, 10 * MIB);
         stream.note_snapshot();
         write(&mut stream, 100);
@@ -278,7 +316,7 @@ mod tests {
     #[test]
     fn the_backlog_outlasts_only_a_short_break() {
         let (mut stream, now) =
-            (Stream::new(String::new(), Target::default(), 0, 64 * MIB), Instant::now());
+            (Stream::new(String::new(), Target::default(), (0, 1), 64 * MIB), Instant::now());
         stream.replicas.push(Replica {
             id: 1,
             address: ([127, 0, 0, 1], 6379).into(),
@@ -287,9 +325,12 @@ mod tests {
             acknowledges: true,
             kept: 1 + MIB,
             sent: 1 + 2 * MIB,
+            joined_at: now,
             heard_at: now,
             failed_copies: 0,
             snapshot: None,
+            awaited: None,
+            differs: false,
         });
         (0..3).for_each(|_| write(&mut stream, MIB));
         stream.tick(now + BREAK_MAX / 2, 0);

@@ -46,6 +46,12 @@ pub(super) fn start(
     if files.is_append_only && !files.append_only_files()?.is_empty() {
         dumps.request();
     }
+    // The guard must precede the first write, and needs the name of Redis' own manifest.
+    let has_manifest = files.is_append_only && files.has_manifest();
+    let cleared = if has_manifest { files.remove_append_only() } else { Ok(()) };
+    if let Err(error) = cleared.and_then(|()| Ok(dumps.guard()?)) {
+        tracing::warn!("cannot keep Redis from starting with outdated files: {error:#}");
+    }
     shared.dumps.get_or_init(|| dumps);
     let thread = std::thread::Builder::new().name("dump".into());
     thread
@@ -72,6 +78,9 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
                 tracing::debug!("cannot record Redis' files: {error:#}");
             }
             dumps.follow_jobs(false);
+            if let Err(error) = dumps.guard() {
+                tracing::debug!(%error, "cannot keep Redis from starting with outdated files");
+            }
         }
         let (passed, unsaved) = (ended.elapsed(), dumps.status().unsaved_changes);
         if renewed.take_if(|at| unsaved > 0 && at.elapsed() >= APPEND_ONLY_GRACE).is_some() {
@@ -143,12 +152,18 @@ pub(super) async fn save_at_exit(shared: &Shared, dumps: &Dumps) {
     let files = dumps.files();
     let saves = dumps.begin_exit(!shared.save_points().is_empty());
     let is_saved = || dumps.is_current() && dumps.status().unsaved_changes == 0;
-    if saves && !is_saved() {
+    let mut has_every_write = is_saved();
+    if saves && !has_every_write {
         tracing::info!("writing {} before the exit; a kill loses no data", files.dump);
         let request = dumps.request();
         while dumps.outcome(request).is_none() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
+        // The node's own entries may have followed, but no client's.
+        has_every_write = dumps.outcome(request) == Some(Ok(()));
+    }
+    if has_every_write && let Err(error) = dumps.remove_guard() {
+        tracing::warn!(%error, "cannot remove the manifest that keeps Redis from starting");
     }
     if let Err(error) = files.note_stop(is_saved()) {
         tracing::warn!("cannot record Redis' files: {error:#}");

@@ -387,7 +387,10 @@ fn own_profile(options: &ServerOptions) -> Arc<Profile> {
 fn attach_to_log(options: &ServerOptions, shared: &Arc<Shared>, node: &Handle) {
     if !options.membership.own().is_witness() {
         super::events::attach_blocked_clients(shared, node);
-        shared.snapshots.get().inspect(|it| shared.replicas.attach(node, (*it).clone()));
+        shared
+            .snapshots
+            .get()
+            .inspect(|it| shared.replicas.attach(node, (*it).clone(), &options.node().dir));
         let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
         super::events::attach_broker(shared, node, options.membership.own_id(), times);
     }
@@ -446,6 +449,7 @@ fn start_ticker(links: &PeerLinks, backend: &Arc<NodeBackend>, master_events: Ar
             counted.pubsub.tick(&status, counted.clock.now_us());
             report_key_use(&own_node, &status, &peers);
             inform_witnesses(&counted, &status, &peers);
+            counted.replicas.report_stream(&status, &peers);
         }
         ticked.backup_source().into_iter().for_each(Source::close_idle_files);
     }));

@@ -260,6 +260,7 @@ impl PeerLinks {
                         );
                     });
                 }
+                Some(PeerMessage::StreamEnd(end)) => shared.replicas.note_foreign_stream(end),
                 Some(PeerMessage::ReportRequest) => reports.add_request(from),
                 Some(PeerMessage::Report { json }) => reports.add_report(from, json),
                 Some(message) => {

@@ -226,7 +226,7 @@ impl Commands {
             && self.last_rule_for(spec.name, &[]) != Some(true)
     }
 
-    fn allows_counterpart(&self, name: &str) -> bool {
+    pub(super) fn allows_counterpart(&self, name: &str) -> bool {
         if name.starts_with('+') {
             return self.rules.iter().any(|rule| rule == name);
         }

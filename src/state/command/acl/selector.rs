@@ -15,7 +15,7 @@ use crate::command::spec::{Begin, Find, Flag, KeyFlag, KeySpec, Kind, Spec};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Selector {
-    commands: Commands,
+    pub(super) commands: Commands,
     pub(super) databases: Databases,
     pub(super) keys: Patterns,
     pub(super) channels: Patterns,

@@ -300,6 +300,11 @@ impl User {
         }
     }
 
+    /// Returns whether the rules allow `name`, which is a command of Redis that this server lacks.
+    pub fn may_run_absent(&self, name: &str) -> bool {
+        self.all_selectors().any(|selector| selector.commands.allows_counterpart(name))
+    }
+
     /// Works like [`User::dry_run_in`], in the database of a new connection.
     pub fn dry_run(&self, args: &[Bytes]) -> Reply {
         self.dry_run_in(0, args)

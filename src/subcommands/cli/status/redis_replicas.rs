@@ -12,6 +12,8 @@ pub fn describe(cluster: &ClusterStatus) -> Vec<String> {
                 _ if replica.is_complete => "has every write of that node".to_owned(),
                 "copying" => "gets its full copy".to_owned(),
                 "loading" => "loads its full copy".to_owned(),
+                "differs" => "has skipped writes".to_owned(),
+                _ if replica.lag_bytes == 0 && replica.index == 0 => "confirms nothing".to_owned(),
                 _ => format!("lags by {} and {} ms", bytes_text(replica.lag_bytes), replica.lag_ms),
             };
             let (address, name) = (&replica.address, &node.member.name);
@@ -21,10 +23,28 @@ pub fn describe(cluster: &ClusterStatus) -> Vec<String> {
     lines
 }
 
-/// Returns a sentence for each node that refuses its replicas.
+/// Returns a sentence for each replica that does not get the data.
 pub fn warnings(cluster: &ClusterStatus) -> Vec<String> {
-    let refusing =
-        cluster.nodes.iter().filter(|it| it.status().is_some_and(|it| it.stream.refuses));
-    let advice = "the logs of that node and of the replica name the key and the cause";
-    refusing.map(|it| format!("{} refuses a Redis replica; {advice}", it.member.name)).collect()
+    let mut warnings = Vec::new();
+    for node in &cluster.nodes {
+        let (name, Some(status)) = (&node.member.name, node.status()) else { continue };
+        if status.stream.refuses {
+            warnings
+                .push(format!("{name} refuses a Redis replica; the replica's log has the cause"));
+        }
+        for address in status.stream.lost.split_terminator(',') {
+            warnings.push(format!(
+                "the Redis replica {address} no longer follows {name}; if that is intended, send {name} \
+                 CONFIG RESETSTAT"
+            ));
+        }
+        for replica in status.stream.replicas.iter().filter(|it| it.state == "differs") {
+            warnings.push(format!(
+                "the Redis replica {} lacks the module for JSON or Bloom filters; load it there, and let \
+                 the replica take a new copy",
+                replica.address
+            ));
+        }
+    }
+    warnings
 }

@@ -43,6 +43,7 @@ pub fn config(cx: Context, args: &[Bytes]) -> Result<Reply, Reply> {
         Ok(Reply::OK)
     } else if is(subcommand, "RESETSTAT") {
         shared.stats.reset();
+        shared.replicas.forget_absent();
         registry.inspect(|it| it.reset_evicted());
         Ok(Reply::OK)
     } else if is(subcommand, "REWRITE") {

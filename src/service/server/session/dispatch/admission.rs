@@ -11,7 +11,7 @@ use crate::command::spec::Behaviour;
 use crate::keyspace::DATABASES_MIN;
 use crate::server::clients::state::ClientFlag;
 use crate::server::secrets::redact;
-use crate::server::session::commands::{sentinel_port, stored_databases};
+use crate::server::session::commands::{demotion, sentinel_port, stored_databases};
 use crate::server::session::context::{Context, Response};
 use crate::server::session::raising::{self, Raised};
 use crate::server::session::state::SessionState;
@@ -55,6 +55,9 @@ pub fn admit<'a>(
     let request = match admit_from(cx, Origin::Client(mode, cx, user), mode, args) {
         Ok(request) => request,
         Err(rejection) => {
+            if rejection.reason == Reason::Unknown && mode.in_transaction {
+                demotion::stop_if_demoted(*cx, user, args);
+            }
             let raised = || admit_from(cx, Origin::Client(mode, raised, user), mode, args);
             reconsider(*cx, state, rejection, raised)?
         }

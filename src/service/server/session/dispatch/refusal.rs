@@ -44,6 +44,10 @@ pub fn handle_rejection(cx: Context, state: &mut SessionState, rejection: Reject
                 let (address, now_us) = (cx.client.address(), cx.shared.clock.now_us());
                 cx.shared.stats.locked_out.note(call.args(), address, true, now_us);
             }
+            if let Kind::Connection(Connection::Export(name)) = call.spec().kind {
+                let lacks = denial.as_ref().map(|denial| denial.reason);
+                reply = state.exporting.denied(cx, (name, call.args()), lacks, reply);
+            }
             let is_queued = state.transaction.is_open();
             let place = if is_queued { DeniedIn::Transaction } else { DeniedIn::TopLevel };
             let response = deny(cx, state, call, reply)?;

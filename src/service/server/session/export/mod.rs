@@ -14,6 +14,7 @@ use self::replica::Replica;
 use self::sync::{SyncOptions, SyncTransfer};
 use self::transfer::Transfer;
 use super::context::{Context, Handled};
+use crate::command::acl::DenialReason;
 use crate::command::connection::Export;
 
 /// A connection's export, and the options for its next one.
@@ -31,6 +32,24 @@ impl Exporting {
     /// because the client takes whatever follows for a part of the file.
     pub fn is_syncing(&self) -> bool {
         self.sync.is_some()
+    }
+
+    /// Returns the reply to a command that the client may not send. `lacks` is `None` if it has not logged in.
+    pub fn denied(
+        &mut self,
+        cx: Context,
+        (name, args): (Export, &[Bytes]),
+        lacks: Option<DenialReason>,
+        error: Reply,
+    ) -> Reply {
+        match (name, self.options.port) {
+            (Export::ReplConf, _) => self.options.note_port(&args[1..]),
+            (Export::Sync, Some(port)) if args.len() > 1 => {
+                return replica::denied(cx, port, lacks);
+            }
+            _ => {}
+        }
+        error
     }
 
     /// Runs a command. `gets_pushes` tells whether messages may arrive between the replies.

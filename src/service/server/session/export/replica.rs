@@ -8,7 +8,9 @@ use resp::{Protocol, Reply};
 
 use super::sync::{SyncOptions, new_mark};
 use super::transfer::KEEPALIVE_US;
+use crate::command::acl::DenialReason;
 use crate::command::parse::{integer, is};
+use crate::server::clients::registry::Client;
 use crate::server::clients::state::ClientState;
 use crate::server::exports::Part;
 use crate::server::replicas::{Link, Request};
@@ -23,6 +25,26 @@ pub struct Replica {
     /// When the replica was last sent a keepalive. It is `None` once its reply has begun.
     keepalive_us: Option<u64>,
     refusal_code: &'static str,
+}
+
+fn address_of(connection: &Client, port: Option<u16>) -> SocketAddr {
+    let peer = connection.address();
+    SocketAddr::new(peer.ip().to_canonical(), port.filter(|port| *port > 0).unwrap_or(peer.port()))
+}
+
+/// Refuses the PSYNC of a server that lacks a right, or has not logged in. After NOPERM or NOAUTH, Redis would
+/// fall back to SYNC, and then reconnect without a pause.
+pub fn denied(cx: Context, port: u16, lacks: Option<DenialReason>) -> Reply {
+    if let Some(connection) = cx.client.connection().filter(|_| lacks.is_some()) {
+        cx.shared.replicas.note_refused(address_of(connection, Some(port)));
+    }
+    Reply::error(match lacks {
+        None => "NOMASTERLINK NOAUTH set masteruser and masterauth on the replica",
+        Some(DenialReason::Command) => {
+            "NOMASTERLINK NOPERM the replica's user needs the rules +psync +replconf +ping %R~*"
+        }
+        Some(_) => "NOMASTERLINK NOPERM a replica reads all keys, so its user needs the rule %R~*",
+    })
 }
 
 /// Implements PSYNC, and SYNC for a replica.
@@ -56,6 +78,9 @@ pub fn begin(
         [_, _, _] => return refuse("ERR value is not an integer or out of range".to_owned()),
         _ => return refuse("ERR PSYNC FAILOVER can't be sent to a master.".to_owned()),
     };
+    if let Some((_, Some(offset))) = position {
+        cx.shared.replicas.note_position(offset);
+    }
     if cx.backend.follows().is_err() {
         return refuse(NO_MASTER.to_owned());
     }
@@ -65,10 +90,10 @@ pub fn begin(
         // The refusal stays if the data cannot be read now.
         let _ = long_read::run(cx, false, &mut |rows| shared.replicas.check(rows, target));
     }
-    let peer = connection.address();
-    let port = options.port.filter(|port| *port > 0).unwrap_or(peer.port());
+    let (address, is_server) = (address_of(connection, options.port), options.port.is_some());
     let request = Request {
-        address: SocketAddr::new(peer.ip().to_canonical(), port),
+        address,
+        is_server,
         position,
         mark: options.accepts_mark.then(|| new_mark(cx)),
         wants_data: !options.omits_data,
@@ -81,7 +106,12 @@ pub fn begin(
             Ok(Response::Raw(Bytes::new()))
         }
         // After another reply, Redis would fall back to SYNC, which cannot continue after a break.
-        Err(reason) => Ok(Response::Close(Some(Reply::error(format!("{refusal_code} {reason}"))))),
+        Err(reason) => {
+            if is_server {
+                shared.replicas.note_refused(address);
+            }
+            Ok(Response::Close(Some(Reply::error(format!("{refusal_code} {reason}")))))
+        }
     }
 }
 

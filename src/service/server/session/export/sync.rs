@@ -38,6 +38,15 @@ impl SyncOptions {
         (self.port.is_some() || self.omits_data) && !self.only_file && !self.only_functions
     }
 
+    /// Takes the port from a REPLCONF that was not allowed. The replica goes on regardless.
+    pub fn note_port(&mut self, args: &[Bytes]) {
+        if let [option, port] = args
+            && is(option, "LISTENING-PORT")
+        {
+            self.port = integer(port).and_then(|port| u16::try_from(port).ok());
+        }
+    }
+
     /// Implements REPLCONF.
     pub fn set(&mut self, args: &[Bytes]) -> Reply {
         let (pairs, []) = args.as_chunks::<2>() else { return SYNTAX };

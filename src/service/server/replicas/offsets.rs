@@ -1,0 +1,92 @@
+//! The number that INFO and ROLE show as the node's replication offset.
+//!
+//! People promote a replica once its offset has reached that number. So a node with a stream shows the offset
+//! of that stream. Otherwise it shows its log index, plus a *base* that exceeds every offset which a replica
+//! may have got from an earlier stream, or may get from another node.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::Replicas;
+use super::recorder::State;
+use crate::keyspace::V10;
+use crate::node::{Outbox, PeerMessage, PeerOutbox, Status};
+use crate::store::{RealFile, SmallFile};
+
+/// The file in the node's directory that has the base for the next start, as a decimal number.
+const FILE: &str = "replica-offset";
+/// No replica gets this many bytes before a number that is so far ahead is renewed.
+pub(super) const OUT_OF_REACH: u64 = 1 << 40;
+/// A stream begins so far ahead of the shown offset, so that entries without commands do not overtake it.
+const HEADROOM: u64 = 1 << 32;
+/// Redis' offsets are signed.
+const BASE_MAX: u64 = 1 << 62;
+
+impl State {
+    /// Makes the base exceed `offset`.
+    pub(super) fn stay_above(&mut self, offset: u64) {
+        self.base = self.base.max(BASE_MAX.min(offset) + 1);
+    }
+
+    /// Returns the first offset of a stream that begins behind the entry at `index`.
+    pub(super) fn first_offset(&self, index: u64) -> u64 {
+        self.base + index + HEADROOM
+    }
+}
+
+impl Replicas {
+    /// Returns the offset to show, if the node has applied the log up to `index`.
+    pub fn shown_offset(&self, index: u64) -> u64 {
+        let state = self.recorder.state.lock();
+        state.stream.as_ref().map_or(0, |stream| stream.goal()).max(state.base + index)
+    }
+
+    /// Tells the master where the stream ends, if there is one.
+    pub fn report_stream(&self, status: &Status, peers: &Arc<PeerOutbox>) {
+        let end = self.recorder.state.lock().stream.as_ref().map(|stream| stream.backlog.end());
+        if let Some((end, master)) = end.zip(status.master)
+            && master != status.membership.own_id()
+            && peers.peer_version(master) >= Some(V10)
+        {
+            peers.send(master, &PeerMessage::StreamEnd(end));
+        }
+    }
+
+    /// Takes the end of another node's stream.
+    pub fn note_foreign_stream(&self, end: u64) {
+        self.recorder.state.lock().stay_above(end.saturating_add(OUT_OF_REACH));
+    }
+
+    /// Takes the offset that a replica has from an earlier master, even if that replica is then refused.
+    pub fn note_position(&self, offset: u64) {
+        let mut state = self.recorder.state.lock();
+        if state.stream.is_none() {
+            state.stay_above(offset);
+        }
+    }
+}
+
+/// Keeps the file ahead of a stream.
+pub(super) struct Reservation {
+    path: PathBuf,
+    renew_at: u64,
+}
+
+impl Reservation {
+    pub fn new(directory: &Path) -> Reservation {
+        Reservation { path: directory.join(FILE), renew_at: 0 }
+    }
+
+    /// Returns what an earlier process has reserved.
+    pub fn read(&self) -> Option<u64> {
+        std::fs::read_to_string(&self.path).ok()?.parse().ok()
+    }
+
+    /// Renews the file if a stream that ends at `end` comes near. A failure is repaired by a later call.
+    pub fn cover(&mut self, end: u64) {
+        let text = || (end + OUT_OF_REACH).to_string();
+        if end >= self.renew_at && RealFile::new(&self.path).replace(text().as_bytes()).is_ok() {
+            self.renew_at = end + OUT_OF_REACH / 2;
+        }
+    }
+}
