@@ -524,6 +524,9 @@ fn two_replicas_with_one_address_keep_their_backlogs_and_the_one_that_goes_is_sh
         });
     };
     await_both();
+    // The first must be heard after the second has joined, or that could be its new connection.
+    write(&cluster, 1);
+    await_both();
     first.signal(Signal::STOP);
     assert_eq!(ask(&cluster, 0, "CLIENT KILL TYPE replica"), ":2");
     write_mib(&cluster, 1);

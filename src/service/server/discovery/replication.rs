@@ -1,30 +1,23 @@
 //! ROLE and the section `replication` of INFO, in Redis' format. HAProxy's tcp-check, exporters and
 //! clients use them to find the master.
 //!
-//! Replication offsets are log indexes, until Redis replicas raise the node's own (`replicas/offsets.rs`). The
-//! listed members keep their distance to it. As in Redis, a replica's lag is the time since its last message,
-//! in seconds.
+//! Replication offsets are log indexes, until Redis replicas raise the node's own by a `shift`
+//! (`replicas/offsets.rs`). The listed members keep their distance to it. As in Redis, a replica's lag is the
+//! time since its last message, in seconds.
 
 use std::fmt::Display;
 
 use bytes::Bytes;
 use resp::Reply;
 
-use crate::server::Shared;
 use crate::server::discovery::topology::{Topology, replication_id};
 use crate::status::{NodeInfo, NodeRole};
 
-/// Returns how far the node's offset is above its log index.
-fn offset_shift(node: &NodeInfo, shared: &Shared) -> u64 {
-    shared.replicas.shown_offset(node.applied_index) - node.applied_index
-}
-
 /// Returns the reply to ROLE. It uses Redis' terms, because clients match on them.
-pub(in crate::server) fn role(node: &NodeInfo, shared: &Shared) -> Reply {
+pub(in crate::server) fn role(node: &NodeInfo, shift: u64) -> Reply {
     let text = |text: &str| Reply::Bulk(Bytes::copy_from_slice(text.as_bytes()));
     let topology = Topology::of(node);
     if node.role == NodeRole::Master {
-        let shift = offset_shift(node, shared);
         let replicas = topology.replicas().filter(|member| member.reachable).map(|member| {
             let (port, offset) = (member.port.to_string(), (member.offset + shift).to_string());
             Reply::Array(vec![text(member.host), text(&port), text(&offset)])
@@ -53,11 +46,11 @@ pub(in crate::server) fn count_replicas(node: &NodeInfo) -> usize {
 /// addresses, to which the client must not connect.
 pub(in crate::server) fn section(
     node: &NodeInfo,
-    shared: &Shared,
+    shift: u64,
     hidden: usize,
     add: &mut dyn FnMut(&str, &dyn Display),
 ) {
-    let (topology, shift) = (Topology::of(node), offset_shift(node, shared));
+    let topology = Topology::of(node);
     if node.role == NodeRole::Master {
         add("role", &"master");
         let replicas: Vec<_> = topology.replicas().filter(|member| member.reachable).collect();

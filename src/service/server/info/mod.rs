@@ -98,7 +98,8 @@ const SECTIONS: [Section; 14] = [
     ("Persistence", Shown::Default, persistence),
     ("Stats", Shown::Default, stats),
     ("Replication", Shown::Default, |facts, add| {
-        replication::section(facts.node, facts.shared, facts.presentation.hidden_replicas, add);
+        let shift = facts.shared.replicas.offset_shift(facts.node.applied_index);
+        replication::section(facts.node, shift, facts.presentation.hidden_replicas, add);
     }),
     ("CPU", Shown::Default, cpu),
     ("Modules", Shown::Default, |_, add| {

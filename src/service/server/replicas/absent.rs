@@ -19,11 +19,10 @@ impl Absent {
         self.0.push_back((address, Instant::now()));
     }
 
-    /// Removes one replica. Those behind one NAT can share an address.
-    pub fn remove(&mut self, address: SocketAddr) {
-        if let Some(position) = self.0.iter().rposition(|it| it.0 == address) {
-            self.0.remove(position);
-        }
+    /// Removes one replica, and returns whether there was one. Those behind one NAT can share an address.
+    pub fn remove(&mut self, address: SocketAddr) -> bool {
+        let position = self.0.iter().rposition(|it| it.0 == address);
+        position.and_then(|position| self.0.remove(position)).is_some()
     }
 
     /// Returns the replicas that were added within `period`.

@@ -179,7 +179,11 @@ impl Replicas {
             Stream::new(name, target, start, parameters.memory_bytes())
         });
         let (name, continues) = (stream.id.clone(), join(stream, connection, &request)?);
-        state.lost.remove(request.address);
+        if state.lost.remove(request.address)
+            && let Some(replica) = state.stream.as_mut().and_then(|stream| stream.replica(id))
+        {
+            replica.unmatched_since = None;
+        }
         state.refused.remove(request.address);
         drop(state);
         let server = request.is_server.then_some(request.address);
@@ -336,7 +340,7 @@ fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Res
         acknowledges: request.position.is_some(),
         kept: offset.unwrap_or(backlog.end()),
         sent: offset.unwrap_or(backlog.end()),
-        joined_at: Instant::now(),
+        unmatched_since: Some(Instant::now()),
         heard_at: Instant::now(),
         failed_copies,
         snapshot: None,
@@ -409,7 +413,8 @@ impl Drop for StreamMember {
         if let Some(address) = self.server {
             let has_returned = state.stream.as_mut().is_some_and(|stream| {
                 let heard_at = stream.replica(self.id).map_or(self.joined_at, |it| it.heard_at);
-                stream.has_joined_after(address, heard_at)
+                let successor = stream.successor(address, heard_at);
+                successor.and_then(|at| stream.replicas[at].unmatched_since.take()).is_some()
             });
             if !has_returned {
                 state.lost.add(address);

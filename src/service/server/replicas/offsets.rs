@@ -35,10 +35,10 @@ impl State {
 }
 
 impl Replicas {
-    /// Returns the offset to show, if the node has applied the log up to `index`.
-    pub fn shown_offset(&self, index: u64) -> u64 {
+    /// Returns how far the shown offset is above `index`, up to which the node has applied the log.
+    pub fn offset_shift(&self, index: u64) -> u64 {
         let state = self.recorder.state.lock();
-        state.stream.as_ref().map_or(0, |stream| stream.goal()).max(state.base + index)
+        state.stream.as_ref().map_or(0, |stream| stream.goal()).max(state.base + index) - index
     }
 
     /// Tells the master where the stream ends, if there is one.

@@ -56,8 +56,8 @@ pub struct Replica {
     pub kept: u64,
     /// The offset of the next byte to send.
     pub sent: u64,
-    /// When it connected.
-    pub joined_at: Instant,
+    /// When it connected, until it is known which earlier connection it replaces.
+    pub unmatched_since: Option<Instant>,
     /// When it connected, began to load, last sent something after that, or disconnected.
     pub heard_at: Instant,
     /// How many copies in a row it has not loaded.
@@ -142,11 +142,12 @@ impl Stream {
         self.replicas.iter_mut().find(|it| it.id == id && it.connection.is_some())
     }
 
-    /// Returns whether a replica at `address` has connected after `time`. If the connection that was last
-    /// heard then has the same address, that may be its replica.
-    pub fn has_joined_after(&self, address: SocketAddr, time: Instant) -> bool {
-        let mut connected = self.replicas.iter().filter(|it| it.connection.is_some());
-        connected.any(|it| it.address == address && it.joined_at > time)
+    /// Returns the position of a connection that may replace the one from `address` that was last heard at
+    /// `time`.
+    pub fn successor(&self, address: SocketAddr, time: Instant) -> Option<usize> {
+        self.replicas.iter().position(|it| {
+            it.connection.is_some() && it.address == address && it.unmatched_since > Some(time)
+        })
     }
 
     /// Appends the next entry. It never waits: if the memory is used up, the oldest bytes are lost.
@@ -207,7 +208,7 @@ impl Stream {
             if replica.acknowledges
                 && replica.phase != Phase::Copying
                 && now.saturating_duration_since(replica.heard_at) > REPLACED_SILENCE_MAX
-                && self.has_joined_after(replica.address, replica.heard_at)
+                && self.successor(replica.address, replica.heard_at).is_some()
             {
                 replica.disconnect("it has a newer connection");
             }
@@ -325,7 +326,7 @@ mod tests {
             acknowledges: true,
             kept: 1 + MIB,
             sent: 1 + 2 * MIB,
-            joined_at: now,
+            unmatched_since: None,
             heard_at: now,
             failed_copies: 0,
             snapshot: None,

@@ -112,9 +112,9 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
         Connection::Role if args.len() > 1 => {
             cx.presented(backend.info()).map(|node| failover::replica_of_no_one(&node))
         }
-        Connection::Role => {
-            cx.presented(backend.info()).map(|node| replication::role(&node, cx.shared))
-        }
+        Connection::Role => cx.presented(backend.info()).map(|node| {
+            replication::role(&node, cx.shared.replicas.offset_shift(node.applied_index))
+        }),
         Connection::Time => Ok(time(backend.real_time_us())),
         Connection::TxId => arakoon::txid(cx),
         Connection::AtLeast => arakoon::at_least(cx, &args[1]),
