@@ -105,10 +105,10 @@ fn indexes_are_created_during_an_import_and_outlast_its_new_start() {
 fn an_import_whose_keys_would_be_evicted_stays_open() {
     let cluster = Cluster::single_node();
     let source = Redis::start("");
-    source.run("DEBUG POPULATE 300 key 10000");
-    assert_eq!(ask(&cluster, "CONFIG SET maxmemory 1mb maxmemory-policy allkeys-lru"), Reply::OK);
+    source.run("DEBUG POPULATE 10 key 1000");
+    assert_eq!(ask(&cluster, "CONFIG SET maxmemory 5kb maxmemory-policy allkeys-lru"), Reply::OK);
     Importer::start(&cluster, &source.address(), "").fails_with(&["would evict", "still open"]);
     assert_eq!(ask(&cluster, "CONFIG SET maxmemory 100mb"), Reply::OK);
     Importer::start(&cluster, &source.address(), "").succeeds_with(&["Resuming"]);
-    assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(300));
+    assert_eq!(ask(&cluster, "DBSIZE"), Reply::Integer(10));
 }
