@@ -13,7 +13,7 @@ use super::{ClusterIdentity, data_directory, lost_log};
 use crate::config::{Engine, OnZoneLoss, ReplicaReads};
 use crate::directory::ServerOptions;
 use crate::disk::{Disk, RealDisk};
-use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION, V3, V10};
+use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION, V10};
 use crate::node::disaster_recovery::NewCluster;
 use crate::node::startup::{self, LostLog, NodeSettings, OpenedNode, StartError};
 use crate::node::{EarlyStop, ServingSettings, VersionSettings, clock, copy_mark};
@@ -51,11 +51,11 @@ pub fn has_old_data(options: &ServerOptions) -> bool {
     !options.membership.own().is_witness() && version.is_some_and(|it| it < SERVING_VERSION)
 }
 
-/// Returns whether the node's data is that of a release without protected mode. The versions below 3 do not
-/// count, because a log also has them before its node has joined a cluster.
+/// Returns whether the node's data is that of a release without protected mode. The lowest versions do not
+/// count, because a new log also has them until its node has joined a cluster.
 pub fn predates_protected_mode(options: &ServerOptions) -> bool {
     let version = TransactionLog::read_cluster_version(&RealDisk, &options.node().dir.join("log"));
-    version.is_some_and(|it| (V3..V10).contains(&it))
+    version.is_some_and(|it| it > transaction_log::MEMBER_LIST_VERSION && it < V10)
 }
 
 /// Returns whether a standalone node can start with all entries up to `index`. A copy of a running

@@ -53,6 +53,7 @@ mod tests;
 
 pub(crate) use damage::CheckPosition;
 pub use error::LogError;
+pub(crate) use log::MEMBER_LIST_VERSION;
 pub use log::TransactionLog;
 pub use partial::PartialLog;
 pub(crate) use prepare::SPARES_MAX;
