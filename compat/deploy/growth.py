@@ -203,6 +203,9 @@ def from_package(site: Site) -> None:
     machine.shell("""sed -i 's/^#memory/memory/; /^id/a lease = "2s"' /etc/arakoon/cluster.toml""")
     site.first.execute("start", "arakoon")
     replies(machine, "redis-cli -p 4000 config set requirepass secret", "OK")
+    # A single node takes a member only while its config lists another node.
+    old = '[[node]]\nname = "old"\nclient = "127.0.0.1:1"\npeer = "127.0.0.1:2"\ndir = "/var/lib/arakoon/old"\n'
+    machine.shell(f"cp /etc/arakoon/cluster.toml /run/alone.toml; echo '{old}' >>/etc/arakoon/cluster.toml")
     for command in [
         "set greeting hello",
         "config set timeout 300",
@@ -211,6 +214,7 @@ def from_package(site: Site) -> None:
         "ak.member remove old",
     ]:
         replies(machine, f"{cli} {command}", "OK")
+    machine.shell("cp /run/alone.toml /etc/arakoon/cluster.toml")
     at(site.desk, f"arakoon init --bundles --config new/cluster.toml {machine.address}")
     refuses(site.desk, site.first, f"<new/bundles/{machine.address}", "init --from")
     site.first.execute("enable", "--now", "arakoon-proxy")

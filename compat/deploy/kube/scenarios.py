@@ -359,7 +359,7 @@ def test_manifest(operator: Operator) -> None:
         operator.settle(3)
         expect(target.call("GET greeting") == "hello", "the data is gone")
         operator.passed("applied the file over the released one", counters)
-    operator.sh("kubectl delete -f docs/deploy/kubernetes.yaml --cascade foreground")
+    operator.sh("kubectl delete -f docs/deploy/kubernetes.yaml --cascade=foreground")
     operator.sh("kubectl delete pvc --all; kubectl delete secret arakoon")
     first_start = from_manual("containers.md", "create secret")
     operator.sh(first_start.replace("kubectl apply -f ", f"cat docs/deploy/kubernetes.yaml | {quick} -f - #"))
