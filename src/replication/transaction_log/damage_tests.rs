@@ -200,7 +200,9 @@ fn a_change_of_the_incarnation_keeps_the_records_through_a_power_cut_at_each_ste
         let disk = many_segments();
         let before = super::tests::open(&disk).1;
         disk.fail_from_change(disk.changes() + changes);
-        let is_done = TransactionLog::renumber(&disk, Path::new(DIRECTORY), new).is_ok();
+        let is_done =
+            TransactionLog::renumber(&disk, Path::new(DIRECTORY), before.identity.incarnation, new)
+                .is_ok();
         disk.crash(true);
         let mut after = super::tests::open(&disk).1;
         let found = std::mem::replace(&mut after.identity, before.identity.clone()).incarnation;

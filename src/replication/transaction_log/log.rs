@@ -166,7 +166,7 @@ impl TransactionLog {
         (cluster_id, node_name): (&str, &str),
         (mut summaries, summary): (SummaryFiles, Option<Summary>),
     ) -> Result<(Self, Recovered), LogError> {
-        super::renumber::finish(&*disk, directory)?;
+        Self::finish_renumbering(&*disk, directory)?;
         let identity = recovery::read_identity(&*disk, directory)?
             .ok_or_else(|| LogError::Empty(directory.to_owned()))?;
         if identity.cluster_id != cluster_id || identity.node_name != node_name {

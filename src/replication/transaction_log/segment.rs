@@ -1,5 +1,6 @@
 //! The names and the header block of segment files.
 
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::{Identity, LogError};
@@ -110,25 +111,34 @@ impl SegmentHeader {
         Ok((block, crc))
     }
 
-    /// Durably replaces the incarnation in the header block of `file`. The block's checksum seeds those of
-    /// the records, so it must not change. A CRC is linear: the salt makes up for the new number if it
-    /// changes by the difference between the checksums of the bytes before it.
-    pub fn renumber(
-        file: &dyn DiskFile,
-        path: &Path,
-        incarnation: Incarnation,
-    ) -> Result<(), LogError> {
-        let Identity { cluster_id, node_name, .. } = SegmentHeader::read(file, path)?.0.identity;
-        let salt_at = INCARNATION.end + 2 + cluster_id.len() + 2 + node_name.len();
-        let mut start = vec![0; salt_at + 4];
-        file.read_at(&mut start, 0).map_err(|e| LogError::io("read", path, e))?;
-        let before = crc32c::crc32c(&start[..salt_at]);
-        start[INCARNATION].copy_from_slice(&incarnation.0.to_le_bytes());
-        let salt = u32_at(&start, salt_at) ^ before ^ crc32c::crc32c(&start[..salt_at]);
-        start[salt_at..].copy_from_slice(&salt.to_le_bytes());
-        // The names of a config are so short that this lies within one sector, which no crash tears.
-        let written = file.write_at(&start, 0).and_then(|()| file.sync());
-        written.map_err(|e| LogError::io("write", path, e))
+    /// Durably replaces the incarnation `old` in the header block of `file`, also if an earlier attempt has
+    /// written any part of that change. Any other block stays as it is.
+    ///
+    /// The block's checksum seeds those of the records, so it must not change. A CRC is linear: the salt makes
+    /// up for the new number if it changes by the difference between the checksums of the bytes before it.
+    pub fn renumber(file: &dyn DiskFile, old: Incarnation, new: Incarnation) -> io::Result<()> {
+        let mut block = vec![0; SEGMENT_HEADER_BYTES];
+        file.read_at(&mut block, 0)?;
+        let after_name = |at: usize| {
+            at + 2 + usize::from(u16::from_le_bytes([block[at], block[at + 1]])).min(NAME_BYTES_MAX)
+        };
+        let (salt_at, crc) = (after_name(after_name(INCARNATION.end)), u32_at(&block, CRC.start));
+        block[CRC].fill(0);
+        let [before, after] = [old, new].map(|incarnation| {
+            block[INCARNATION].copy_from_slice(&incarnation.0.to_le_bytes());
+            crc32c::crc32c(&block[..salt_at])
+        });
+        let found = u32_at(&block, salt_at);
+        // Each mask selects the bytes of the salt that may still be the old ones.
+        for unwritten in [u32::MAX, u32::MAX << 8, u32::MAX << 16, u32::MAX << 24, 0] {
+            let salt = found ^ ((before ^ after) & unwritten);
+            block[salt_at..salt_at + 4].copy_from_slice(&salt.to_le_bytes());
+            if crc32c::crc32c(&block) == crc {
+                file.write_at(&block[INCARNATION.start..salt_at + 4], INCARNATION.start as u64)?;
+                return file.sync();
+            }
+        }
+        Ok(())
     }
 
     /// Reads and verifies the header block of `file`. Returns the header and its checksum.

@@ -341,6 +341,7 @@ fn open_log(
 ) -> Result<(TransactionLog, transaction_log::Recovered), StartError> {
     let (cluster_id, node_name) =
         (settings.membership.cluster_name(), &settings.membership.own().name);
+    TransactionLog::finish_renumbering(&**disk, directory)?;
     if TransactionLog::read_identity(&**disk, directory)?.is_some() {
         let resume = || {
             TransactionLog::resume(disk.clone(), directory, &settings.log, (cluster_id, node_name))
@@ -371,7 +372,7 @@ fn open_log(
         drop(log);
         if is_renumbered {
             let incarnation = incarnation_above(lowest.max(own), fresh, seed);
-            TransactionLog::renumber(&**disk, directory, incarnation)?;
+            TransactionLog::renumber(&**disk, directory, own, incarnation)?;
             return Ok(resume()?);
         }
         // This incarnation has made no Paxos promises, so the log can be discarded.
