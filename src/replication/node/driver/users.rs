@@ -8,7 +8,7 @@ use bytes::BytesMut;
 use super::Driver;
 use crate::command::batch;
 use crate::command::users::Seed;
-use crate::keyspace::Seeded;
+use crate::keyspace::{SERVING_VERSION, Seeded};
 use crate::node::environment::Environment;
 use crate::node::message::PeerMessage;
 use crate::node::refusal::Refusal;
@@ -45,9 +45,9 @@ impl Driver {
     /// Returns whether the config's users must wait for a cluster version, and asks for that. Older nodes could
     /// not read their rules.
     pub(super) fn seed_awaits_version(&mut self) -> bool {
-        let version = self.users.version.min(self.versions.gate.highest());
-        let awaits =
-            self.cluster_version() < version && !self.applied.seeded.covers(self.users.parts);
+        let version = self.users.version;
+        let awaits = self.cluster_version().max(SERVING_VERSION) < version
+            && !self.applied.seeded.covers(self.users.parts);
         if awaits {
             self.versions.gate.request(version);
         }
