@@ -36,6 +36,7 @@ use crate::export::{self, Control, ExportError, Options, Target};
 use crate::keyspace::Meta;
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{Handle, Role};
+use crate::server::log_level::for_log;
 use crate::status::redis_replicas::ReplicaStream;
 use crate::store::Rows;
 
@@ -205,7 +206,11 @@ impl Replicas {
         let sender = Sender { recorder, source, permits, id, request, databases, continues };
         let parts = exports::spawn("replica", Some(connection.clone()), move |queue, control| {
             let Err(reason) = sender.run(queue, control) else { return };
-            tracing::info!(reason, "stopped serving the Redis replica {}", sender.request.address);
+            tracing::info!(
+                reason = for_log(&reason),
+                "stopped serving the Redis replica {}",
+                sender.request.address
+            );
             // This fails only if the replica is gone or stalled.
             let _ = queue.push(Part::End(Err(reason)));
         })?;

@@ -10,6 +10,7 @@ use super::stream::Stream;
 use crate::export::Target;
 use crate::keyspace::replica::{ReplicaCommands, Unreplicable};
 use crate::node::CommandSink;
+use crate::server::log_level::for_log;
 
 /// The pause after a first refusal. It doubles if a later stream is refused too, because data that comes
 /// and goes would otherwise cause one copy after the other.
@@ -81,7 +82,7 @@ impl Recorder {
     /// Ends the stream, and refuses replicas until its target holds the data.
     pub fn refuse(&self, state: &mut State, cause: String) {
         let Some(target) = state.stream.as_ref().map(|stream| stream.target) else { return };
-        tracing::warn!("Redis replicas are refused: {cause}");
+        tracing::warn!("Redis replicas are refused: {}", for_log(&cause));
         self.end(state, &cause);
         let is_recent = |it: &Refusal| it.target == target && it.told_at.elapsed() < PAUSE_MAX;
         let earlier = state.refusal.take().filter(is_recent);

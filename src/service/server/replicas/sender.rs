@@ -25,6 +25,7 @@ use crate::export::{self, Control, ExportError, Options, Target};
 use crate::node::snapshot::SnapshotState;
 use crate::paxos::Index;
 use crate::server::exports::{DISPUTED_ERROR, Part, Queue};
+use crate::server::log_level::for_log;
 use crate::store::Rows;
 
 /// How often the thread looks at what does not wake it.
@@ -116,7 +117,10 @@ impl Sender {
                 Ok(summary) => {
                     let address = self.request.address;
                     for what in &summary.dropped {
-                        tracing::warn!("the copy for the Redis replica {address} lacks {what}");
+                        tracing::warn!(
+                            "the copy for the Redis replica {address} lacks {}",
+                            for_log(what)
+                        );
                     }
                     Ok(summary.bytes)
                 }

@@ -16,6 +16,7 @@ use super::probes::Probes;
 use crate::export::Target;
 use crate::keyspace::replica::ReplicaCommands;
 use crate::server::clients::registry::Client;
+use crate::server::log_level::for_log;
 use crate::status::redis_replicas::RedisReplica;
 
 /// How long the backlog is kept for a replica that has disconnected.
@@ -73,7 +74,7 @@ pub struct Replica {
 impl Replica {
     pub fn disconnect(&self, reason: &str) {
         if let Some(connection) = &self.connection {
-            tracing::warn!("disconnected the Redis replica {}: {reason}", self.address);
+            tracing::warn!("disconnected the Redis replica {}: {}", self.address, for_log(reason));
             connection.kill();
         }
     }

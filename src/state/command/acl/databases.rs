@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::rules::Cause;
 use crate::command::connection::{Connection, Export, Server};
 use crate::command::parse::{is, parse_db};
-use crate::command::spec::{Behaviour, Category, KeyFlag, Kind, Spec};
+use crate::command::spec::{Behaviour, Category, Flag, Group, KeyFlag, Kind, Purpose, Spec};
 
 /// The rule that allows every database. A new selector does that anyway.
 pub(super) const ALL: &str = "alldbs";
@@ -77,13 +77,16 @@ impl Databases {
             Ok(db) if !self.has(db) => Err(at),
             _ => Ok(()),
         };
-        match spec.name {
-            "select" => named(1),
-            "swapdb" => named(1).and(named(2)),
-            _ if uses_all(spec, args) || uses_selected(spec) && !self.has(selected) => Err(0),
-            "move" => named(2),
-            "copy" => (4..args.len()).filter(|at| is(&args[at - 1], "DB")).try_for_each(named),
-            _ => Ok(()),
+        match spec.kind {
+            Kind::Connection(Connection::Select) => named(1),
+            // SWAPDB has no keys, MOVE has its database behind the key, and COPY behind an option.
+            _ if spec.does(Behaviour::ChangesDatabase) && spec.keys.is_empty() => {
+                named(1).and(named(2))
+            }
+            _ if uses_all(spec, args) || uses_selected(spec, args) && !self.has(selected) => Err(0),
+            _ if !spec.does(Behaviour::ChangesDatabase) => Ok(()),
+            _ if spec.arity == 3 => named(2),
+            _ => (4..args.len()).filter(|at| is(&args[at - 1], "DB")).try_for_each(named),
         }
     }
 }
@@ -98,16 +101,20 @@ fn uses_all(spec: &Spec, args: &[Bytes]) -> bool {
         ) => true,
         // A new member gets all data.
         Kind::Connection(Connection::Member) => !is(&args[1], "LIST"),
-        _ => spec.name == "flushall" || spec.name.starts_with("ak.import|") && spec.is_write(),
+        // These are the steps of an import.
+        Kind::Write { .. } if spec.group == Group::Arakoon && spec.has(Flag::Admin) => true,
+        _ => matches!((spec.more.purpose)(args), Purpose::DeleteAll),
     }
 }
 
-fn uses_selected(spec: &Spec) -> bool {
-    const OTHERS: [&str; 3] = ["cluster|countkeysinslot", "cluster|getkeysinslot", "debug"];
+fn uses_selected(spec: &Spec, args: &[Bytes]) -> bool {
+    let is_about_slot = |word: &Bytes| is(word, "COUNTKEYSINSLOT") || is(word, "GETKEYSINSLOT");
     let is_about_data = spec.keys.iter().any(|keys| !matches!(keys.flags, [KeyFlag::NotKey]))
         || spec.runs_lua()
         || [Category::Keyspace, Category::Read, Category::Write].iter().any(|it| spec.is_in(*it))
-        || OTHERS.contains(&spec.name);
+        || matches!(spec.kind, Kind::Connection(Connection::Server(Server::Debug)))
+        || matches!(spec.kind, Kind::Connection(Connection::Cluster))
+            && args.get(1).is_some_and(is_about_slot);
     // The write that AK.ONCE wraps is checked by itself.
     is_about_data && !spec.does(Behaviour::RunsOnce)
 }

@@ -29,9 +29,9 @@ pub fn module_rule_error(arguments: &[Bytes], rules: &Rules) -> Option<Reply> {
     Some(RuleError { position, rule, cause: Cause::UnknownName }.reply())
 }
 
-/// Returns the rules of ACL SETUSER without `alldbs`, if they then need no cluster version 10. Below that version
+/// Returns the rules of ACL SETUSER without `alldbs`, if only that is too new for `current`. Below cluster version 10
 /// every selector has all databases, so they have the same effect.
-pub fn without_idle_rules(arguments: &[Bytes]) -> Option<Vec<Bytes>> {
+pub fn without_idle_rules(arguments: &[Bytes], current: &Rules) -> Option<Vec<Bytes>> {
     let is_kept = |rule: &[u8]| !is(rule, databases::ALL);
     let shorten = |(_, rule): (usize, Bytes)| match &rule[..] {
         [b'(', inside @ .., b')'] => {
@@ -42,7 +42,8 @@ pub fn without_idle_rules(arguments: &[Bytes]) -> Option<Vec<Bytes>> {
     };
     let rules: Vec<Bytes> =
         join_selectors(arguments).ok()?.into_iter().filter_map(shorten).collect();
-    (module_rules_version(arguments) >= V10 && module_rules_version(&rules) < V10).then_some(rules)
+    let is_supported = |all: &[Bytes]| current.supports(module_rules_version(all));
+    (!is_supported(arguments) && is_supported(&rules)).then_some(rules)
 }
 
 /// Like [`version_of_rule`], for a rule or a selector.

@@ -98,7 +98,7 @@ fn check_allowed(
     // Older releases have logged these calls, so the log must still accept them.
     if spec.does(Behaviour::RepliesLater) {
         check_not_empty(args)?;
-    } else if spec.has(Flag::Admin) && spec.name == "config|set" {
+    } else if spec.has(Flag::Admin) && spec.is_write() && is(&args[0], "CONFIG") {
         check_event_classes(args)?;
     }
     match spec.kind {

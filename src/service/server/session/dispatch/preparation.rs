@@ -13,7 +13,7 @@ use crate::command::admission::{
 use crate::command::connection::Connection;
 use crate::command::spec::{Behaviour, Kind, Spec};
 use crate::command::users::Change;
-use crate::keyspace::V10;
+use crate::keyspace::{Rules, V9, V10};
 use crate::server::session::commands::cluster;
 use crate::server::session::commands::user_changes::{self, Prepared};
 use crate::server::session::context::{Context, Response, Wait};
@@ -77,7 +77,7 @@ fn log_change(cx: Context, state: &mut SessionState, call: Admitted, change: Cha
     if change == Change::SetUser
         && state.queued_version < V10
         && !cx.has_cluster_version(V10)
-        && let Some(rules) = without_idle_rules(&args[3..])
+        && let Some(rules) = without_idle_rules(&args[3..], Rules::of(V9))
     {
         args.truncate(3);
         args.extend(rules);
