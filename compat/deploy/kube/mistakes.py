@@ -79,8 +79,8 @@ def await_rollout(operator: Operator, count: int) -> None:
 
 
 def bootstrap_repaired(operator: Operator) -> None:
-    """An update replaces the first pod last, so the old one may still be there."""
-    eventually("the cluster forms", lambda: operator.sh(f"{blocks('Install')[2].strip()} --timeout 20s"), 1)
+    """An update replaces the first pod last, which takes minutes without a master."""
+    operator.sh(f"until {blocks('Install')[2].strip()} --timeout 20s; do ((SECONDS < 400)); sleep 2; done")
 
 
 def uninstall(operator: Operator) -> None:
