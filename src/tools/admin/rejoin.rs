@@ -10,7 +10,7 @@ use resp::Reply;
 use crate::client::{ClientOptions, Connector, Report};
 use crate::directory::{ClusterIdentity, ServerOptions, copy_mark, data_directory};
 use crate::disk::RealDisk;
-use crate::paxos::{MemberList, NodeId};
+use crate::paxos::{MemberList, MemberRole, NodeId};
 
 /// How long each of the other nodes may take to reply.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -19,6 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 /// the start would otherwise be refused, and leaves that refusal to the start if they cannot help.
 ///
 /// - If the directory has no member list and the config names other nodes, it stores the cluster's list.
+/// - So it does for a copy of the only voter, if the config names nodes that may have become voters since.
 /// - With `rejoins`, it empties the directory of a removed member whose name has been added again.
 /// - With `rejoins`, it leaves out the config's nodes that are not members yet.
 pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOptions> {
@@ -30,15 +31,19 @@ pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOp
         Some((list, _)) => rejoins && is_removed(list, id),
         None => options.membership.reordered(&stored.members).is_none(),
     };
-    if !would_be_refused {
+    let may_have_grown =
+        stored.list.as_ref().is_some_and(|(list, _)| awaits_voters(&options, list, id));
+    let is_lone_copy = may_have_grown && copy_mark::is_copy(&node.dir)?;
+    if !would_be_refused && !is_lone_copy {
         return Ok(options);
     }
     let is_own = |list: &MemberList| list.get(id).is_some_and(|it| it.name == node.name);
     let Some(list) = fetch_list(&options, &stored).filter(is_own) else {
         let awaits_members = rejoins && stored.list.is_none();
         // An old copy of a single node would serve alone, beside the cluster that it has grown to.
+        let may_predate = is_lone_copy || (awaits_members && copy_mark::is_copy(&node.dir)?);
         ensure!(
-            !awaits_members || !copy_mark::is_copy(&node.dir)?,
+            !may_predate,
             "{} is a copy that may predate the config's other members; start those first. If it has all \
              the data, delete {}",
             node.dir.display(),
@@ -59,7 +64,7 @@ pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOp
     };
     // The file names the removed id until all of its data is gone, so no crash lets the new member use
     // the old one's promises.
-    if stored.list.is_none() {
+    if stored.list.as_ref().is_none_or(|(own, _)| is_lone_copy && own.epoch < list.epoch) {
         store(id)?;
     }
     if let Some(new_id) = list.find(&node.name).filter(|_| rejoins && is_removed(&list, id)) {
@@ -72,6 +77,14 @@ pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOp
         store(new_id)?;
     }
     Ok(options)
+}
+
+/// Returns whether `id` is the only voter of `list`, while the config names another node that is no learner.
+fn awaits_voters(options: &ServerOptions, list: &MemberList, id: NodeId) -> bool {
+    let is_learner =
+        |name: &str| list.iter().any(|(_, it)| it.name == name && it.role == MemberRole::Learner);
+    let mut others = options.config.nodes.iter().filter(|it| it.name != options.node().name);
+    list.voters().iter().eq([id]) && others.any(|it| !is_learner(&it.name))
 }
 
 fn is_removed(list: &MemberList, id: NodeId) -> bool {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use test_support::{Cluster, eventually, run};
+use test_support::{Cluster, eventually, program, run};
 
 use super::recover::set;
 use crate::tools::arakoon;
@@ -136,6 +136,27 @@ fn a_copy_from_before_the_cluster_has_grown_does_not_serve_alone() {
     });
     cluster.start_node(0);
     assert_has(&cluster, "paid");
+}
+
+#[test]
+fn a_copy_whose_list_names_it_as_the_only_voter_does_not_serve_alone() {
+    let mut cluster = Cluster::single_node();
+    if !detects_copies(&cluster) {
+        return;
+    }
+    let new = cluster.reserve_node();
+    cluster.allow_growth(new);
+    let (client, peer) = (cluster.address(new), cluster.peer_address(new));
+    let add =
+        format!("member add n2 --client {client} --peer {peer} --connect {}", cluster.address(0));
+    assert!(run(Command::new(program()).args(add.split(' '))).status.success());
+    cluster.stop(0);
+    put_back(&cluster, 0, copy(&cluster, 0));
+
+    let file = cluster.file().display().to_string();
+    cluster.set_arguments(0, &["--config", &file, "--node", "n1", "--rejoin"]);
+    let (_, error) = cluster.refuses_to_start(0);
+    assert!(error.contains("may predate the config's other members"), "{error}");
 }
 
 #[test]
