@@ -43,7 +43,7 @@ pub(super) fn describe(nodes: &[(&str, &NodeInfo)]) -> String {
     if !stale.is_empty() {
         text += &format!(
             "The config of {} does not list the present members with their roles and zones; learners may be\n\
-             left out. If such a node loses its data, start it with --join, or it may start a second cluster.\n\
+             left out. If such a node loses its data, start it with --join, or it may not find the cluster.\n\
              With the package, `arakoon init --bundles` and `arakoon install` update the config without a restart.\n",
             stale.join(", ")
         );
