@@ -175,6 +175,8 @@ fn a_witness_and_an_empty_node_wait_for_the_word_of_the_others() {
         cluster.start_node(member);
         if member == 0 {
             expect(OTHER, cluster.port(0), "INFO", "-LOADING this node does not know yet");
+            let logins = cluster.dir(0).join("has-users.logins");
+            eventually("the node has recorded that", || logins.exists().then_some(()));
         }
     }
     let master = cluster.master();
@@ -239,6 +241,12 @@ fn an_upgrade_that_would_shut_out_clients_is_refused_and_changes_nothing() {
         arakoon(&cluster, &format!("{check} --{port} 0.0.0.0:1"))
             .fails_with(&["0.0.0.0:1", PRIVATE.0]);
     }
+    // A node that has not learnt the users yet leaves this file, and has no clients to lose.
+    let logins = cluster.dir(0).join("has-users.logins");
+    std::fs::write(&logins, "").expect("write the file");
+    arakoon(&cluster, &format!("{check} --http 0.0.0.0:1")).succeeds_with(&[]);
+    std::fs::remove_file(logins).expect("remove the file");
+
     cluster.set_environment(&[("ARAKOON_CLIENT_LISTEN", &listen)]);
     assert!(cluster.refuses_to_start(0).1.contains("would refuse the other machines"));
     assert!(before == files(cluster.dir(0)), "the directory has changed");

@@ -75,9 +75,9 @@ fn is_stored_as_open(options: &ServerOptions) -> bool {
     let is_open = |user: &User| user.name() == DEFAULT_USER && !user.describe().contains(&b'#');
     // A witness keeps no users, and has no clients to lose.
     !options.membership.own().is_witness()
-        && UsersMarker::read(directory).is_ok_and(|marker| {
-            marker
-                .at_start
-                .is_none_or(|index| logins_file::read(directory, index).iter().any(is_open))
+        && UsersMarker::read(directory).is_ok_and(|marker| match marker.at_start {
+            Some(index) => logins_file::read(directory, index).iter().any(is_open),
+            // A node that was stopped while it caught up does not know the users.
+            None => !logins_file::exists(directory),
         })
 }
