@@ -19,6 +19,7 @@ use self::signals::ExitWhileLoading;
 use super::{ServeArgs, logging, owner};
 use crate::admin::join::{self, Join};
 use crate::admin::rejoin;
+use crate::check::is_in_use;
 use crate::config::{ClientTlsMode, Config};
 use crate::directory::open;
 use crate::directory::users_marker::UsersMarker;
@@ -101,7 +102,13 @@ fn check(args: &ServeArgs) -> anyhow::Result<()> {
         ordered.check_rejoins_if_empty()?;
     }
     let seed = read_seed(&options.config.auth).map_err(|why| anyhow::anyhow!("[auth]: {why}"))?;
-    protection::check(&options, &seed, password(args)?.is_some())
+    let has_password = password(args)?.is_some();
+    protection::check(&options, &seed, has_password)?;
+    // [auth] only seeds the users. The files of a running node show whether it still demands that password.
+    if is_in_use(dir) {
+        protection::check(&options, &Default::default(), has_password)?;
+    }
+    Ok(())
 }
 
 /// Returns the code that lets a supervisor restart the node after SHUTDOWN, but not after its removal.

@@ -247,6 +247,17 @@ fn an_upgrade_that_would_shut_out_clients_is_refused_and_changes_nothing() {
     arakoon(&cluster, &format!("{check} --http 0.0.0.0:1")).succeeds_with(&[]);
     std::fs::remove_file(logins).expect("remove the file");
 
+    // The password of [auth] counts for a stopped node. A running one without users has had it removed.
+    let text = std::fs::read_to_string(cluster.file()).expect("read the config");
+    let seeded = format!("{text}\n[auth]\npassword = \"{PASSWORD}\"\n");
+    std::fs::write(cluster.file().with_file_name("seeded.toml"), seeded).expect("write the config");
+    let line = "serve --check --config seeded.toml --node n1 --http 0.0.0.0:1";
+    arakoon(&cluster, line).succeeds_with(&[]);
+    let lock = std::fs::File::open(cluster.dir(0).join("lock")).expect("the node has a lock");
+    rustix::fs::flock(&lock, rustix::fs::FlockOperation::LockExclusive).expect("take the lock");
+    arakoon(&cluster, line).fails_with(&["the cluster has no password"]);
+    drop(lock);
+
     cluster.set_environment(&[("ARAKOON_CLIENT_LISTEN", &listen)]);
     assert!(cluster.refuses_to_start(0).1.contains("would refuse the other machines"));
     assert!(before == files(cluster.dir(0)), "the directory has changed");
