@@ -49,9 +49,10 @@ pub(super) fn exec_with<K: AsRef<OsStr>, V: AsRef<OsStr>>(
 ) {
     let mut arguments = arguments.into_iter();
     let (Ok(program), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
-    // If the executable's name differs from `argv[0]` and from the usual one, the process was started
-    // through a loader or a debugger, which must not be re-executed.
-    if program.file_name() != Path::new(&name).file_name() && !program.ends_with("arakoon") {
+    // If the executable's name differs from `argv[0]` and lacks the usual one, the process was started
+    // through a loader or a debugger, which must not be re-executed. A link may lead to `arakoon-VERSION`.
+    let is_ours = program.file_name().is_some_and(|it| it.to_string_lossy().contains("arakoon"));
+    if program.file_name() != Path::new(&name).file_name() && !is_ours {
         return;
     }
     let mut command = Command::new(program);

@@ -298,4 +298,15 @@ fn no_form_of_a_password_stays_in_the_process_list() {
         assert_hidden(proxy.0.id());
         Outcome::of(&mut command(&format!("status {login}"))).succeeds_with(&["n1"]);
     }
+
+    // A link leads to a file with the version in its name.
+    let directory = tempfile::tempdir_in(program().with_file_name("")).expect("a directory");
+    let (file, link) = (directory.path().join("arakoon-1.0"), directory.path().join("arakoon"));
+    std::fs::hard_link(program(), &file).expect("link the program");
+    std::os::unix::fs::symlink(&file, &link).expect("link the file");
+    let address = format!("127.0.0.1:{}", free_ports(1));
+    let line = format!("proxy --connect {node} --pass {PASSWORD} --listen {address}");
+    let proxy = Running::start(isolated_command(&link).args(line.split(' ')));
+    logs_in(&address);
+    assert_hidden(proxy.0.id());
 }
