@@ -265,6 +265,7 @@ impl Users {
         call: Admitted,
         follows_change: bool,
         has_certificate_logins: bool,
+        allows_empty_password: bool,
         backend: &dyn Backend,
     ) -> Result<Option<Vec<Bytes>>, NotLogged> {
         let Some(change) = Change::of(&call) else { return Ok(None) };
@@ -276,6 +277,11 @@ impl Users {
             backend.lease(u64::MAX).map_err(NotLogged::Refused)?;
             let failed = |why| Reply::error(format!("ERR {why}. No user was changed"));
             let (seed, current) = (read_for_load(&self.config).map_err(failed)?, self.current());
+            if let Some(name) = user_with_empty_password(&seed).filter(|_| !allows_empty_password) {
+                let why =
+                    format!("the user {} has an empty password; give it another", shown(name));
+                return Err(NotLogged::Invalid(failed(why)));
+            }
             let default = seed.default_user().unwrap_or(current.table.default_user());
             let users = || seed.users().iter().chain([default]).map(|user| &**user);
             let counts_on_certificates =
@@ -323,6 +329,12 @@ impl Users {
 /// log names no user for `default`.
 pub(crate) fn logged_name(user: &User) -> Option<&Bytes> {
     Some(user.name()).filter(|name| *name != DEFAULT_USER)
+}
+
+/// Returns the name of a user of `seed` whose password is the empty text, which protects nothing.
+pub(crate) fn user_with_empty_password(seed: &Seed) -> Option<&Bytes> {
+    let empty = PasswordHash::of(b"");
+    seed.users().iter().find(|it| !it.is_nopass() && it.accepts(&empty)).map(|it| it.name())
 }
 
 /// Reads the password and the users file that `config` names. No error shows a password.

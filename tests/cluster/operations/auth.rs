@@ -67,6 +67,7 @@ fn the_config_seeds_the_users_once_and_acl_load_replaces_them() {
     for (wrong, error) in [
         ("user default off\nuser ann on >ann-secret +get", "no enabled user"),
         ("user ann on\nuser bob on bob-secret", "line 2"),
+        ("user bob on > +get", "empty password"),
     ] {
         write_file(&cluster, "users.acl", wrong);
         let reply = ask(&cluster, master, &admin, "ACL LOAD");

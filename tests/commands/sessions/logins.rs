@@ -140,6 +140,8 @@ fn a_password_can_have_16_kib() {
     let mut admin = server.connect(Some("admin"));
     let mut ask = |line: String| server.send(&mut admin, &[&line]).remove(0);
     assert!(ask("acl setuser admin >".into()).starts_with("-ERR the password is empty"));
+    let hash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
+    assert!(ask(format!("acl setuser admin #{hash}")).starts_with("-ERR the password is empty"));
     let longest = "p".repeat(16 << 10);
     for command in ["acl setuser admin >", "config set requirepass "] {
         assert_eq!(ask(format!("{command}{longest}")), "+OK");

@@ -8,20 +8,20 @@ use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use anyhow::{bail, ensure};
 
 use super::logins_file;
-use crate::command::acl::{DEFAULT_USER, PasswordHash, User};
+use crate::command::acl::{DEFAULT_USER, User};
 use crate::command::parse::shown;
 use crate::command::users::Seed;
 use crate::config::PeerTlsMode;
 use crate::directory::users_marker::UsersMarker;
 use crate::directory::{ServerOptions, open};
+use crate::server::users::user_with_empty_password;
 use crate::status::exposure::UnauthenticatedPorts;
 
 /// Fails with the step to take if the node must not start. `seed` has the users of its config, and `has_password`
 /// says whether its arguments give one. It may block while it resolves a name.
 pub fn check(options: &ServerOptions, seed: &Seed, has_password: bool) -> anyhow::Result<()> {
-    let empty = PasswordHash::of(b"");
-    if let Some(user) = seed.users().iter().find(|it| !it.is_nopass() && it.accepts(&empty)) {
-        bail!("the user {} in [auth] has an empty password; give it another", shown(user.name()));
+    if let Some(name) = user_with_empty_password(seed) {
+        bail!("the user {} in [auth] has an empty password; give it another", shown(name));
     }
     if options.private_network {
         return Ok(());

@@ -7,6 +7,7 @@
 use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::acl::PasswordHash;
 use crate::command::admission::{Admitted, Origin, admit};
 use crate::command::parse::is;
 use crate::command::users::Change;
@@ -58,13 +59,21 @@ pub fn prepare(
     };
     check_lengths(change, call.args())?;
     // Redis accepts an empty password, which would end protected mode and protect nothing.
-    let is_empty = change == Change::SetUser && call.args().iter().skip(3).any(|it| it == ">");
-    if is_empty && cx.shared.dumps.get().is_none() {
+    let (allows_empty, empty_hash) =
+        (cx.shared.dumps.get().is_some(), format!("#{}", PasswordHash::of(b"")));
+    let is_empty = |rule: &Bytes| rule == ">" || rule[..] == *empty_hash.as_bytes();
+    if change == Change::SetUser && !allows_empty && call.args().iter().skip(3).any(is_empty) {
         return Err(Reply::error("ERR the password is empty; write it after the >").into());
     }
     let follows_change = follows_change || alone.is_some();
     let has_certificate_logins = cx.shared.tls.has_certificate_logins;
-    let args = users.logged_form(call, follows_change, has_certificate_logins, cx.backend)?;
+    let args = users.logged_form(
+        call,
+        follows_change,
+        has_certificate_logins,
+        allows_empty,
+        cx.backend,
+    )?;
     Ok(args.map(|args| Prepared { args, settings }))
 }
 
