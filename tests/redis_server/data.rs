@@ -78,7 +78,7 @@ fn redis_starts_only_with_every_write() {
 
 #[test]
 fn a_partial_load_leaves_nothing() {
-    for rest in ["TS.ADD series 1 1", "SELECT 16; SET k v", "FT.CREATE index SCHEMA f TEXT"] {
+    for rest in ["TS.ADD series 1 1", "SELECT 16; SET k v", "FT.SYNUPDATE index g a b"] {
         let site = with_append_only_file(&format!("SET k v; {rest}"));
         site.refuses("", "Nothing was changed");
         assert!(!site.read("output").contains("--skip-unsupported"));
