@@ -487,6 +487,19 @@ fn the_replica_of_another_node_never_reaches_the_offset_of_the_master() {
 }
 
 #[test]
+fn an_incomplete_import_is_not_copied() {
+    let cluster = Cluster::single_node();
+    assert_eq!(ask(&cluster, 0, "AK.IMPORT BEGIN 1 source LOADING"), "+OK");
+    eventually("the copy is refused", || {
+        try_ask(&cluster, 0, "PSYNC ? -1").filter(|reply| reply.contains("its first copy"))
+    });
+    let redis = redis_7(&cluster, 0);
+    assert_eq!(ask(&cluster, 0, "AK.IMPORT FINISH"), "+OK");
+    write(&cluster, 0);
+    assert_follows(&cluster, 0, &redis);
+}
+
+#[test]
 fn a_node_that_has_lost_its_disk_copies_no_earlier_state() {
     let mut cluster = Cluster::start_with("lease = \"2s\"");
     write_mib(&cluster, 8);

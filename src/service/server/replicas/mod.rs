@@ -33,7 +33,7 @@ use super::clients::registry::Client;
 use super::exports::{self, Exports, Part, RunningExport};
 use super::parameters::{Parameters, REPLICA_DATABASES_SETTING, REPLICA_TARGET_SETTING};
 use crate::export::{self, Control, ExportError, Options, Target};
-use crate::keyspace::Meta;
+use crate::keyspace::{ImportRecord, ImportState, Meta};
 use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{Handle, Role};
 use crate::server::log_level::for_log;
@@ -82,6 +82,15 @@ impl Source {
         });
         let cause = "this node has not caught up with the master yet; try again later";
         if is_fit { Ok(()) } else { Err(cause.to_owned()) }
+    }
+
+    /// Fails while clients get LOADING from an import. A copy would replace the replica's data by a part.
+    fn check_imported(&self) -> Result<(), String> {
+        let import =
+            ImportRecord::read(&self.node.store().read()).map_err(|error| error.to_string())?;
+        let is_loading = import.state == ImportState::Open && import.is_loading == Some(true);
+        let cause = "an import has not completed its first copy; let it go on, or end it";
+        if is_loading { Err(cause.to_owned()) } else { Ok(()) }
     }
 
     /// Fails if the cluster has more databases than a replica. After a SELECT that has failed, that replica
@@ -162,6 +171,7 @@ impl Replicas {
         let databases =
             if request.wants_data { parameters.replica_databases() } else { usize::MAX };
         source.check_caught_up()?;
+        source.check_imported()?;
         source.check_databases(databases)?;
         let (applied, id) = (source.node.store().applied(), connection.id());
         let (mut state, target) = (self.recorder.state.lock(), parameters.replica_target());
