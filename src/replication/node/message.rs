@@ -206,7 +206,7 @@ pub enum PeerMessage {
     /// The settings that clients of proxies have changed: the version, name and value of each.
     #[serde(skip)]
     Parameters(Vec<(u64, String, String)>),
-    /// Tells the master the offset at which the sender's stream for Redis replicas ends.
+    /// Tells another node the offset at which the sender's stream for Redis replicas ends.
     #[serde(skip)]
     StreamEnd(u64),
 }

@@ -487,6 +487,21 @@ fn the_replica_of_another_node_never_reaches_the_offset_of_the_master() {
 }
 
 #[test]
+fn a_replica_has_not_reached_the_offset_of_any_next_master() {
+    let cluster = Cluster::start_with("lease = \"2s\"");
+    write(&cluster, 0);
+    let node = eventually("there is a master", || cluster.master_now());
+    let redis = redis_7(&cluster, node);
+    assert_follows(&cluster, node, &redis);
+    let reached = await_offset(&cluster, node, &redis);
+    for other in (0..3).filter(|other| *other != node) {
+        eventually("the node is out of reach", || {
+            (offset_of(&cluster, other) > reached + (1 << 30)).then_some(())
+        });
+    }
+}
+
+#[test]
 fn an_incomplete_import_is_not_copied() {
     let cluster = Cluster::single_node();
     assert_eq!(ask(&cluster, 0, "AK.IMPORT BEGIN 1 source LOADING"), "+OK");

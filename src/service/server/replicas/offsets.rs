@@ -41,14 +41,14 @@ impl Replicas {
         state.stream.as_ref().map_or(0, |stream| stream.goal()).max(state.base + index) - index
     }
 
-    /// Tells the master where the stream ends, if there is one.
+    /// Tells the other nodes where the stream ends, if there is one. Any of them can be the next master.
     pub fn report_stream(&self, status: &Status, peers: &Arc<PeerOutbox>) {
         let end = self.recorder.state.lock().stream.as_ref().map(|stream| stream.backlog.end());
-        if let Some((end, master)) = end.zip(status.master)
-            && master != status.membership.own_id()
-            && peers.peer_version(master) >= Some(V10)
-        {
-            peers.send(master, &PeerMessage::StreamEnd(end));
+        let Some(end) = end else { return };
+        for node in status.membership.other_ids() {
+            if peers.peer_version(node) >= Some(V10) {
+                peers.send(node, &PeerMessage::StreamEnd(end));
+            }
         }
     }
 
