@@ -89,7 +89,9 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
 /// Returns for how long a round must see no write.
 fn time_to_watch(replica: &mut Replica) -> anyhow::Result<Duration> {
     let (shards, output) = replica.parts();
-    let mut time = QUIET.max(output.pace.time_until_next_write());
+    let mut time = QUIET
+        .max(output.pace.time_until_next_write())
+        .max(output.deletion_pace.time_until_next_write());
     for shard in shards {
         // A Sentinel subscribes to a channel, which shows before its first announcement.
         if shard.announced.is_some() || shard.info()?.number("pubsub_channels") > Some(0) {

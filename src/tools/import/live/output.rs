@@ -76,6 +76,8 @@ pub(super) struct Output {
     is_key_counted: bool,
     pub tally: Tally,
     pub pace: Pace,
+    /// Deletions have their own, because frequent expirations would hide the pauses of a writer.
+    pub deletion_pace: Pace,
     /// The commands that have not been passed to the sender yet.
     group: Group,
 }
@@ -95,6 +97,7 @@ impl Output {
             is_key_counted: false,
             tally: Tally::default(),
             pace: Pace::default(),
+            deletion_pace: Pace::default(),
             group: Group::default(),
         }
     }

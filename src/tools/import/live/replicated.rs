@@ -20,7 +20,10 @@ pub(super) fn add_write(
     command: Incoming,
 ) -> anyhow::Result<()> {
     match DELETIONS.contains(&name) {
-        true => output.tally.deletions += 1,
+        true => {
+            output.tally.deletions += 1;
+            output.deletion_pace.note_write(command.arrival_ms.unwrap_or(0));
+        }
         false => {
             output.tally.writes += 1;
             output.pace.note_write(command.arrival_ms.unwrap_or(0));
