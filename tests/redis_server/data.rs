@@ -77,6 +77,16 @@ fn redis_starts_only_with_every_write() {
 }
 
 #[test]
+fn a_copy_of_the_append_only_directory_starts_no_empty_node() {
+    let (site, copy, manifest) =
+        (Site::new(), Site::new(), "appendonlydir/appendonly.aof.manifest");
+    let _node = site.start("--appendonly yes");
+    site.expect("SET k v", "+OK");
+    copy.write(manifest, site.read(manifest));
+    copy.refuses("--appendonly yes", "holds no data");
+}
+
+#[test]
 fn a_partial_load_leaves_nothing() {
     for rest in ["TS.ADD series 1 1", "SELECT 16; SET k v", "FT.SYNUPDATE index g a b"] {
         let site = with_append_only_file(&format!("SET k v; {rest}"));

@@ -51,6 +51,7 @@ pub fn prepare(plan: &Plan) -> anyhow::Result<Option<Loader>> {
     } else {
         files.check_no_other_node()?;
         let Some(source) = files.source()? else {
+            files.check_no_guard()?;
             data_directory::create(&RealDisk, &node_dir)?;
             let _lock = data_directory::lock(&node_dir)?;
             return files.accept(&node_dir, &[], &[]).map(|()| None);

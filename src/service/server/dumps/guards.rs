@@ -50,6 +50,21 @@ impl RedisFiles {
         path.exists() && !is_guard(&path)
     }
 
+    /// Fails if there is a guard, which shows that a node had data here. The caller has found no data.
+    pub fn check_no_guard(&self) -> anyhow::Result<()> {
+        if self.is_append_only && is_guard(&self.dir.join(self.manifest())) {
+            bail!(
+                "{} comes from an Arakoon node, and holds no data. Put back {} or a saved {}. To start empty, \
+                 delete {}",
+                self.dir.join(&self.append_dir).display(),
+                self.node_dir().display(),
+                self.dump,
+                self.append_dir
+            );
+        }
+        Ok(())
+    }
+
     /// Writes the guard if `appendonly` is `yes`, unless there is a manifest.
     fn write_guard(&self) -> io::Result<()> {
         let (path, dir) = (self.dir.join(self.manifest()), self.dir.join(&self.append_dir));
