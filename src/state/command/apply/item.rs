@@ -97,6 +97,7 @@ impl Applying<'_> {
         let (item, has_budgets) = (&next.item, self.keyspace.rules().has_budgets);
         self.observer.progress.running.set(Some(self.position));
         self.trace(Boundary::Start);
+        let mut is_repeat = false;
         let ending = match item {
             _ if self.postpones_read(next) => Ending::Applied(Reply::Null),
             Item::Command(call) if !has_budgets => self.command_v1(call)?,
@@ -104,13 +105,17 @@ impl Applying<'_> {
                 self.transaction_v1(watches, calls)?
             }
             Item::Command(_) | Item::Transaction { .. } => {
-                self.once(next, |this| this.tentatively(next, |this| this.client_item(item)))?
+                is_repeat = true;
+                self.once(next, |this| {
+                    is_repeat = false;
+                    this.tentatively(next, |this| this.client_item(item))
+                })?
             }
             Item::CloseRound(round) => Ending::Applied(self.close_round(round)?),
             _ => self.run_internal(item).map(|()| Ending::Applied(Reply::OK))?,
         };
         self.observer.progress.running.set(None);
-        self.trace(Boundary::after(item, &ending));
+        self.trace(if is_repeat { Boundary::Dropped } else { Boundary::after(item, &ending) });
         Ok(ending)
     }
 

@@ -25,7 +25,7 @@ pub enum Boundary {
     Command,
     /// The item has run, and is kept.
     Kept,
-    /// The item is rolled back, or has not run.
+    /// The item is rolled back, or has not run, like the repeat of an AK.ONCE.
     Dropped,
 }
 
@@ -109,7 +109,7 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
             _ => Vec::new(),
         };
         let calls: Calls = calls.into_iter().map(|call| (call.db, call.args)).collect();
-        items.push((calls, reader.once().is_some()));
+        items.push(calls);
         reader.take_round();
     }
     let of_scripts = RefCell::new(Calls::new());
@@ -117,7 +117,7 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
         true => script_calls::begin(),
         false => of_scripts.borrow_mut().extend(script_calls::end()),
     };
-    let split: Vec<usize> = (0..items.len()).filter(|at| splits(*at, &items[*at].0)).collect();
+    let split: Vec<usize> = (0..items.len()).filter(|at| splits(*at, &items[*at])).collect();
     let is_split = |item: usize| split.binary_search(&item).is_ok();
     let splits = (!split.is_empty()).then_some(&is_split as &dyn Fn(usize) -> bool);
     let (mut reached, mut served) = (0, 0);
@@ -130,7 +130,7 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
         let order =
             ItemOrder { position: position.item, turn: (reached + served).saturating_sub(1) };
         if boundary == Boundary::Command {
-            let call = items[position.item].0.get(position.call).cloned();
+            let call = items[position.item].get(position.call).cloned();
             let calls = call.into_iter().chain(of_scripts.take()).collect();
             return visit(order, Some(position.call), &calls, difference);
         } else if is_split(position.item)
@@ -141,10 +141,9 @@ pub fn trace_items<E: From<ApplyError> + From<BatchError>>(
             return Ok(());
         }
         let item = items.get_mut(position.item).map(std::mem::take);
-        let (mut calls, runs_once) = item.unwrap_or_default();
+        let mut calls = item.unwrap_or_default();
         calls.extend(of_scripts.take());
-        // The first run of an AK.ONCE stores its reply, and a retry writes nothing.
-        if boundary == Boundary::Dropped || runs_once && !difference.has_rows() {
+        if boundary == Boundary::Dropped {
             calls.clear();
         }
         visit(order, None, &calls, difference)

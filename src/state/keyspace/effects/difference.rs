@@ -208,11 +208,6 @@ impl Difference<'_> {
         self.old_meta.databases[db.into()].space != self.meta.databases[db.into()].space
     }
 
-    /// Returns whether any row was written.
-    pub(crate) fn has_rows(&self) -> bool {
-        !self.written.is_empty()
-    }
-
     /// Returns a database before and after the write.
     pub fn views(&self, db: u8) -> (View<'_>, View<'_>) {
         let before = view_of(&self.old_rows, &self.old_meta, &self.old_deletions, db);

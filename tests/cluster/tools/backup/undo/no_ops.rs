@@ -64,6 +64,15 @@ fn an_undo_reverts_no_write_that_changed_nothing() {
 }
 
 #[test]
+fn the_first_run_of_an_id_counts_even_if_it_changes_nothing() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SADD banned zed; SADD admins ann eve");
+    let undo = undo_after(&cluster, "SADD banned eve; SREM admins eve");
+    run(&cluster, "AK.ONCE one SADD banned eve; AK.ONCE two SREM admins eve");
+    arakoon(&cluster, &undo).fails_with(&["INCOMPLETE for 2 keys", "Nothing was changed"]);
+}
+
+#[test]
 fn polls_and_attempts_on_a_lock_hold_back_no_undo() {
     let cluster = Cluster::single_node();
     run(&cluster, "RPUSH jobs 1; SADD source 1; SET lock first");
