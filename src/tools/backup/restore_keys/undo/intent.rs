@@ -53,6 +53,11 @@ impl<'a> Intent<'a> {
                 swaps += usize::from(spec.keys.is_empty() && spec.does(Behaviour::ChangesDatabase));
                 intent.has_input |= spec.has(Flag::DenyOom) && spec.keys.len() == 1;
                 intent.add_write(*db, spec, args);
+            } else if !spec.more.subcommands.is_empty() {
+                let subcommand = spec.of_call(args);
+                if subcommand.is_write() && subcommand.check_arity(args).is_ok() {
+                    intent.add_targets(*db, subcommand, args);
+                }
             } else if has_script {
                 intent.add_read(*db, spec, args);
             }
@@ -62,13 +67,17 @@ impl<'a> Intent<'a> {
         intent
     }
 
-    fn add_write(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
+    fn add_targets(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
         let purpose = (spec.more.purpose)(args);
         if purpose.counts_without_change(false) {
             let if_existing = purpose.counts_without_change(true);
             self.targets.extend(spec.targets_of(args).map(|key| (db, &key[..], if_existing)));
         }
-        let effect = match purpose {
+    }
+
+    fn add_write(&mut self, db: u8, spec: &Spec, args: &'a [Bytes]) {
+        self.add_targets(db, spec, args);
+        let effect = match (spec.more.purpose)(args) {
             Purpose::Edit | Purpose::Attempt | Purpose::Guarded => Later::Edited,
             Purpose::Delete => Later::Deleted,
             Purpose::Overwrite => Later::Overwritten,

@@ -7,7 +7,7 @@ use super::incidents::undo_after;
 use super::{arakoon, finish, held_undo, last_index, next_command, run, shown, undo_of};
 
 /// The data, a mistake, and a later write that changes nothing. `#` stands for the key.
-const CASES: [(&str, &str, &str); 16] = [
+const CASES: [(&str, &str, &str); 17] = [
     ("SADD # a", "SADD # b", "SADD # b"),
     ("SADD # a b", "SREM # b", "SREM # b"),
     ("SADD # a", "DEL #", "SREM # a"),
@@ -18,6 +18,7 @@ const CASES: [(&str, &str, &str); 16] = [
     ("RPUSH # a b", "RPOP #", "LREM # 0 b"),
     ("RPUSH # a b", "RPOP #", "LTRIM # 0 0"),
     ("XADD # 1 f v; XADD # 2 f v", "XDEL # 1", "XDEL # 1"),
+    ("XADD # 1 f v; XGROUP CREATE # g 0", "XGROUP DESTROY # g", "XGROUP DESTROY # g"),
     ("SETBIT # 0 0", "SETBIT # 1 1", "SETBIT # 1 1"),
     ("PFADD # a", "PFADD # b", "PFADD # b"),
     ("BF.ADD # a", "BF.ADD # b", "BF.ADD # b"),
