@@ -74,6 +74,7 @@ fn run(
     let (mut published, script_reads) = (Vec::new(), data.tracking.script_reads(cx));
     let (mut denials, caller) = (Vec::new(), cx.caller(call.spec()));
     let (is_script, mut open) = (call.spec().runs_lua(), Vec::new());
+    data.pipeline.no_ops.follow_user(cx.rights.user().as_deref());
     let reply =
         questions::view(data.reader, cx, Asker::of(call.spec()), &mut |rows, now_ms, budget| {
             let view = View::open(rows, cx.client.db(), now_ms, seed)?.with_quota(budget);

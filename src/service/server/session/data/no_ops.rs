@@ -7,8 +7,10 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use resp::Reply;
 
+use crate::command::acl::User;
 use crate::command::apply::{Ending, ItemOutcome};
 use crate::command::scripting::state::{ScriptState, UnchangedKey};
 use crate::keyspace::{Version, created_since};
@@ -59,11 +61,23 @@ pub struct NoOps {
     logged: BTreeMap<u64, Logged>,
     /// The length of the journal up to which its creations have been removed from `logged`.
     journal_length: u64,
+    /// The name of the user that has made those writes.
+    user: Option<Bytes>,
     /// The first item of the current batch.
     in_batch: Option<Box<FirstNoOp>>,
 }
 
 impl NoOps {
+    /// Forgets the writes of an earlier login, because an undo may select only those of its user. It must precede
+    /// [`NoOps::need_log`].
+    pub fn follow_user(&mut self, user: Option<&User>) {
+        let name = user.map(User::name);
+        if self.user.as_ref() != name {
+            self.user = name.cloned();
+            self.logged.clear();
+        }
+    }
+
     /// Returns whether a request whose dry run on `rows` has changed nothing must enter the log nevertheless.
     /// `first` then gets what [`NoOps::expect`] needs.
     pub fn need_log(

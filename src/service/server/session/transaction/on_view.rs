@@ -90,6 +90,7 @@ pub(super) fn run(
     if position == Position::Behind && cx.is_long_step {
         return Some(Err(data.pipeline.arrivals.wait_behind(cx)));
     }
+    data.pipeline.no_ops.follow_user(cx.rights.user().as_deref());
     let viewed = questions::view(data.reader, cx, asker, &mut |rows, now_ms, budget| {
         let spooling = Spooling::new(cx, budget == LONG);
         let mut views = Views {

@@ -74,6 +74,17 @@ fn the_first_run_of_an_id_counts_even_if_it_changes_nothing() {
 }
 
 #[test]
+fn a_write_of_one_user_hides_none_of_the_next_on_its_connection() {
+    let cluster = Cluster::single_node();
+    let mut client = cluster.connect(0).expect("connect");
+    send(&mut client, "ACL SETUSER job on >one ~* +@all; ACL SETUSER app on >two ~* +@all");
+    send(&mut client, "SADD banned zed; AUTH job one; SADD banned eve; SADD banned eve");
+    send(&mut client, "AUTH app two; SADD banned eve");
+    arakoon(&cluster, &undo_of(&cluster, "--user job"))
+        .fails_with(&["INCOMPLETE for 1 key", "Nothing was changed"]);
+}
+
+#[test]
 fn polls_and_attempts_on_a_lock_hold_back_no_undo() {
     let cluster = Cluster::single_node();
     run(&cluster, "RPUSH jobs 1; SADD source 1; SET lock first");
