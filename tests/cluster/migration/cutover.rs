@@ -1,6 +1,7 @@
 //! An import opens the cluster only with a whole copy, and shows no part of one.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 use resp::Reply;
@@ -30,6 +31,27 @@ fn a_client_that_only_deletes_holds_up_the_cutover() {
     });
     importer.succeeds_with(&["had no writes"]);
     assert_eq!(ask(&cluster, "DBSIZE"), source.run("DBSIZE"));
+}
+
+#[test]
+fn a_writer_that_pauses_for_longer_than_the_import_holds_up_the_cutover() {
+    let cluster = Cluster::single_node();
+    let source = Redis::start("");
+    let mut writer = source.connect();
+    let mut write = || writer.call(&["INCR", "beats"]).expect("the source replies");
+    write();
+    let mut importer = Importer::start(&cluster, &source.address(), "");
+    let (stop, stopped) = std::sync::mpsc::channel::<()>();
+    std::thread::scope(|scope| {
+        scope.spawn(move || {
+            while stopped.recv_timeout(Duration::from_secs(4)) == Err(RecvTimeoutError::Timeout) {
+                write();
+            }
+        });
+        let _stop = stop;
+        importer.wait_for("still being written to");
+        assert!(is_refused(&cluster, "SET k v", "IMPORTING"));
+    });
 }
 
 #[test]

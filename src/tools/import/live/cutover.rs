@@ -7,8 +7,10 @@ use anyhow::bail;
 
 use super::Source;
 use super::output::Tally;
+use super::pace::time_until_clients_rest;
 use super::replica::Replica;
 use super::sentinel::ANNOUNCEMENT_TIME;
+use super::server::text;
 use super::shards::Shard;
 use super::standstill::Standstill;
 use super::upstream::wait_until_current;
@@ -38,7 +40,7 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
         let standstill = has_deletions.then(|| Standstill::begin(replica.parts().0)).transpose()?;
         let ((before, _), since) = (catch_up(replica)?, Instant::now());
         let report = (!is_busy).then(|| verify(replica, source.verify_keys)).transpose()?;
-        let quiet = time_to_watch(replica)?;
+        let quiet = time_to_watch(replica, source)?;
         replica.follow(|| since.elapsed() >= quiet)?;
         // The source's replies cover only the time before they were requested.
         let time_ms = since.elapsed().as_millis();
@@ -87,7 +89,7 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
 }
 
 /// Returns for how long a round must see no write.
-fn time_to_watch(replica: &mut Replica) -> anyhow::Result<Duration> {
+fn time_to_watch(replica: &mut Replica, source: &Source) -> anyhow::Result<Duration> {
     let (shards, output) = replica.parts();
     let mut time = QUIET
         .max(output.pace.time_until_next_write())
@@ -96,6 +98,11 @@ fn time_to_watch(replica: &mut Replica) -> anyhow::Result<Duration> {
         // A Sentinel subscribes to a channel, which shows before its first announcement.
         if shard.announced.is_some() || shard.info()?.number("pubsub_channels") > Some(0) {
             time = time.max(ANNOUNCEMENT_TIME);
+        }
+        // An importer that follows has seen the writers' pace, and their stop must be short.
+        if !source.follow {
+            let clients = shard.server.call(0, &["CLIENT", "LIST", "TYPE", "normal"])?;
+            time = time.max(time_until_clients_rest(text(&clients).unwrap_or_default()));
         }
     }
     Ok(time)

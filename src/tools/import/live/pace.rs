@@ -4,6 +4,8 @@
 use std::time::Duration;
 
 use super::spool::now_ms;
+use crate::command::spec::Category;
+use crate::command::table::find_full;
 
 /// A longer pause is not waited for, because the source's other writers are stopped meanwhile.
 const PAUSE_MS_MAX: u64 = 10_000;
@@ -34,6 +36,34 @@ impl Pace {
     pub fn time_until_next_write(&self) -> Duration {
         let silent_ms = now_ms().saturating_sub(self.latest_ms);
         Duration::from_millis((self.longest_pause_ms * 3 / 2).saturating_sub(silent_ms))
+    }
+}
+
+/// Returns the time within which a client in the source's CLIENT LIST could write again, if its last command may
+/// have been a write. This finds a writer whose pause is longer than the import.
+pub(super) fn time_until_clients_rest(list: &str) -> Duration {
+    let left_ms = |line: &str| {
+        let field = |name| line.split(' ').find_map(|it: &str| it.strip_prefix(name));
+        let spec = find_full(field("cmd=")?.as_bytes())?;
+        let may_write = [Category::Write, Category::Scripting, Category::Transaction]
+            .into_iter()
+            .any(|category| spec.is_in(category));
+        let idle_s: u64 = field("idle=")?.parse().ok()?;
+        may_write.then(|| PAUSE_MS_MAX.saturating_sub(idle_s.saturating_mul(1000)))
+    };
+    Duration::from_millis(list.lines().filter_map(left_ms).max().unwrap_or(0))
+}
+
+#[test]
+fn only_a_recent_writer_among_the_clients_is_waited_for() {
+    let client =
+        |idle_s, command| format!("id=3 name= age=90 idle={idle_s} cmd={command} user=a\n");
+    let others = client(0, "get") + &client(0, "client|list") + &client(11, "set");
+    for (idle_s, command, expected_s) in
+        [(0, "NULL", 0), (3, "incr", 7), (1, "evalsha", 9), (0, "exec", 10)]
+    {
+        let time = time_until_clients_rest(&(others.clone() + &client(idle_s, command)));
+        assert_eq!(time.as_secs(), expected_s, "{command}");
     }
 }
 
