@@ -452,6 +452,22 @@ def test_upgrade(operator: Operator) -> None:
         operator.passed("upgraded, and turned on TLS between the nodes", counters)
 
 
+def test_upgrade_with_witness(operator: Operator) -> None:
+    if not install_released(operator, f"{QUICK},replicaCount=2,witness.enabled=true"):
+        print(f"chart, witness: SKIPPED: it needs ARAKOON_RELEASED and the commit {LAST_RELEASE}")
+        return
+    with Counters(operator.target()) as counters:
+        counters.may_reconnect = True
+        operator.sh(f"{UPGRADE} --set tls.peers=accept --wait")
+        refusal = operator.refusal(f"{UPGRADE} --set tls.peers=dial")
+        expect("delete pod arakoon-witness-0" in refusal, f"the refusal does not name the witness: {refusal}")
+        operator.passed("was refused a mode that cuts off the witness", counters)
+        operator.sh(blocks("Upgrade from 0.9.0")[0])
+        pod = operator.sh("kubectl get pod arakoon-witness-0 -o jsonpath={.spec.containers[0].env}")
+        expect("PRIVATE_NETWORK" not in pod, "the witness still accepts plain connections")
+        operator.passed("upgraded two nodes and a witness, and turned on TLS between them", counters)
+
+
 PARTS: dict[str, Callable[[Operator], None]] = {
     "lifecycle": test_lifecycle,
     "single": test_single,
@@ -460,6 +476,7 @@ PARTS: dict[str, Callable[[Operator], None]] = {
     "manifest": test_manifest,
     "lost": test_lost,
     "upgrade": test_upgrade,
+    "witness": test_upgrade_with_witness,
 }
 
 

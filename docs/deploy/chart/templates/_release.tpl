@@ -88,6 +88,14 @@ so files/hook.sh checks those by the facts.
 {{- if and $isPlain $dialsTls (gt (int .Values.replicaCount) 1) (not (include "arakoon.allowsOutage" .)) -}}
   {{- fail (printf "Nothing was changed. The running nodes talk to each other without TLS, so a node that demands it would be cut off. Upgrade with --set tls.peers=accept, then with dial, and then with require, one upgrade each; the chart makes the certificate. On a private network, tls.peers=off keeps them as they are. To accept an outage once, add --set hook.allowOutage=%d." .Release.Revision) -}}
 {{- end -}}
+{{- /* The witness restarts only when its pod is deleted, and nodes that are two modes apart cannot connect. */ -}}
+{{- $witness := printf "%s-witness" (include "arakoon.fullname" .) -}}
+{{- $started := lookup "v1" "Pod" .Release.Namespace (print $witness "-0") | dig "metadata" "annotations" "checksum/config" "" -}}
+{{- $current := lookup "apps/v1" "StatefulSet" .Release.Namespace $witness | dig "spec" "template" "metadata" "annotations" "checksum/config" "" -}}
+{{- $changesMode := not (contains (printf "peers = %q" (include "arakoon.peers" .)) $config) -}}
+{{- if and $dialsTls $changesMode $started $current (ne $started $current) (not (include "arakoon.allowsOutage" .)) -}}
+  {{- fail (printf "Nothing was changed. The witness runs with an older config, so this tls.peers could cut it off. Run `kubectl delete pod %s-0`, wait until it is ready, and repeat the upgrade." $witness) -}}
+{{- end -}}
 {{- $backup := lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-backup" (include "arakoon.fullname" .)) -}}
 {{- /* If the backup does not work, other keys may be what repairs it. */ -}}
 {{- if dig "status" "availableReplicas" 0 $backup -}}
