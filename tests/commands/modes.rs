@@ -35,7 +35,7 @@ const REFUSALS_OF_NODE_COMMANDS: [&str; 4] = [
     "-ERR unknown command 'sentinel'",
 ];
 /// The commands that change how a connection handles later commands. They cannot be wrapped in a mode.
-const FRAMING: [&str; 12] = [
+const FRAMING: [&str; 13] = [
     "multi",
     "exec",
     "discard",
@@ -45,6 +45,7 @@ const FRAMING: [&str; 12] = [
     "reset",
     "quit",
     "monitor",
+    "psync",
     "client reply",
     "client pause",
     "ak.export",
