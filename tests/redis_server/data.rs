@@ -97,6 +97,13 @@ fn a_partial_load_leaves_nothing() {
 }
 
 #[test]
+fn a_command_whose_result_redis_does_not_define_is_refused_with_its_key() {
+    let site = with_append_only_file("ZADD mixed 1 a 2 b; ZREMRANGEBYLEX mixed [a [a");
+    site.refuses("", r#"key "mixed" in database 0 may differ"#);
+    assert!(site.names("arakoon").is_empty() && site.path(PART).exists());
+}
+
+#[test]
 fn the_files_of_a_running_redis_are_left_alone() {
     let site = with_append_only_file("SET k v");
     let _writer = File::options().append(true).open(site.path(PART)).unwrap();
@@ -200,17 +207,16 @@ fn a_loaded_node_needs_no_rebuild_but_survives_one() {
     for engine in ["sled", "sled-rows"] {
         let site = with_append_only_file(
             "SET gone v PXAT 5; SET brief v EX 900; ZADD same 1 a 1 b; ZREMRANGEBYLEX same [a [a; \
-             ZADD mixed 1 a 2 b; ZREMRANGEBYLEX mixed [a [a; SELECT 19; RPUSH list a b",
+             SELECT 19; RPUSH list a b",
         );
         let flags = format!("--databases 20 --arakoon-engine {engine}");
         let (node, output) = (site.start(&flags), site.read("output"));
         assert!(!output.contains("rebuilding"), "{output}");
-        assert!(output.contains("mixed") && output.matches("may differ").count() == 1, "{output}");
         site.expect("SELECT 19; RPUSH list c", ":3");
         drop(node);
         fs::remove_dir_all(site.path("arakoon-node/store")).unwrap();
         let _node = site.start(&flags);
-        site.expect("KEYS *", r#"["brief", "mixed", "same"]"#);
+        site.expect("KEYS *", r#"["brief", "same"]"#);
         site.expect("SELECT 19; LRANGE list 0 -1", r#"["a", "b", "c"]"#);
     }
 }
