@@ -88,11 +88,17 @@ const fn change(
 
 fn min_version(args: &[Bytes]) -> u16 {
     match args {
-        [_, name, ..] if is(name, "SERVE") => V10,
         [_, name, _, _, .., last] if is(name, "BEGIN") && is(last, "LOADING") => V10,
         _ => group::min_version(args),
     }
 }
+
+const SERVE: Spec = change(
+    ("ak.import|serve", 4, write_kind!(run_and_groups, serve, Changes)),
+    &[],
+    "run groups",
+    "Lets clients read an import that was begun with LOADING, until it is reset.",
+);
 
 static SUBCOMMANDS: &[Spec] = &[
     change(
@@ -108,12 +114,7 @@ static SUBCOMMANDS: &[Spec] = &[
         "Atomically applies a source's commands and stores its position, unless that has been done.",
     )
     .complexity("Depends on the commands"),
-    change(
-        ("ak.import|serve", 4, write_kind!(run_and_groups, serve, Changes)),
-        &[],
-        "run groups",
-        "Lets clients read an import that was begun with LOADING, until it is reset.",
-    ),
+    Spec { more: More { min_version: |_| V10, ..SERVE.more }, ..SERVE },
     change(
         ("ak.import|reset", 4, write_kind!(run_and_groups, reset, Changes)),
         &[Behaviour::Deletes],
