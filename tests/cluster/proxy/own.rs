@@ -15,6 +15,11 @@ fn start(cluster: &mut Cluster) -> Vec<String> {
     let lines: Vec<String> = proxies.iter().zip(dead..).map(line).collect();
     cluster.set_each_node_settings(&lines.iter().map(String::as_str).collect::<Vec<_>>());
     cluster.start_all();
+    // The tool would use the advertised addresses.
+    eventually("the cluster forms", || {
+        (0..3).for_each(|member| drop(cluster.call(member, &["AK.MEMBER", "BOOTSTRAP"])));
+        cluster.master_now()
+    });
     proxies
 }
 
