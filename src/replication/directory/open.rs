@@ -177,7 +177,7 @@ pub fn open(
     // The log of a restore or a recovery replaces the one that the mark is for.
     startup::finish_switch(&*disk, directory)?;
     let is_copy = copy_mark::is_copy(directory)
-        .with_context(|| format!("cannot read log/mark in {}", directory.display()))?;
+        .with_context(|| format!("cannot read {}", directory.join("log/mark").display()))?;
     if is_copy {
         tracing::info!("{} is a copy of the node's files", directory.display());
     }
