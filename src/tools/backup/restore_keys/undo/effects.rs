@@ -301,6 +301,8 @@ impl Effects {
                             revived.push((*db, name, header.version));
                         }
                         None if is_deleted => {}
+                        // The undo has seen a write that changed the key, and has kept its value.
+                        _ if !matches!(record.later, Later::Nothing | Later::Deleted) => {}
                         _ => self.overtaken.extend(record.is_named.then_some((*db, name))),
                     }
                 }
