@@ -70,7 +70,7 @@ fn effect(line: &str) -> Option<String> {
     let join = args.join.as_ref().map(|server| (server, &args.client, &args.tls_dir));
     let rejoins = args.rejoin && args.config.is_some();
     let node = (serve::options(args).ok()?, serve::password(args).ok()?);
-    Some(format!("{node:?} {join:?} {rejoins} {:?}", args.exit_with_parent))
+    Some(format!("{node:?} {join:?} {rejoins} {:?} {}", args.exit_with_parent, args.check))
 }
 
 #[test]

@@ -38,11 +38,13 @@ fn times_are_read_as_people_write_them() {
 }
 
 #[test]
-fn export_and_restore_warn_of_an_open_import() {
+fn an_export_refuses_an_open_import_and_a_restore_keeps_it_open() {
     let cluster = Cluster::single_node();
     ask(&cluster, &["AK.IMPORT", "BEGIN", "1", "source"]);
     let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
-    arakoon(&cluster, &export).succeeds_with(&["WARNING: left out whatever the open import"]);
+    arakoon(&cluster, &export).fails_with(&["the open import", "--drop-unsupported"]);
+    arakoon(&cluster, &format!("{export} --drop-unsupported"))
+        .succeeds_with(&["left out whatever the open import"]);
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     arakoon(&cluster, "restore --from backup --dir restored")
         .succeeds_with(&["WARNING: an import was open"]);
