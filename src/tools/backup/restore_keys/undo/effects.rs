@@ -302,7 +302,7 @@ impl Effects {
                         }
                         None if is_deleted => {}
                         // The undo has seen a write that changed the key, and has kept its value.
-                        _ if !matches!(record.later, Later::Nothing | Later::Deleted) => {}
+                        _ if matches!(record.later, Later::Edited | Later::Overwritten) => {}
                         _ => self.overtaken.extend(record.is_named.then_some((*db, name))),
                     }
                 }
