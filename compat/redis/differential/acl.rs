@@ -32,6 +32,8 @@ const NEWER_OPTIONS: [&str; 4] = ["IFEQ", "IFNE", "IFDEQ", "IFDNE"];
 struct Reference {
     client: Client,
     commands: Vec<&'static Spec>,
+    /// A node refuses an empty password on purpose, although its rules can express one.
+    sets_empty_passwords: bool,
     _redis: Redis,
 }
 
@@ -44,7 +46,8 @@ impl Reference {
         };
         let redis = Redis::start_program(program, "", Access::default());
         let client = Client::connect(&redis.address(), WAIT_TIMEOUT).expect("connect to Redis");
-        let mut reference = Reference { client, commands: Vec::new(), _redis: redis };
+        let mut reference =
+            Reference { client, commands: Vec::new(), sets_empty_passwords: true, _redis: redis };
         let hello = reference.call("hello 3");
         let version = text::of(field(&hello, "version"));
         assert!(version.contains("7.2."), "ARAKOON_REDIS_7_2 names Redis {version}");
@@ -74,7 +77,9 @@ impl Reference {
             let mut rng = Rng::with_seed(seed);
             let mut calls = vec![words("acl setuser u reset")];
             for _ in 0..CHANGES_PER_SEED {
-                calls.push([words("acl setuser u"), random::rules(&mut rng, &names)].concat());
+                let mut rules = random::rules(&mut rng, &names);
+                rules.retain(|rule| self.sets_empty_passwords || rule != ">");
+                calls.push([words("acl setuser u"), rules].concat());
                 calls.extend([words("acl getuser u"), words("acl list")]);
                 let dry_run = |_| [words("acl dryrun u"), self.random_call(&mut rng)].concat();
                 calls.extend((0..CALLS_PER_CHANGE).map(dry_run));
@@ -247,6 +252,7 @@ fn acl_categories_and_key_permissions_match_redis() {
 #[test]
 fn acl_commands_of_a_node_match_redis() {
     let Some(mut reference) = Reference::start() else { return };
+    reference.sets_empty_passwords = false;
     // A single node never loses its lease to another node, however slow the machine is.
     let cluster = Cluster::single_node();
     let mut client = cluster.connect(0).expect("connect to the node");
