@@ -274,6 +274,8 @@ impl Effects {
                 (named, _) => {
                     let later = named.map_or(Later::Edited, |it| Later::Edited.max(*it));
                     record.note_change(write, later);
+                    // The undo's assertions see this write, so it is never reverted unnoticed.
+                    record.is_named &= is_undo;
                 }
             }
             self.ledger.set(key.db, key.name, &record)
@@ -301,8 +303,6 @@ impl Effects {
                             revived.push((*db, name, header.version));
                         }
                         None if is_deleted => {}
-                        // The undo has seen a write that changed the key, and has kept its value.
-                        _ if matches!(record.later, Later::Edited | Later::Overwritten) => {}
                         _ => self.overtaken.extend(record.is_named.then_some((*db, name))),
                     }
                 }
