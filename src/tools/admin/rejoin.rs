@@ -44,8 +44,8 @@ pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOp
         let may_predate = is_lone_copy || (awaits_members && copy_mark::is_copy(&node.dir)?);
         ensure!(
             !may_predate,
-            "{} is a copy that may predate the config's other members; start those first. If it has all \
-             the data, delete {}",
+            "{} is a copy that may predate the config's other members; start those first, or delete \
+             removed ones from the config. If it has all the data, delete {}",
             node.dir.display(),
             copy_mark::path(&node.dir).display()
         );
