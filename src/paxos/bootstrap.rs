@@ -117,6 +117,10 @@ impl Replica {
     /// cannot outlast the disk or the process for which it was meant.
     pub fn request_bootstrap(&mut self, until_us: u64) {
         self.bootstrap.requested_until_us = until_us;
+        // The only node of a region has no reply to wait for.
+        if self.settings.member_count == 1 && self.state.members.is_empty() {
+            self.bootstrap_if_all_are_empty();
+        }
     }
 
     /// Returns whether this node may form a cluster, or report that it is empty. A log that starts at an
@@ -124,7 +128,7 @@ impl Replica {
     /// decision to the nodes with data.
     fn may_bootstrap(&self) -> bool {
         self.now_us < self.bootstrap.requested_until_us
-            || self.settings.member_count == 1
+            || (self.settings.member_count == 1 && !self.settings.has_other_region)
             || self.log.base().index > Index(0)
             || self.is_witness()
             || plants(Bug::EmptyNodesBootstrapUnasked)

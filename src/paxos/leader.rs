@@ -6,6 +6,7 @@
 //! one chunk at a time. A follower whose next entry has been compacted is told to fetch a snapshot.
 
 use super::health::LeaderHealth;
+use super::lag::ChosenTimes;
 use super::lease::{LeaseEnds, Leases};
 use super::member_list::{Member, MemberState};
 use super::message::Message;
@@ -56,6 +57,7 @@ pub(super) struct LeaderState {
     /// The chosen index at the last two samples, the older first. A sample is taken twice per lease.
     chosen_samples: [Index; 2],
     sample_at_us: u64,
+    chosen_times: ChosenTimes,
     /// The total size of the values proposed under this ballot. The leader uses its growth to pace
     /// the entries that it sends to lagging followers.
     pub proposed_bytes: u64,
@@ -100,6 +102,8 @@ pub struct FollowerStatus {
     pub may_lead: bool,
     /// The microseconds since the follower's last reply.
     pub silent_us: u64,
+    /// The age of the oldest chosen entry that the follower lacks, or its silence if that is longer.
+    pub lag_us: u64,
     /// Whether the follower replies to heartbeats, but has stopped storing entries.
     pub is_stalled: bool,
     /// Whether the follower needs a snapshot, because its next entry has been compacted.
@@ -145,6 +149,7 @@ impl Replica {
             witnesses_compact_to: Index(0),
             chosen_samples: [last.index; 2],
             sample_at_us: now_us,
+            chosen_times: ChosenTimes::default(),
             proposed_bytes: 0,
         };
         self.role = Role::Leader(Box::new(leading));
@@ -249,6 +254,7 @@ impl Replica {
         }
         let chosen = self.chosen;
         let Some(leading) = self.leading() else { return };
+        leading.chosen_times.note(chosen, now_us);
         if now_us >= leading.sample_at_us {
             leading.sample_at_us = now_us + lease_us / 2;
             leading.chosen_samples = [leading.chosen_samples[1], chosen.max(leading.adopted)];
@@ -619,6 +625,8 @@ impl Replica {
             votes: is(progress, Member::votes),
             may_lead: is(progress, |it| it.is_data_voter() && it.state == MemberState::Active),
             silent_us: self.now_us - progress.heard_at_us,
+            lag_us: (leading.chosen_times.age_us(progress.matched, self.now_us))
+                .max(self.now_us - progress.heard_at_us),
             is_stalled: (self.has_stalled(progress) || progress.is_impaired())
                 && self.now_us <= progress.heard_at_us + self.settings.lease_us,
             behind: progress.behind,

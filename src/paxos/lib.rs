@@ -69,6 +69,7 @@ mod election;
 mod follower;
 mod handover;
 mod health;
+mod lag;
 mod leader;
 mod lease;
 mod log;

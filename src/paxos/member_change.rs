@@ -28,6 +28,9 @@ pub enum MemberChange {
     Remove(String),
     /// Makes a learner a voter once it has caught up, or withdraws the removal of a voter.
     Promote(String),
+    /// Makes the region of this member the voters, and the other region the standby. It changes nothing if
+    /// the member is a voter that stays one, and reverses a switch that is in progress.
+    Switch(String),
     /// Changes those of a member's addresses and zone that are given.
     Update {
         /// The member's name.
@@ -66,6 +69,9 @@ impl MemberList {
                 let id = self.id_of(name)?;
                 let member = &mut next.members[usize::from(id.0)];
                 match member.role {
+                    MemberRole::Standby => {
+                        return Err(format!("{name} is a standby; use `arakoon standby switch`"));
+                    }
                     MemberRole::Voter if member.state == MemberState::Leaving => {
                         member.state = MemberState::Active;
                     }
@@ -85,6 +91,7 @@ impl MemberList {
                     }
                 }
             }
+            MemberChange::Switch(name) => next.switch_to(name)?,
             MemberChange::Update { name, client_address, peer_address, zone } => {
                 let member = &mut next.members[usize::from(self.id_of(name)?.0)];
                 if member.is_data_voter() && zone.is_some() && *zone != member.zone {
@@ -96,6 +103,17 @@ impl MemberList {
                 member.zone = zone.clone().or(member.zone.take());
             }
         }
+        // A further voter would belong to neither region.
+        let adds = matches!(
+            change,
+            MemberChange::Add(_) | MemberChange::Replace { .. } | MemberChange::Promote(_)
+        );
+        if adds && next != *self && self.members.iter().any(Member::is_yielding) {
+            return Err(
+                "a switch is in progress; complete or reverse it with `arakoon standby switch`"
+                    .into(),
+            );
+        }
         next.check_limits()?;
         Ok(next)
     }
@@ -105,6 +123,39 @@ impl MemberList {
             let names: Vec<&str> = self.iter().map(|(_, member)| member.name.as_str()).collect();
             format!("no member is named {name}; the members are {}", names.join(", "))
         })
+    }
+
+    /// Marks all members of both regions at once, and changes no vote. So every list says to which region
+    /// each member belongs, and any leader can complete or reverse the switch.
+    fn switch_to(&mut self, name: &str) -> Result<(), String> {
+        let target = &self.members[usize::from(self.id_of(name)?.0)];
+        if target.role == MemberRole::Voter && !target.is_yielding() {
+            return Ok(());
+        }
+        if !target.is_standby() && !target.is_yielding() {
+            return Err(format!("{name} is a {}, and no standby", target.role.name()));
+        }
+        for member in self.members.iter_mut().filter(|it| !it.is_removed()) {
+            let (name, joining) = (&member.name, MemberState::Joining { replaces: None });
+            (member.role, member.state) = match (member.role, member.state) {
+                (MemberRole::Witness, _) => {
+                    return Err(format!(
+                        "a cluster with a witness cannot switch; first remove {name} with `arakoon member remove`"
+                    ));
+                }
+                (_, MemberState::Leaving | MemberState::Joining { replaces: Some(_) }) => {
+                    return Err(format!(
+                        "{name} is leaving or replaces a member; wait until that is complete"
+                    ));
+                }
+                unchanged @ (MemberRole::Learner, _) => unchanged,
+                (MemberRole::Standby, _) => (MemberRole::Voter, joining),
+                (_, MemberState::Joining { .. }) => (MemberRole::Standby, MemberState::Active),
+                (role, MemberState::Yielding) => (role, MemberState::Active),
+                (role, _) => (role, MemberState::Yielding),
+            };
+        }
+        Ok(())
     }
 
     /// Refuses while a zone is suspended. The move could end the suspension although no further voter
@@ -191,7 +242,8 @@ impl MemberList {
         }
         let stays = |id: NodeId| self.replacement_of(id).is_none();
         let future_voters = self.iter().filter(|(id, member)| {
-            member.role != MemberRole::Learner && member.state != MemberState::Leaving && stays(*id)
+            let goes = matches!(member.state, MemberState::Leaving | MemberState::Yielding);
+            !member.is_learner() && !goes && stays(*id)
         });
         let is_witness: Vec<bool> = future_voters.map(|(_, member)| member.is_witness()).collect();
         if is_witness.len() > VOTERS_MAX {
@@ -200,7 +252,9 @@ impl MemberList {
             ));
         }
         let can_lead = |it: &Member| it.is_data_voter() && it.state == MemberState::Active;
-        if !self.members.iter().any(can_lead) {
+        let is_switching = self.members.iter().any(Member::is_yielding)
+            && self.members.iter().any(Member::awaits_vote);
+        if !self.members.iter().any(can_lead) && !is_switching {
             return Err("no voter with data would remain; add one, and wait until it votes".into());
         }
         // A lagging witness skips the entries that the leader has compacted. If two witnesses do so in
@@ -260,6 +314,30 @@ mod tests {
         assert_eq!(list.voters().iter().collect::<Vec<_>>(), [NodeId(0), NodeId(1)]);
         let again = list.changed(&MemberChange::Add(member("n3")), LEADER).expect("a free name");
         assert_eq!(again.find("n3"), Some(NodeId(6)), "a name can return, but its id cannot");
+    }
+
+    #[test]
+    fn a_switch_changes_no_vote_and_can_be_repeated_or_reversed() {
+        let switch =
+            |list: &MemberList, to: &str| list.changed(&MemberChange::Switch(to.into()), LEADER);
+        let mut before = list(5);
+        before.members[3].role = MemberRole::Standby;
+        before.members[4].role = MemberRole::Learner;
+        let during = switch(&before, "n4").expect("n4 is a standby");
+        assert!(during != before && during.voters() == before.voters());
+        assert_eq!(switch(&during, "n4").as_ref(), Ok(&during));
+        assert_eq!(switch(&during, "n2").as_ref(), Ok(&before));
+        for (list, change, reason) in [
+            (&during, MemberChange::Add(member("n6")), "a switch is in progress"),
+            (&during, MemberChange::Remove("n4".into()), "no voter with data would remain"),
+            (&before, MemberChange::Promote("n4".into()), "n4 is a standby"),
+            (&before, MemberChange::Switch("n5".into()), "n5 is a learner"),
+        ] {
+            let refusal = list.changed(&change, LEADER).expect_err(reason);
+            assert!(refusal.contains(reason), "{refusal}");
+        }
+        before.members[2].role = MemberRole::Witness;
+        assert!(switch(&before, "n4").is_err_and(|it| it.contains("with a witness")));
     }
 
     #[test]

@@ -6,12 +6,13 @@ use serde::{Deserialize, Serialize};
 
 use super::quorum::NodeSet;
 use super::types::NodeId;
+use arakoon_planted::{Bug, plants};
 
 /// The most member ids that a cluster can use in its lifetime. An id is never reused.
 pub const IDS_MAX: usize = 255;
 /// The most members at one time, including learners.
 pub const MEMBERS_MAX: usize = 16;
-/// The most members with a vote. A replacement exceeds it until the old member is removed.
+/// The most members with a vote. A replacement or a switch exceeds it until it is complete.
 pub const VOTERS_MAX: usize = 7;
 /// The longest name of a member or a zone, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;
@@ -32,11 +33,15 @@ pub enum MemberRole {
     Witness,
     /// The member holds all data, but has no vote.
     Learner,
+    /// The member is a learner in another region, to which clients are never sent. It needs cluster
+    /// version 10.
+    Standby,
 }
 
 impl MemberRole {
     /// All roles.
-    pub const ALL: [MemberRole; 3] = [MemberRole::Voter, MemberRole::Witness, MemberRole::Learner];
+    pub const ALL: [MemberRole; 4] =
+        [MemberRole::Voter, MemberRole::Witness, MemberRole::Learner, MemberRole::Standby];
 
     /// Returns the word for this role in commands and config files.
     pub fn name(self) -> &'static str {
@@ -44,6 +49,7 @@ impl MemberRole {
             MemberRole::Voter => "voter",
             MemberRole::Witness => "witness",
             MemberRole::Learner => "learner",
+            MemberRole::Standby => "standby",
         }
     }
 
@@ -69,6 +75,8 @@ pub enum MemberState {
     Leaving,
     /// The member is gone for ever. Its entry only keeps its id from being reused.
     Removed,
+    /// The member still votes. The leader makes it a standby once no voter is joining.
+    Yielding,
 }
 
 impl MemberState {
@@ -79,6 +87,7 @@ impl MemberState {
             MemberState::Joining { .. } => "joining",
             MemberState::Leaving => "leaving",
             MemberState::Removed => "removed",
+            MemberState::Yielding => "yielding",
         }
     }
 }
@@ -106,8 +115,22 @@ pub struct Member {
 impl Member {
     /// Returns whether the member's promises, votes and lease grants count.
     pub fn votes(&self) -> bool {
-        self.role != MemberRole::Learner
-            && matches!(self.state, MemberState::Active | MemberState::Leaving)
+        !self.is_learner() && !self.is_joining() && !self.is_removed()
+    }
+
+    /// Returns whether the member's role has no vote.
+    pub fn is_learner(&self) -> bool {
+        matches!(self.role, MemberRole::Learner | MemberRole::Standby)
+    }
+
+    /// Returns whether the member is a standby.
+    pub fn is_standby(&self) -> bool {
+        self.role == MemberRole::Standby
+    }
+
+    /// Returns whether the member still votes, but is about to become a standby.
+    pub fn is_yielding(&self) -> bool {
+        self.state == MemberState::Yielding
     }
 
     /// Returns whether the member votes and holds all data. Only such a member can lead, and only
@@ -124,6 +147,11 @@ impl Member {
     /// Returns whether the member is still catching up.
     pub fn is_joining(&self) -> bool {
         matches!(self.state, MemberState::Joining { .. })
+    }
+
+    /// Returns whether the member is a voter with data that has yet to get its vote.
+    pub(super) fn awaits_vote(&self) -> bool {
+        self.role == MemberRole::Voter && self.is_joining()
     }
 
     /// Returns whether the member has been removed.
@@ -175,6 +203,11 @@ impl MemberList {
     /// Returns the members whose votes count.
     pub fn voters(&self) -> NodeSet {
         self.select(Member::votes)
+    }
+
+    /// Returns whether a voter has yet to get its vote. No member yields its own before that.
+    pub(super) fn awaits_voter(&self) -> bool {
+        !plants(Bug::VoterYieldsEarly) && self.members.iter().any(Member::awaits_vote)
     }
 
     /// Returns the sorted names of the zones that have a voter with data, suspended or not.

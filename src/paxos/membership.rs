@@ -19,6 +19,8 @@ pub struct Membership {
     own_id: NodeId,
     /// The members as the config file describes them.
     configured: Vec<Member>,
+    /// The names of those that the config file puts into the other region.
+    other_region: Vec<String>,
     list: Option<MemberList>,
 }
 
@@ -30,7 +32,31 @@ impl Membership {
     pub fn new(cluster_name: String, members: Vec<Member>, own_id: NodeId) -> Membership {
         let count = members.len();
         assert!(usize::from(own_id.0) < count, "{own_id} is not one of {count} members");
-        Membership { cluster_name, configured: members.clone(), members, own_id, list: None }
+        let (configured, other_region) = (members.clone(), Vec::new());
+        Membership { cluster_name, configured, other_region, members, own_id, list: None }
+    }
+
+    /// Records the config's nodes in the other region. They become members only through a member list.
+    pub fn with_other_region(mut self, nodes: Vec<Member>) -> Membership {
+        self.other_region = nodes.iter().map(|node| node.name.clone()).collect();
+        self.configured.extend(nodes);
+        self
+    }
+
+    /// Iterates over the nodes that the config file puts into the other region, whether or not they are members.
+    pub fn other_region(&self) -> impl Iterator<Item = &Member> {
+        self.other_region.iter().filter_map(|name| self.configured(name))
+    }
+
+    /// Iterates over the other region's nodes that have never been members of this cluster, as after a
+    /// recovery or a restore.
+    pub fn absent_standbys(&self) -> impl Iterator<Item = &Member> {
+        self.other_region().filter(|node| self.members.iter().all(|it| it.name != node.name))
+    }
+
+    /// Returns all nodes of the config file.
+    pub fn configured_members(&self) -> &[Member] {
+        &self.configured
     }
 
     /// Returns the membership that the chosen list `list` defines, in which this node has the id
@@ -101,7 +127,10 @@ impl Membership {
                 let is_needed = |it: &Member| {
                     it.role != MemberRole::Learner || self.configured(&it.name).is_some()
                 };
-                let is_member = |listed: &Member| self.iter().any(|(_, it)| it.name == listed.name);
+                let is_member = |listed: &Member| {
+                    let members = self.iter().map(|(_, member)| member);
+                    members.chain(self.absent_standbys()).any(|it| it.name == listed.name)
+                };
                 !self.configured.iter().all(is_member)
                     || self.iter().any(|(_, member)| is_needed(member) && !agrees(member))
             }
@@ -123,6 +152,7 @@ impl Membership {
 
     /// Records the nodes that only the config of `other` lists. They do not become members.
     pub fn with_config_of(mut self, other: &Membership) -> Membership {
+        self.other_region.clone_from(&other.other_region);
         for node in &other.configured {
             if self.configured(&node.name).is_none() {
                 self.configured.push(node.clone());

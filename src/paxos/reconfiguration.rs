@@ -9,7 +9,7 @@
 //! - the members that respond form a quorum of the new list.
 
 use super::leader::LeaderState;
-use super::member_list::{Member, MemberList, MemberState};
+use super::member_list::{Member, MemberList, MemberRole, MemberState};
 use super::progress::Progress;
 use super::quorum::{NodeSet, Quorums};
 use super::replica::{Replica, Role};
@@ -69,10 +69,17 @@ impl Replica {
         own.is_some_and(Member::is_removed)
     }
 
-    /// Returns whether this node leads and is to be removed, so that it should hand over.
+    /// Returns whether this node is to be removed, or to become a standby now that the other region votes.
+    pub fn must_give_up_vote(&self) -> bool {
+        let list = &self.members.list;
+        list.get(self.settings.node).is_some_and(|own| {
+            own.state == MemberState::Leaving || (own.is_yielding() && !list.awaits_voter())
+        })
+    }
+
+    /// Returns whether this node leads and must give up its vote, so that it should hand over.
     pub fn must_hand_over(&self) -> bool {
-        let own = self.members.list.get(self.settings.node);
-        own.is_some_and(|own| own.state == MemberState::Leaving) && self.is_settled()
+        self.must_give_up_vote() && self.is_settled()
     }
 
     /// Tells the replica about a list that another node knows to be chosen. A node that was down
@@ -135,7 +142,8 @@ impl Replica {
         let Role::Leader(leading) = &self.role else { return Err(ChangeRefused::NotLeader) };
         let (before, after) = (self.members.list.voters(), next.voters());
         let changed = before.without(after).len() + after.without(before).len();
-        assert!(changed <= 1 && after.contains(self.settings.node), "{before:?} to {after:?}");
+        let is_single = changed <= 1 || plants(Bug::SwitchGivesVotesAtOnce);
+        assert!(is_single && after.contains(self.settings.node), "{before:?} to {after:?}");
         if !self.is_settled() {
             return Err(ChangeRefused::Busy);
         }
@@ -231,9 +239,10 @@ impl Replica {
     }
 
     /// Takes the next step that needs no operator: it activates a joining member that has caught up,
-    /// or removes a leaving one.
+    /// removes a leaving one, or makes a yielding one a standby.
     pub(super) fn advance_members(&mut self) {
-        let is_changing = |it: &Member| it.is_joining() || it.state == MemberState::Leaving;
+        let is_changing =
+            |it: &Member| !matches!(it.state, MemberState::Active | MemberState::Removed);
         if !self.members.list.members.iter().any(is_changing) || !self.is_settled() {
             return;
         }
@@ -244,7 +253,7 @@ impl Replica {
         }
     }
 
-    /// Returns the list in which the joining or leaving member `id` has finished doing so, if it is
+    /// Returns the list in which the member `id` has finished joining, leaving or yielding, if it is
     /// ready for that.
     fn after_next_step(&self, id: NodeId) -> Option<MemberList> {
         let Role::Leader(leading) = &self.role else { return None };
@@ -252,6 +261,10 @@ impl Replica {
         let progress = leading.progress.iter().find(|progress| progress.node == id)?;
         let mut next = self.members.list.clone();
         let member = &mut next.members[usize::from(id.0)];
+        if member.is_yielding() {
+            (member.role, member.state) = (MemberRole::Standby, MemberState::Active);
+            return (!self.members.list.awaits_voter()).then_some(next);
+        }
         let MemberState::Joining { replaces } = member.state else {
             member.remove();
             return Some(next);
@@ -262,6 +275,10 @@ impl Replica {
             Some(old) if old.state == MemberState::Active => old.state = MemberState::Leaving,
             Some(old) if old.is_joining() => old.remove(),
             _ => {}
+        }
+        if plants(Bug::SwitchGivesVotesAtOnce) {
+            let joining = next.members.iter_mut().filter(|it| it.awaits_vote());
+            joining.for_each(|it| it.state = MemberState::Active);
         }
         let is_ready = self.is_admitted(progress) && self.keeps_up(leading, progress);
         (is_ready && !progress.is_catching_up).then_some(next)

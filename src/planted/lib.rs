@@ -334,6 +334,10 @@ pub enum Bug {
     LeaseOutlivesMembers,
     /// The replies of members without a vote count toward a majority.
     LearnerCounts,
+    /// A switch gives all members of the standby their votes in one list.
+    SwitchGivesVotesAtOnce,
+    /// A voter becomes a standby before the other region has its votes.
+    VoterYieldsEarly,
     /// A new member gets the id of a removed one.
     MemberIdReused,
     /// An empty node that knows a member list bootstraps a cluster with itself as a voter.

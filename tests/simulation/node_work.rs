@@ -157,7 +157,8 @@ impl World {
         }
         let copies = if self.chance(network.repeat) { 2 } else { 1 };
         for _ in 0..copies {
-            let mut delay_us = 50 + self.plan.distance_us + self.delay_us(network.delay_us_max);
+            let mut delay_us =
+                50 + self.distance_us(from, to) + self.delay_us(network.delay_us_max);
             if self.chance(network.late) {
                 delay_us += self.rng.u64(..=network.late_us_max);
             }

@@ -113,6 +113,8 @@ pub struct Plan {
     pub preferred_zone: Option<String>,
     /// The longest pause between two changes of the members, if they change; see `members/`.
     pub member_change_us_max: Option<u64>,
+    /// The size of the standby. If there is one, the operator only adds it and switches.
+    pub standbys: usize,
     /// The number of additional clients that only read, on any node. If there are any, replicas
     /// serve consistent reads.
     pub replica_readers: usize,
@@ -214,6 +216,7 @@ impl Plan {
             has_witness: false,
             preferred_zone: None,
             member_change_us_max: None,
+            standbys: 0,
             replica_readers: 0,
             lease_us,
             faults_us: rng.u64(15_000_000..40_000_000),

@@ -25,6 +25,8 @@ pub const BUGS: &[Bug] = &[
     Bug::ServesBeforeRaise,
     Bug::RaiseWaitsForEveryMember,
     Bug::GateIgnoresLearner,
+    Bug::SwitchGivesVotesAtOnce,
+    Bug::VoterYieldsEarly,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
     Bug::OldNodeLoadsNewSnapshot,
@@ -538,6 +540,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             (plan.workload.lists, plan.faults_us) = (2, 10_000_000);
             plan.only(&[(Fault::Partition, 2.0), (Fault::HandOver, 4.0), (Fault::Pause, 1.0)])
         }
+        Bug::SwitchGivesVotesAtOnce | Bug::VoterYieldsEarly => crate::members::switch::plan(seed),
         // A scenario in `failover.rs` finds these.
         Bug::ReadsWithoutReadLease | Bug::ReadIndexWithoutReadLease => plan,
         // `tests/paxos_simulation` searches for these bugs in changes of the members.

@@ -327,6 +327,27 @@ tests:
             exp_annotations:
               summary: The backup of arakoon saves nothing.
               description: Check that arakoon backup --follow runs, and read its output.
+  # One standby falls silent after five minutes, and another is never added.
+  - interval: 1m
+    input_series:
+      - {series: 'arakoon_standby_lag_seconds{job="arakoon", instance="a", peer="s1"}', values: 0x4 60+60x10}
+      - {series: 'arakoon_standby_absent{job="arakoon", instance="a"}', values: 1x15}
+    alert_rule_test:
+      - {alertname: ArakoonStandbyBehind, eval_time: 6m}
+      - alertname: ArakoonStandbyBehind
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon, peer: s1}
+            exp_annotations:
+              summary: The standby s1 of arakoon is silent or behind.
+              description: A takeover would lose more writes. Check that node, and its link to the master.
+      - alertname: ArakoonStandbyAbsent
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: arakoon}
+            exp_annotations:
+              summary: The standby in the config of arakoon is no member.
+              description: Start it with empty directories, and run arakoon member sync.
   # The backup loses files after ten minutes, and needs five to repair itself.
   - interval: 1m
     input_series:

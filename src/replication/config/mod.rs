@@ -53,7 +53,7 @@ pub const LEASE_MIN: Duration = Duration::from_millis(100);
 pub const LEASE_MAX: Duration = Duration::from_secs(60);
 /// The default for [`ClusterConfig::upgrade_after`].
 pub const UPGRADE_AFTER_DEFAULT: Duration = Duration::from_secs(600);
-/// The most nodes that a config may list. Learners need not be listed.
+/// The most nodes that a config may list in one region. Learners need not be listed.
 pub const NODES_MAX: usize = 7;
 
 const MIB: u64 = 1024 * 1024;
@@ -235,7 +235,8 @@ pub struct NodeConfig {
     /// The node's data center. Either all nodes have a zone or none has. With zones, a write is
     /// acknowledged only once it is on disk in every zone.
     pub zone: Option<String>,
-    /// Whether the node is a voter with data or a witness.
+    /// Whether the node is a voter with data, a witness, or a node of the second region. That region begins
+    /// as the standby, and keeps this role in the file after a switch or a takeover.
     pub role: MemberRole,
     /// The memory of the whole process in bytes, from which its caches and memtables are sized.
     /// `None` uses the node's share of the machine or control group.
@@ -280,6 +281,23 @@ impl NodeConfig {
     /// Returns the `host:port` that is advertised to clients, for example in MOVED replies.
     pub fn advertised(&self) -> &str {
         self.advertise.as_deref().unwrap_or(&self.client)
+    }
+
+    /// Returns whether the node belongs to the region that begins as the standby.
+    pub fn is_in_second_region(&self) -> bool {
+        self.role == MemberRole::Standby
+    }
+
+    /// Returns the node as a member.
+    pub fn member(&self) -> Member {
+        Member {
+            name: self.name.clone(),
+            zone: self.zone.clone(),
+            client_address: self.advertised().to_owned(),
+            peer_address: self.peer.clone(),
+            role: self.role,
+            ..Member::default()
+        }
     }
 
     /// Returns the `host:port` on which the node listens for other nodes.
@@ -378,37 +396,53 @@ impl Config {
     /// Returns the membership as seen by the node `name`, or `None` if the config has no such node.
     /// The members are numbered in the order of the file; [`Membership::reordered`] applies the
     /// order that a cluster has stored.
+    ///
+    /// A cluster is always formed from one region, so the members are the nodes of that of `name`, and all vote.
     pub fn membership(&self, name: &str) -> Option<Membership> {
-        let own_id = NodeId(self.nodes.iter().position(|node| node.name == name)? as u8);
-        Some(Membership::new(self.cluster.id.clone(), self.members(), own_id))
+        let region = self.region_of(name);
+        let own_id = NodeId(region.iter().position(|node| node.name == name)? as u8);
+        let founder = |node: &NodeConfig| match node.role {
+            MemberRole::Standby => Member { role: MemberRole::Voter, ..node.member() },
+            _ => node.member(),
+        };
+        let members = region.into_iter().map(founder).collect();
+        let others = self.other_region(name).into_iter().map(NodeConfig::member).collect();
+        Some(Membership::new(self.cluster.id.clone(), members, own_id).with_other_region(others))
     }
 
-    /// Returns the nodes as members, in the order of the file.
+    /// Returns the nodes of the first or of the second region, in the order of the file.
+    pub fn region(&self, is_second: bool) -> Vec<&NodeConfig> {
+        self.nodes.iter().filter(|node| node.is_in_second_region() == is_second).collect()
+    }
+
+    /// Returns the nodes in the region of the node `name`, including that one.
+    pub fn region_of(&self, name: &str) -> Vec<&NodeConfig> {
+        self.region(self.node(name).is_some_and(NodeConfig::is_in_second_region))
+    }
+
+    /// Returns the nodes outside the region of the node `name`. A config without a standby has none.
+    pub fn other_region(&self, name: &str) -> Vec<&NodeConfig> {
+        self.region(!self.node(name).is_some_and(NodeConfig::is_in_second_region))
+    }
+
+    /// Returns the nodes of both regions as members, in the order of the file.
     pub fn members(&self) -> Vec<Member> {
-        let member = |node: &NodeConfig| Member {
-            name: node.name.clone(),
-            zone: node.zone.clone(),
-            client_address: node.advertised().to_owned(),
-            peer_address: node.peer.clone(),
-            role: node.role,
-            ..Member::default()
-        };
-        self.nodes.iter().map(member).collect()
+        self.nodes.iter().map(NodeConfig::member).collect()
     }
 
     /// Returns warnings about settings that are valid but probably unintended, to be logged at
     /// startup.
     pub fn warnings(&self) -> Vec<String> {
-        let nodes = self.nodes.len();
         let mut warnings = Vec::new();
-        if nodes.is_multiple_of(2) {
+        let sizes = [false, true].map(|is_second| self.region(is_second).len());
+        for nodes in sizes.into_iter().filter(|nodes| *nodes > 0 && nodes.is_multiple_of(2)) {
             warnings.push(format!(
                 "{nodes} nodes tolerate no more failures than {} would; use an odd number of nodes",
                 nodes - 1
             ));
         }
         let has = |is_wanted: &dyn Fn(&NodeConfig) -> bool| {
-            nodes == 1 || self.nodes.iter().any(is_wanted)
+            self.nodes.len() == 1 || self.nodes.iter().any(is_wanted)
         };
         let ClusterConfig { on_zone_loss, preferred_zone, .. } = &self.cluster;
         if *on_zone_loss == OnZoneLoss::Continue && !has(&|node| node.role == MemberRole::Witness) {

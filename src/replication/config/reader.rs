@@ -154,14 +154,13 @@ impl<'a> Reader<'a> {
                 "[node] must be a list; write [[node]] with two brackets".to_string(),
             ));
         };
-        if tables.is_empty() || tables.len() > NODES_MAX {
-            return Err(self.error(
-                value.span(),
-                format!(
-                    "{} nodes are listed; write 1 to {NODES_MAX} (3 or 5 are recommended), and leave out learners",
-                    tables.len()
-                ),
-            ));
+        let miscounted = |count: usize, what: &str| {
+            let advice =
+                format!("write 1 to {NODES_MAX} (3 or 5 are recommended), and leave out learners");
+            Err(self.error(value.span(), format!("{count} nodes are listed{what}; {advice}")))
+        };
+        if tables.len() > 2 * NODES_MAX {
+            return miscounted(tables.len(), "");
         }
         let mut seen = Seen::default();
         let mut nodes: Vec<NodeConfig> = Vec::new();
@@ -175,6 +174,14 @@ impl<'a> Reader<'a> {
             }
             zones.push((table.span.clone(), node.zone.is_some()));
             nodes.push(node);
+        }
+        let standbys = nodes.iter().filter(|node| node.is_in_second_region()).count();
+        match nodes.len() - standbys {
+            _ if standbys > NODES_MAX => return miscounted(standbys, " as the standby"),
+            1..=NODES_MAX => {}
+            count => {
+                return miscounted(count, if standbys > 0 { " besides the standby" } else { "" });
+            }
         }
         if zones.iter().any(|(_, has_zone)| *has_zone)
             && let Some(at) = zones.iter().position(|(_, has_zone)| !has_zone)
@@ -328,7 +335,7 @@ impl<'a> Reader<'a> {
         let (word, span) = self.required(table, "role", "witness")?;
         MemberRole::parse(word).filter(|role| *role != MemberRole::Learner).ok_or_else(|| {
             let advice =
-                "write \"voter\" or \"witness\"; learners are added with `arakoon member add`";
+                "write \"voter\", \"witness\" or \"standby\"; learners are added with `arakoon member add`";
             self.error(span, format!("invalid role \"{word}\"; {advice}"))
         })
     }

@@ -34,7 +34,8 @@ impl Profile {
 
     /// Returns whether the config gives `member` another role or zone.
     pub fn contradicts(&self, member: &Member) -> bool {
-        self.member(&member.name).is_some_and(|it| it.role != member.role || it.zone != member.zone)
+        self.member(&member.name)
+            .is_some_and(|it| it.is_witness() != member.is_witness() || it.zone != member.zone)
     }
 
     /// Returns whether all texts are short and fit into a line of INFO or of the log.

@@ -42,8 +42,9 @@ pub fn encode(node: &NodeInfo, is_for_tool: bool) -> Vec<(String, String)> {
     let followers = node.followers.iter().map(|follower| {
         let FollowerInfo { name, matched_index, silent_ms, .. } = follower;
         let (votes, behind) = (u8::from(follower.votes), u8::from(follower.needs_snapshot));
-        let value =
+        let mut value =
             format!("matched={matched_index},votes={votes},silent_ms={silent_ms},behind={behind}");
+        value.extend(follower.lag_ms.map(|lag_ms| format!(",lag_ms={lag_ms}")));
         (format!("follower_{name}"), value)
     });
     let replicas = node.stream.replicas.iter().enumerate().map(|(number, replica)| {
@@ -124,6 +125,7 @@ fn decode_follower((name, value): (&String, &String)) -> Option<FollowerInfo> {
         matched_index: attribute(value, "matched")?,
         votes: attribute(value, "votes")?,
         silent_ms: attribute(value, "silent_ms")?,
+        lag_ms: attribute(value, "lag_ms"),
         needs_snapshot: attribute(value, "behind")?,
         is_stalled: false,
     })

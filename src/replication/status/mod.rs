@@ -108,6 +108,8 @@ pub struct NodeInfo {
     pub unreachable_peers: String,
     /// The replication progress of the other members. Only a leader knows it.
     pub followers: Vec<FollowerInfo>,
+    /// The nodes of the config's other region that have never been members, separated by commas.
+    pub absent_standbys: String,
     /// The cluster version, and the versions that the members support.
     pub versions: Versions,
 
@@ -252,6 +254,7 @@ impl NodeInfo {
             list_epoch: membership.list().map_or(0, |list| list.epoch),
             is_witness: membership.own().is_witness(),
             config_differs: membership.differs_from_config(),
+            absent_standbys: absent_standbys(membership),
             ..NodeInfo::default()
         }
     }
@@ -271,6 +274,11 @@ impl NodeInfo {
     pub fn last_save_s(&self) -> u64 {
         self.snapshot_stamp_ms.max(self.started_ms) / 1000
     }
+}
+
+/// Returns [`NodeInfo::absent_standbys`].
+pub fn absent_standbys(membership: &Membership) -> String {
+    Vec::from_iter(membership.absent_standbys().map(|it| it.name.as_str())).join(",")
 }
 
 /// The role of a node, as Redis clients see it.
@@ -502,6 +510,16 @@ impl MemberInfo {
         self.role.as_deref().unwrap_or(MemberRole::Voter.name())
     }
 
+    /// Returns whether the member is a standby.
+    pub fn is_standby(&self) -> bool {
+        self.role() == MemberRole::Standby.name()
+    }
+
+    /// Returns whether the member's role has no vote.
+    pub fn is_learner(&self) -> bool {
+        self.is_standby() || self.role() == MemberRole::Learner.name()
+    }
+
     /// Returns whether the member is a witness, which serves no clients.
     pub fn is_witness(&self) -> bool {
         self.role() == MemberRole::Witness.name()
@@ -537,6 +555,8 @@ pub struct FollowerInfo {
     pub votes: bool,
     /// The time since the follower's last reply, in ms.
     pub silent_ms: u64,
+    /// Only for a standby: the age of the oldest write that it lacks, or its silence if that is longer, in ms.
+    pub lag_ms: Option<u64>,
     /// The follower lacks entries that the leader has compacted, so it needs a snapshot.
     pub needs_snapshot: bool,
     /// The follower replies, but stores no entries. INFO does not show this.

@@ -6,7 +6,6 @@
 use std::sync::Arc;
 
 use crate::node::{Refusal, Role, Status};
-use crate::paxos::MemberRole;
 use crate::planted::{Bug, plants};
 
 /// A node that lags by more entries is not ready.
@@ -97,7 +96,7 @@ pub fn readiness(node: Option<&Observation>) -> Verdict {
 pub fn readiness_without_disk(node: Option<&Observation>) -> Verdict {
     let node = in_service(node)?;
     let (status, own) = (&node.status, node.status.membership.own());
-    let is_learner = own.role == MemberRole::Learner
+    let is_learner = own.is_learner()
         || (plants(Bug::LearnerIsReadyBeforeAdmit) && status.role == Role::Learner);
     let is_suspended = own.zone.as_ref().is_some_and(|zone| status.suspended_zones.contains(zone));
     // A stalled consensus loop leaves a status that still names a master.

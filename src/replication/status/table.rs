@@ -131,6 +131,7 @@ pub(super) const GROUPS: &[Group] = &[
         field!(backups.locked_out).info_if_set("backups_locked_out"),
         field!(backups.refused).info_if_set("backups_refused"),
         field!(backups.failing).info_if_set("backups_failing"),
+        field!(absent_standbys).info_if_set("absent_standbys"),
         field!(zone).info_if_set("zone"),
         field!(on_zone_loss).info_if_set("on_zone_loss"),
         field!(backups.expected).info_if_set("expected_backups"),
@@ -183,6 +184,10 @@ pub(super) const GROUPS: &[Group] = &[
         computed!(member_counts).gauge("members", "Members of the cluster.").by("role"),
         computed!(follower_lags).by("peer")
             .gauge("follower_lag_entries", "Chosen entries that a member has not synced. Only the master reports it."),
+        computed!(standby_lags).by("peer").per(1e3).gauge("standby_lag_seconds",
+            "The age of the oldest write that a standby lacks, or its silence. Only the master reports it."),
+        computed!(|it| it.absent_standbys.split_terminator(',').count())
+            .gauge("standby_absent", "Nodes of the config's other region that have not been added."),
         field!(epoch).gauge("ballot_round", "The round of the highest promised ballot."),
         field!(lease_ms).gauge("lease_seconds", "The configured lease.").per(1e3),
         field!(expired_keys).counter("expired_keys", "Keys that have expired."),
@@ -233,7 +238,7 @@ fn certificate_expiries(NodeInfo { tls, .. }: &NodeInfo) -> Vec<(String, u64)> {
 
 fn member_counts(node: &NodeInfo) -> Vec<(String, u64)> {
     let count = |role| node.members.iter().filter(|it| it.role() == role).count() as u64;
-    ["voter", "witness", "learner"].map(|role| (role.to_owned(), count(role))).to_vec()
+    ["voter", "witness", "learner", "standby"].map(|role| (role.to_owned(), count(role))).to_vec()
 }
 
 fn follower_lags(NodeInfo { followers, chosen_index, .. }: &NodeInfo) -> Vec<(String, u64)> {
@@ -241,6 +246,10 @@ fn follower_lags(NodeInfo { followers, chosen_index, .. }: &NodeInfo) -> Vec<(St
         .iter()
         .map(|it| (it.name.clone(), chosen_index.saturating_sub(it.matched_index)))
         .collect()
+}
+
+fn standby_lags(node: &NodeInfo) -> Vec<(String, u64)> {
+    node.followers.iter().filter_map(|it| Some((it.name.clone(), it.lag_ms?))).collect()
 }
 
 /// Returns the backlogs that have this unit, by job.

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use clap::Args;
 
 use super::cluster_args::ClusterArgs;
-use crate::admin::bootstrap::Founders;
+use crate::admin::bootstrap::{Founders, add_standby};
 use crate::client::Origin;
 use crate::terminal::print;
 use crate::terminal::progress::print_line;
@@ -41,7 +41,11 @@ pub fn run(args: &BootstrapArgs) -> anyhow::Result<ExitCode> {
             Founders::named_by(connector, cluster.contact_of_any_release(CONTACT_TIMEOUT)?.status)
         }
     };
-    print(match founders.bootstrap(args.timeout, print_line)? {
+    let has_formed = founders.bootstrap(args.timeout, print_line)?;
+    if let Some(config) = cluster.config.as_ref().filter(|_| has_formed) {
+        add_standby(cluster.connector.clone(), config)?;
+    }
+    print(match has_formed {
         true => "The cluster has formed.\n",
         false => {
             "The cluster exists already, so nothing was changed. `arakoon status` shows its state.\n"

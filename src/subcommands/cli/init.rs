@@ -27,6 +27,7 @@ Examples:
   arakoon init --bundles --backup 10.0.0.10 --proxy 10.0.0.20 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --bundles --from 127.0.0.1:6379 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --bundles --add 10.0.0.4 --replace n2
+  arakoon init --bundles --standby 10.1.0.1,10.1.0.2,10.1.0.3
   arakoon init --bundles --renew
   arakoon init 10.0.0.1 10.0.0.2 10.0.0.3
   arakoon init --id shop db1.example db2.example db3.example
@@ -50,9 +51,13 @@ pub struct InitArgs {
     /// The cluster's name, which is also the master's name for Sentinel clients.
     #[arg(long, value_name = "NAME", default_value = ID_DEFAULT, value_parser = parse_name)]
     id: String,
-    /// The data center of each host, in the order of the hosts.
+    /// The data center of each host, in the order of the hosts, and then of each standby.
     #[arg(long, value_name = "ZONE,...", value_delimiter = ',', value_parser = parse_name)]
     zones: Vec<String>,
+    /// Add a standby on one or three machines in another region, to a new or a running cluster. Nodes without a
+    /// name are called s1, s2 and so on.
+    #[arg(long, value_name = "[NAME=]HOST,...", value_delimiter = ',')]
+    standby: Vec<String>,
     /// The port for Redis clients.
     #[arg(long, default_value_t = 4000, value_parser = value_parser!(u16).range(1..))]
     port: u16,
@@ -150,7 +155,8 @@ pub fn run(args: &InitArgs) -> anyhow::Result<ExitCode> {
     let is_secured = args.bundles
         || args.single.from.is_some()
         || args.listen_all
-        || !init::are_on_loopback(&args.hosts);
+        || !init::are_on_loopback(&args.hosts)
+        || !init::are_on_loopback(&args.standby);
     let beside_config = is_secured.then(|| args.config.with_file_name(bundle::PASSWORD));
     let password_file = args.password_file.clone().or(beside_config);
     let deployment = deployment(args, password_file.as_deref())?;
@@ -197,6 +203,7 @@ fn update(args: &InitArgs) -> anyhow::Result<ExitCode> {
         config: &args.config,
         added: add,
         replaced: replace,
+        standby: &args.standby,
         zones: &args.zones,
         backup: args.backup.as_deref(),
         proxies: &args.proxy,
@@ -249,6 +256,7 @@ fn installation(bundle: &Bundle, config: &Path, options: &str) -> String {
 fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<Deployment> {
     let mut deployment = Deployment {
         has_bundles: args.bundles,
+        standby: args.standby.clone(),
         backup: args.backup.clone(),
         proxies: args.proxy.clone(),
         ..Deployment::default()
@@ -257,6 +265,10 @@ fn deployment(args: &InitArgs, password_file: Option<&Path>) -> anyhow::Result<D
     ensure!(
         from.is_some() || (user.is_none() && cert.is_none()),
         "a new cluster needs --from for --user and --cert"
+    );
+    ensure!(
+        from.is_none() || args.standby.is_empty(),
+        "first grow the single node without --standby, and then run `arakoon init --bundles --standby`"
     );
     let (Some(server), Some(password_file)) = (from, password_file) else { return Ok(deployment) };
     ensure!(

@@ -32,7 +32,8 @@ pub enum MemberCommand {
         name: String,
         #[command(flatten)]
         new: NewMember,
-        /// A voter holds all data and votes, a learner has no vote, and a witness has no data.
+        /// A voter holds all data and votes, a learner has no vote, and a witness has no data. A standby is a
+        /// learner in another region.
         #[arg(long, default_value = "voter", value_parser = PossibleValuesParser::new(MemberRole::ALL.map(MemberRole::name)))]
         role: String,
         #[command(flatten)]

@@ -52,6 +52,7 @@ mod report;
 mod restore;
 mod restore_keys;
 mod serve;
+mod standby;
 mod status;
 mod tls;
 mod top;
@@ -163,6 +164,9 @@ enum Command {
     Member(member::MemberCommand),
     /// Move the master to another node, without losing a write.
     Failover(failover::FailoverArgs),
+    /// Move the cluster to its standby in another region, and back.
+    #[command(subcommand)]
+    Standby(standby::Action),
     /// Start a new cluster from one surviving node, after a majority of the nodes was permanently
     /// lost.
     Recover(recover::RecoverArgs),
@@ -328,6 +332,7 @@ fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Install(args) => install::run(&args),
         Command::Bootstrap(args) => bootstrap::run(&args),
         Command::Check(args) => check::run(&args),
+        Command::Standby(action) => standby::run(&action),
         Command::Status(args) => status::run(&args),
         Command::Top(args) => top::run(&args),
         Command::Report(args) => report::run(&args),

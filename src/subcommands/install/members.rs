@@ -240,7 +240,8 @@ impl Members {
 
     /// Returns whether several nodes wait for `arakoon bootstrap`, as far as they answer.
     pub fn is_unformed(&self) -> bool {
-        matches!(self.survey(), Found::Nodes(node) if node.members.len() > 1 && awaits_bootstrap(&node))
+        let is_alone = |node: &NodeInfo| node.members.len() <= 1 && node.absent_standbys.is_empty();
+        matches!(self.survey(), Found::Nodes(node) if !is_alone(&node) && awaits_bootstrap(&node))
     }
 
     /// Waits until the cluster serves, unless it still lacks a node or has not been formed.
@@ -333,7 +334,7 @@ fn among_members(member: &Listed, members: &[Listed]) -> Obstacle {
 }
 
 fn has_role(member: &Listed) -> bool {
-    member.counts() || (member.role == "learner" && member.state == "active" && !member.is_silent())
+    member.counts() || (member.is_learner() && member.state == "active" && !member.is_silent())
 }
 
 pub fn other_password() -> String {

@@ -5,11 +5,12 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure};
+use anyhow::{Context, bail, ensure};
 use resp::Reply;
 
-use crate::client::{ClientError, ClientOptions, Connector, Report, query};
-use crate::config::Config;
+use super::{members, standby};
+use crate::client::{ClientError, ClientOptions, Cluster, Connector, Origin, Report, query};
+use crate::config::{Config, NodeConfig};
 use crate::status::{MemberInfo, NodeInfo, NodeState};
 
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,6 +25,8 @@ pub struct Founders {
     connector: Connector,
     cluster_id: String,
     members: Vec<MemberInfo>,
+    /// The second region, which need not run.
+    standbys: Vec<MemberInfo>,
 }
 
 /// Forms a cluster from the empty nodes of `config`, with its password and TLS settings. It blocks until
@@ -33,19 +36,42 @@ pub struct Founders {
 /// missing look empty too.
 pub fn bootstrap(config: &Config, timeout: Duration) -> anyhow::Result<bool> {
     let connector = ClientOptions::default().for_nodes_of(config)?;
-    Founders::of_config(connector, config).bootstrap(Some(timeout), |_| {})
+    let has_formed =
+        Founders::of_config(connector.clone(), config).bootstrap(Some(timeout), |_| {})?;
+    if has_formed {
+        add_standby(connector, config)?;
+    }
+    Ok(has_formed)
+}
+
+/// Adds the second region of `config`, if it has one, to the cluster that has just formed.
+pub fn add_standby(connector: Connector, config: &Config) -> anyhow::Result<()> {
+    let nodes = config.region(true);
+    if nodes.is_empty() {
+        return Ok(());
+    }
+    let cluster = Cluster::of_nodes(config.clone(), connector, Origin::Option("--config"));
+    let added = members::connect(&cluster, true).and_then(|mut it| standby::add(&mut it, &nodes));
+    added.context("the cluster has formed without its standby; add that with `arakoon member sync`")
 }
 
 impl Founders {
     /// Returns the nodes of a config.
     pub fn of_config(connector: Connector, config: &Config) -> Founders {
-        let (cluster_id, members) = (config.cluster.id.clone(), query::config_members(config));
-        Founders { connector, cluster_id, members }
+        let is_second =
+            |it: &MemberInfo| config.node(&it.name).is_some_and(NodeConfig::is_in_second_region);
+        let (standbys, members) = query::config_members(config).into_iter().partition(is_second);
+        Founders { connector, cluster_id: config.cluster.id.clone(), members, standbys }
     }
 
     /// Returns the nodes that one of them names.
     pub fn named_by(connector: Connector, node: NodeInfo) -> Founders {
-        Founders { connector, cluster_id: node.cluster_id, members: node.members }
+        Founders {
+            connector,
+            cluster_id: node.cluster_id,
+            members: node.members,
+            standbys: Vec::new(),
+        }
     }
 
     /// Works like [`bootstrap`]. `progress` gets a sentence whenever the reason for the wait changes.
@@ -63,6 +89,9 @@ impl Founders {
                 return Ok(asked.is_some());
             }
             if obstacles.is_empty() && nodes.iter().all(|node| node.last_index == 0) {
+                if asked.is_none() && self.standby_has_cluster() {
+                    return Ok(false);
+                }
                 let directories = Vec::from_iter(nodes.iter().map(|it| it.incarnation.clone()));
                 ensure!(
                     *asked.get_or_insert_with(|| directories.clone()) == directories,
@@ -119,6 +148,12 @@ impl Founders {
             Some(mistake) => bail!(mistake),
             None => Ok((nodes, obstacles)),
         }
+    }
+
+    /// Returns whether the second region has the cluster, as after the loss of the first one's disks.
+    fn standby_has_cluster(&self) -> bool {
+        let reports = query::fetch_all(&self.connector, &self.standbys, REPLY_TIMEOUT);
+        reports.iter().flatten().any(|it| it.status.has_opened_log() && has_cluster(&it.status))
     }
 
     /// Fails only if the node refuses this client. The next survey shows any other failure, and a node of

@@ -26,7 +26,7 @@ pub fn objection(options: &ServerOptions) -> anyhow::Result<Option<String>> {
         return Ok(Some(format!("{} has started before", node.name)));
     }
     let mut waiting = options.config.members();
-    let first = waiting.iter().find(|member| !member.is_witness());
+    let first = waiting.iter().find(|member| !member.is_witness() && !member.is_standby());
     if let Some(first) = first.filter(|first| first.name != node.name) {
         return Ok(Some(format!("{} copies the data from {}", node.name, first.name)));
     }

@@ -13,5 +13,6 @@ mod open_cluster;
 pub mod recover;
 pub mod rejoin;
 pub mod report;
+pub mod standby;
 pub mod status;
 pub mod top;

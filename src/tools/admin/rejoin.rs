@@ -10,7 +10,7 @@ use resp::Reply;
 use crate::client::{ClientOptions, Connector, Report};
 use crate::directory::{ClusterIdentity, ServerOptions, copy_mark, data_directory};
 use crate::disk::RealDisk;
-use crate::paxos::{MemberList, MemberRole, NodeId};
+use crate::paxos::{MemberList, NodeId};
 
 /// How long each of the other nodes may take to reply.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -81,8 +81,7 @@ pub fn prepare(options: ServerOptions, rejoins: bool) -> anyhow::Result<ServerOp
 
 /// Returns whether `id` is the only voter of `list`, while the config names another node that is no learner.
 fn awaits_voters(options: &ServerOptions, list: &MemberList, id: NodeId) -> bool {
-    let is_learner =
-        |name: &str| list.iter().any(|(_, it)| it.name == name && it.role == MemberRole::Learner);
+    let is_learner = |name: &str| list.iter().any(|(_, it)| it.name == name && it.is_learner());
     let mut others = options.config.nodes.iter().filter(|it| it.name != options.node().name);
     list.voters().iter().eq([id]) && others.any(|it| !is_learner(&it.name))
 }

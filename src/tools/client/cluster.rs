@@ -103,6 +103,12 @@ impl Cluster {
 
     fn of_config(file: &Path, client: &ClientOptions, origin: Origin) -> anyhow::Result<Cluster> {
         let config = Config::load(file)?;
+        let connector = client.for_nodes_of(&config)?;
+        Ok(Cluster::of_nodes(config, connector, origin))
+    }
+
+    /// Returns the cluster of the nodes in `config`.
+    pub fn of_nodes(config: Config, connector: Connector, origin: Origin) -> Cluster {
         let mut members = config.members();
         // A witness serves no clients, so it is listed only if the file has no other node.
         if members.iter().any(|member| !member.is_witness()) {
@@ -110,8 +116,7 @@ impl Cluster {
         }
         let server = |address| ServerUrl { address, ..ServerUrl::default() };
         let servers = members.into_iter().map(|member| server(member.client_address)).collect();
-        let connector = client.for_nodes_of(&config)?;
-        Ok(Cluster { connector, servers, config: Some(config), origin })
+        Cluster { connector, servers, config: Some(config), origin }
     }
 
     /// Returns the `host:port` of each server.

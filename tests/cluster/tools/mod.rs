@@ -15,6 +15,7 @@ mod redis_replicas;
 mod restore;
 mod securing;
 mod setting_up;
+pub mod standby;
 mod warnings;
 
 use std::process::Command;

@@ -92,6 +92,24 @@ fn the_files_of_init_pass_the_check_and_start_a_secure_cluster() {
 }
 
 #[test]
+fn a_standby_gets_bundles_and_keeps_its_region_when_it_is_replaced() {
+    let space = Workspace::new();
+    space.arakoon("init --bundles --standby f1,f2 h1").fails_with(&["give 1 or 3"]);
+    space
+        .arakoon("init --bundles --standby f1 h1 h2 h3")
+        .succeeds_with(&["bundles/f1", "the node s1"]);
+    let offline = "init --bundles --offline";
+    space.arakoon(&format!("{offline} --standby h1")).fails_with(&["the machine of the member n1"]);
+    for options in ["--standby f1,f2,f3", "--add f4,h4 --replace s1,n1", "--add h5"] {
+        space.arakoon(&format!("{offline} {options}")).succeeds_with(&["bundles/f3"]);
+    }
+    let config = space.config();
+    let names =
+        |is_second| Vec::from_iter(config.region(is_second).iter().map(|it| &*it.name)).join(" ");
+    assert_eq!([names(false), names(true)], ["n2 n3 n4 n5", "s2 s3 s4"]);
+}
+
+#[test]
 fn later_bundles_follow_the_config_and_outlast_lost_files() {
     let space = Workspace::new();
     space.arakoon("init --bundles").fails_with(&["cluster.toml does not exist"]);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use arakoon_replication::paxos::{
-    Entry, Index, Member, MemberChange, MemberList, MemberRole, MemberState, NodeId, Save, Value,
+    Entry, Index, Member, MemberChange, MemberList, MemberState, NodeId, Save, Value,
 };
 
 use crate::machine::configured_members;
@@ -102,7 +102,7 @@ impl World {
     /// worst order, those without their disk have a vote, and the others do not.
     fn has_quorum(&self, list: &MemberList, lost: Option<usize>) -> bool {
         let (mut intact, mut broken, mut has_data) = (0, 0, false);
-        for (id, member) in list.iter().filter(|(_, it)| it.role != MemberRole::Learner) {
+        for (id, member) in list.iter().filter(|(_, it)| !it.is_learner()) {
             let node = usize::from(id.0);
             let replacement = MemberState::Joining { replaces: Some(id) };
             let stays = member.state == MemberState::Active

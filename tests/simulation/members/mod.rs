@@ -6,6 +6,7 @@
 mod handshakes;
 mod lists;
 mod operator;
+pub mod switch;
 mod zone_loss;
 
 use std::collections::BTreeMap;
@@ -120,6 +121,7 @@ impl World {
                 Some(_) => {}
             }
         }
+        self.on_step_of_switch(before, list);
         if list.iter().count() == MEMBERS_MAX {
             self.tally("list of seven members");
         }

@@ -63,6 +63,9 @@ impl World {
             MemberChange::Promote(name) => {
                 find(name).is_some_and(|it| it.role == MemberRole::Voter)
             }
+            MemberChange::Switch(name) => {
+                find(name).is_some_and(|it| !it.is_standby() && !it.is_yielding())
+            }
             MemberChange::Record | MemberChange::Update { .. } => true,
         };
         if !is_chosen {
@@ -78,6 +81,9 @@ impl World {
     }
 
     fn choose_change(&mut self, master: usize) -> Option<MemberChange> {
+        if self.plan.standbys > 0 {
+            return self.choose_switch();
+        }
         let (list, rng) = (self.lists.chosen(), &mut self.rng);
         let members: Vec<&Member> = list.iter().map(|(_, member)| member).collect();
         let old = match rng.u8(..3) {

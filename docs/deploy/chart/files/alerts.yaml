@@ -185,6 +185,23 @@ groups:
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires within 14 days."
           description: Renew it, for example with arakoon tls init --renew.
+      # Only the master reports the lag, which includes a standby's silence.
+      - alert: ArakoonStandbyBehind
+        expr: max by (job, peer) (arakoon_standby_lag_seconds) > 10
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The standby {{ $labels.peer }} of {{ $labels.job }} is silent or behind."
+          description: A takeover would lose more writes. Check that node, and its link to the master.
+      - alert: ArakoonStandbyAbsent
+        expr: max by (job) (arakoon_standby_absent) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The standby in the config of {{ $labels.job }} is no member."
+          description: Start it with empty directories, and run arakoon member sync.
       # A cluster that has never had a backup does not raise this alert.
       - alert: ArakoonBackupOld
         expr: time() - (max by (job) (max_over_time(arakoon_backup_timestamp_seconds[7d])) > 0) > 26 * 3600

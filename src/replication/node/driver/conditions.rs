@@ -72,7 +72,11 @@ impl Driver {
             }
         }
         let oldest_us = self.now_us.saturating_sub(REPORT_LEASES * self.lease_us());
-        self.conditions.reports.retain(|_, (_, at_us)| *at_us >= oldest_us);
+        // The disk of a standby must hold up neither writes nor background work.
+        let is_standby = |node: NodeId| self.membership.get(node).is_some_and(|it| it.is_standby());
+        self.conditions
+            .reports
+            .retain(|node, (_, at_us)| *at_us >= oldest_us && !is_standby(*node));
         let troubled = self.conditions.troubled();
         // If no node has space, the operator may still move the master, to enlarge its disk.
         self.conditions.unfit = match own.disk.is_short() && self.successor_with_space().is_none() {

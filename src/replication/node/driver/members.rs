@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::{Driver, write_timeout_us};
+use crate::keyspace::V10;
 use crate::node::environment::{Environment, HandOverRequest};
 use crate::node::member_request::{ChangeError, MemberRequest};
 use crate::node::refusal::Refusal;
@@ -38,7 +39,7 @@ pub(super) struct MemberChanges {
     pub suspended_zones: Vec<String>,
     /// Since when this node could have taken over for the preferred zone.
     preferred_since_us: Option<u64>,
-    /// Since when this node has been a master that is to be removed.
+    /// Since when this node has been a master that must give up its vote.
     leaving_since_us: Option<u64>,
     compacted: (Index, u64),
     addresses_compared_at_us: u64,
@@ -109,12 +110,7 @@ impl Driver {
         if !self.serves() {
             return;
         }
-        let is_leaving = self
-            .replica
-            .members()
-            .get(self.node())
-            .is_some_and(|own| own.state == MemberState::Leaving);
-        self.members.leaving_since_us = is_leaving.then_some(since_us);
+        self.members.leaving_since_us = self.replica.must_give_up_vote().then_some(since_us);
         // The member that replaces this one cannot campaign during its first lease.
         let is_due = self.now_us >= since_us + self.lease_us();
         if is_due && self.replica.must_hand_over() && self.has_successor() {
@@ -248,6 +244,12 @@ impl Driver {
         let next = list.changed(change, self.node()).map_err(invalid)?;
         if next == *in_force {
             return Ok(None);
+        }
+        if self.cluster_version() < V10 && next.members.iter().any(Member::is_standby) {
+            // A new cluster raises its version within moments.
+            return Err(Obstacle::Passing(ChangeError::Invalid(format!(
+                "a standby needs cluster version {V10}; `arakoon status` says what the upgrade waits for"
+            ))));
         }
         if !(MemberList { epoch: 1, ..next.clone() }).is_valid() {
             return Err(invalid("a member's name or address is too long".to_owned()));

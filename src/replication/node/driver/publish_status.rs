@@ -87,7 +87,7 @@ impl Driver {
         self.replica.state().members.is_empty()
             && self.replica.base().index == Index(0)
             && self.membership.list().is_none()
-            && self.membership.count() > 1
+            && (self.membership.count() > 1 || self.settings.has_other_region)
             && self.catch_up.progress().is_none()
     }
 

@@ -31,9 +31,12 @@ impl TurnOrder {
     pub const ALONE: TurnOrder = TurnOrder { position: 0, nodes: 1 };
 
     /// The master goes first, because it requests the next snapshot. The others follow by their ids.
+    /// A standby takes turns of its own, so that it does not shorten those of the voters.
     pub fn of(membership: &Membership, master: Option<NodeId>) -> TurnOrder {
         let order = |node| (Some(node) != master, node);
-        let with_data = membership.iter().filter(|(_, it)| !it.is_witness());
+        let with_data = membership
+            .iter()
+            .filter(|(_, it)| !it.is_witness() && it.is_standby() == membership.own().is_standby());
         let others = with_data.map(|(node, _)| node).filter(|node| *node != membership.own_id());
         others.fold(TurnOrder::ALONE, |TurnOrder { position, nodes }, node| TurnOrder {
             position: position + u64::from(order(node) < order(membership.own_id())),

@@ -43,6 +43,8 @@ pub struct Topology<'a> {
     /// The position in `members` of the current master or, if there is none, of the last known
     /// master.
     pub last_master: Option<usize>,
+    /// Whether the local node is a standby, which must not offer itself to clients.
+    is_standby: bool,
 }
 
 impl<'a> Topology<'a> {
@@ -73,7 +75,13 @@ impl<'a> Topology<'a> {
         };
         let master = find(&node.master_address);
         let last_master = master.or_else(|| find(&node.last_master_address));
-        Topology { members: std::iter::once(own).chain(others).collect(), master, last_master }
+        let is_standby = node.members.iter().any(|it| it.name == node.name && it.is_standby());
+        Topology {
+            members: std::iter::once(own).chain(others).collect(),
+            master,
+            last_master,
+            is_standby,
+        }
     }
 
     /// Returns the node that is reported to clients as the master: the current master, or else the
@@ -87,9 +95,9 @@ impl<'a> Topology<'a> {
         self.master.map(|at| &self.members[at])
     }
 
-    /// Returns all nodes except the one that is reported as the master.
+    /// Returns all nodes except a standby and the one that is reported as the master.
     pub fn replicas(&self) -> impl Iterator<Item = &Member<'a>> {
-        let members = self.members.iter().enumerate();
+        let members = self.members.iter().enumerate().skip(usize::from(self.is_standby));
         members.filter(|(at, _)| Some(*at) != self.last_master).map(|(_, member)| member)
     }
 
@@ -97,7 +105,11 @@ impl<'a> Topology<'a> {
     /// no successor is shown as down, even if it is reachable.
     pub fn is_up(&self, member: &Member) -> bool {
         let is_shown = self.shown_master().is_some_and(|master| master.id == member.id);
-        if is_shown { self.master.is_some() } else { member.reachable }
+        if is_shown {
+            self.master.is_some()
+        } else {
+            member.reachable && !(member.own && self.is_standby)
+        }
     }
 }
 

@@ -11,14 +11,14 @@ use crate::keyspace::{Backlog, CLUSTER_VERSION, ClusterOrigin, Meta, SERVING_VER
 use crate::node::backup::BackupReport;
 use crate::node::timings::{PeerTimings, Timings};
 use crate::node::{self, Role, Status};
-use crate::paxos::{FollowerStatus, NodeId};
+use crate::paxos::{FollowerStatus, Member, Membership, NodeId};
 use crate::server::discovery::sentinel_events::Event;
 use crate::status::disagreements::Disagreements;
 use crate::status::probes::{self, Observation};
 use crate::status::trouble::{is_leaderless, trouble};
 use crate::status::{
     Backups, FollowerInfo, Health, NodeInfo, NodeRole, NodeState, PeerInfo, SnapshotTransfer,
-    Versions,
+    Versions, absent_standbys,
 };
 
 impl NodeBackend {
@@ -105,6 +105,7 @@ impl NodeBackend {
         };
         let Some(Observation { status, .. }) = observed else { return base };
         let (role, state) = self.role_and_state(status);
+        let in_file = self.members_by_file(status);
         NodeInfo {
             role,
             state: Some(state),
@@ -119,7 +120,10 @@ impl NodeBackend {
             handover: status.handover.name(),
             lacks_nodes_for_writes: !status.missing_voters.is_empty(),
             followers: status.followers.iter().map(|it| follower(status, it)).collect(),
-            config_differs: self.file_differs(status).unwrap_or(base.config_differs),
+            config_differs: in_file
+                .as_ref()
+                .map_or(base.config_differs, Membership::differs_from_config),
+            absent_standbys: absent_standbys(in_file.as_ref().unwrap_or(&status.membership)),
             suspended_zones: status.suspended_zones.join(","),
             versions: self.versions(status),
             log_base_index: status.base.0,
@@ -185,11 +189,10 @@ impl NodeBackend {
         *self.members_in_file.lock() = config.membership(&self.members_at_start.own().name);
     }
 
-    /// Returns whether the file now differs from the members in the log, if both are known.
-    fn file_differs(&self, Status { membership, .. }: &Status) -> Option<bool> {
+    /// Returns the members in the log with the config file as it is now, if both are known.
+    fn members_by_file(&self, Status { membership, .. }: &Status) -> Option<Membership> {
         let in_file = self.members_in_file.lock();
-        let merged = in_file.as_ref()?.with_list(membership.list()?, membership.own_id())?;
-        Some(merged.differs_from_config())
+        in_file.as_ref()?.with_list(membership.list()?, membership.own_id())
     }
 
     /// Implements [`crate::server::Backend::topology`].
@@ -203,10 +206,11 @@ impl NodeBackend {
         let own_id = membership.own_id();
         let address_of = |node| membership.get(node).map(|member| member.client_address.clone());
         let other = status.and_then(|status| status.master).filter(|master| *master != own_id);
-        // Clients have no use for a witness, or for a member that is still catching up.
+        // Clients have no use for a witness, a standby, or a member that is still catching up.
         let is_shown = |node: &NodeId| {
-            let serves =
-                membership.get(*node).is_some_and(|it| !it.is_witness() && !it.is_joining());
+            let serves = membership
+                .get(*node)
+                .is_some_and(|it| !it.is_witness() && !it.is_standby() && !it.is_joining());
             serves || other == Some(*node)
         };
         let shown = || membership.other_ids().filter(is_shown);
@@ -396,9 +400,13 @@ impl NodeBackend {
     fn write_stages_us(&self) -> Vec<(String, u64)> {
         let [queue, sync, rest @ ..] =
             self.timings().stages().map(|(name, it)| (name.to_owned(), it.recent()));
+        let members = self.membership();
+        let is_standby =
+            |name: &str| members.iter().any(|(_, it)| it.name == name && it.is_standby());
         let peers = self
             .peer_timings()
             .into_iter()
+            .filter(|(name, _)| !is_standby(name))
             .map(|(name, it)| (format!("peer_{name}"), it.entry.recent()));
         let all = [queue, sync].into_iter().chain(peers).chain(rest);
         all.filter(|(_, it)| it.count > 0).map(|(name, it)| (name, it.mean_us)).collect()
@@ -411,6 +419,8 @@ fn follower(status: &Status, follower: &FollowerStatus) -> FollowerInfo {
         matched_index: follower.matched.0,
         votes: follower.votes,
         silent_ms: follower.silent_us / 1000,
+        lag_ms: (status.membership.get(follower.node).is_some_and(Member::is_standby))
+            .then_some(follower.lag_us / 1000),
         needs_snapshot: follower.behind,
         is_stalled: follower.is_stalled,
     }

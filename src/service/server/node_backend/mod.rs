@@ -277,6 +277,7 @@ impl Backend for NodeBackend {
     fn offers_replica_reads(&self) -> bool {
         let follows = |status: Arc<node::Status>| {
             matches!(status.role, Role::Replica | Role::Learner)
+                && !status.membership.own().is_standby()
                 && status.master.is_some()
                 && !status.awaits_raise
                 && status.conflict.is_none()
@@ -315,7 +316,7 @@ impl Backend for NodeBackend {
         let membership = self.membership();
         let configured = |name: &str| self.config.node(name)?.sentinel.clone();
         let other = |id| {
-            let name = membership.name(id);
+            let name = &membership.get(id).filter(|it| !it.is_standby())?.name;
             // A connected node tells its own address, also if this node's config does not list it.
             let address = match self.services.peers.get().and_then(|peers| peers.profile(id)) {
                 Some(profile) => profile.sentinel.clone(),
@@ -336,7 +337,11 @@ impl Backend for NodeBackend {
 
     fn change_members(&self, change: MemberChange, reply: ReplySlot<Result<(), ChangeError>>) {
         let adds = matches!(change, MemberChange::Add(_) | MemberChange::Replace { .. });
-        let lists_others = self.members_in_file.lock().as_ref().is_some_and(|it| it.count() > 1);
+        let lists_others = self
+            .members_in_file
+            .lock()
+            .as_ref()
+            .is_some_and(|it| it.configured_members().len() > 1);
         if adds && self.starts_alone && !lists_others {
             let reason = "this node knows no other from its options, so it would start a second cluster if it \
                 lost its data. Grow it with `arakoon init --from`; or start it with --rejoin and a --config that \

@@ -1,7 +1,6 @@
 //! The lines of `arakoon status` about members, lost zones and config files that disagree.
 
-use crate::paxos::MemberRole;
-use crate::status::NodeInfo;
+use crate::status::{MemberInfo, NodeInfo};
 
 /// Returns the sentences about settings and addresses on which the nodes disagree, each once.
 pub(super) fn disagreements(nodes: &[(&str, &NodeInfo)]) -> Vec<String> {
@@ -13,12 +12,9 @@ pub(super) fn disagreements(nodes: &[(&str, &NodeInfo)]) -> Vec<String> {
     sentences
 }
 
-/// Returns whether the node is a learner that is not meant to get a vote.
-pub(super) fn is_permanent_learner(status: &NodeInfo) -> bool {
-    status
-        .members
-        .iter()
-        .any(|it| it.name == status.name && it.role() == MemberRole::Learner.name())
+/// Returns the node's own entry in its member list.
+pub(super) fn own(status: &NodeInfo) -> Option<&MemberInfo> {
+    status.members.iter().find(|it| it.name == status.name)
 }
 
 /// Returns the suspended zones according to the master, or else to the node with the newest list.

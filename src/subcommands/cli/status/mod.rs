@@ -16,7 +16,7 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::cluster_args::ClusterArgs;
-use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks};
+use crate::admin::status::{ClusterStatus, QueriedNode, other_clusters, risks, standby};
 use crate::admin::top;
 use crate::client::{ClientError, Report, outdated};
 use crate::node::clock::wall_ms;
@@ -52,7 +52,7 @@ pub struct StatusArgs {
     /// Print the status as one JSON object, with all fields.
     #[arg(long)]
     json: bool,
-    /// Also exit with 1 unless the cluster survives the loss of any one machine and its backup is current,
+    /// Also exit with 1 unless the cluster survives the loss of any one machine and its backup and its standby are current,
     /// and while requests fail or wait, connections or keys are lost, a node keeps restarting, a certificate
     /// expires within a week, dump.rdb cannot be written, or a Redis replica is refused.
     #[arg(long)]
@@ -176,6 +176,7 @@ fn summary(cluster: &ClusterStatus) -> String {
     if !cluster.is_empty() {
         text += &versions::describe(&nodes.collect::<Vec<_>>());
     }
+    text += &standby::describe(cluster);
     text += &engines(cluster);
     text.extend(redis_replicas::describe(cluster));
     text.extend(outage_risks(cluster).map(|risk| format!("Risk: {risk}.\n")));
@@ -191,7 +192,7 @@ fn risks(cluster: &ClusterStatus) -> Vec<String> {
 
 fn outage_risks(cluster: &ClusterStatus) -> impl Iterator<Item = String> {
     let expiry = risks::of_certificates(cluster, wall_ms() / 1000);
-    risks::of_machines(cluster).into_iter().chain(expiry)
+    risks::of_machines(cluster).into_iter().chain(expiry).chain(standby::risks(cluster))
 }
 
 /// Returns the line that names the storage engines. A witness has none.
@@ -237,7 +238,14 @@ fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
             ("loading", cluster.objection(node).unwrap_or(text.trim_end_matches("; ").to_owned()))
         }
         Ok(Report { status, .. }) => (
-            status.state.as_ref().map_or("-", NodeState::name),
+            match &status.state {
+                Some(NodeState::Learner)
+                    if members::own(status).is_some_and(MemberInfo::is_standby) =>
+                {
+                    "standby"
+                }
+                state => state.as_ref().map_or("-", NodeState::name),
+            },
             cluster.objection(node).unwrap_or_else(|| note(status)),
         ),
     };
@@ -264,7 +272,7 @@ fn row(cluster: &ClusterStatus, node: &QueriedNode) -> Vec<String> {
 fn to_json(cluster: &ClusterStatus) -> Value {
     let node = |node: &QueriedNode| {
         let MemberInfo { name, client, .. } = &node.member;
-        match &node.report {
+        let mut fields = match &node.report {
             Err(error) => {
                 let error = error.to_string();
                 json!({ "name": name, "client": client, "reachable": false, "error": error })
@@ -274,7 +282,11 @@ fn to_json(cluster: &ClusterStatus) -> Value {
                 "lag": cluster.lag(&report.status), "stranger": cluster.objection(node),
                 "info": info_fields::to_json(&report.fields),
             }),
+        };
+        if let Some(lag) = standby::lag_seconds(cluster, name) {
+            fields["standby_lag_seconds"] = json!(lag);
         }
+        fields
     };
     let named = cluster.named();
     let mut warnings = [members::disagreements(&named), security::warnings(&named)].concat();
@@ -321,7 +333,9 @@ fn note(status: &NodeInfo) -> String {
     match status.state {
         _ if !notes.is_empty() => notes.join("; "),
         Some(NodeState::Loading) => "recovering its data from disk".to_owned(),
-        Some(NodeState::Learner) if members::is_permanent_learner(status) => String::new(),
+        Some(NodeState::Learner) if members::own(status).is_some_and(MemberInfo::is_learner) => {
+            String::new()
+        }
         Some(NodeState::Learner) => "gets a vote once it has caught up".to_owned(),
         Some(NodeState::Leader) => "elected, but not serving clients".to_owned(),
         _ => String::new(),

@@ -13,25 +13,37 @@ pub struct PlannedNode {
     /// The host as it is written before a port, so an IPv6 address has brackets.
     pub host: String,
     pub zone: Option<String>,
+    pub is_standby: bool,
     /// The number of earlier nodes with the same host. It is added to each port.
     pub port_offset: u32,
 }
 
-/// Returns one node for each host of `plan`. `first_name` is the name that the first node already has.
-pub fn parse(plan: &Plan, first_name: Option<&str>) -> anyhow::Result<Vec<PlannedNode>> {
+/// Returns one node for each host of `plan` and of `standby`. `first_name` is the name that the first node already has.
+pub fn parse(
+    plan: &Plan,
+    standby: &[String],
+    first_name: Option<&str>,
+) -> anyhow::Result<Vec<PlannedNode>> {
     // A list such as `a, b, c` arrives with empty items.
-    let hosts: Vec<&str> =
+    let mut hosts: Vec<&str> =
         plan.hosts.iter().map(|it| it.trim()).filter(|it| !it.is_empty()).collect();
+    let voters = hosts.len();
+    if !(1..=NODES_MAX).contains(&voters) {
+        bail!("{voters} hosts are given; give 1 to {NODES_MAX} (3 or 5 are recommended)");
+    }
+    hosts.extend(standby.iter().map(|it| it.trim()).filter(|it| !it.is_empty()));
     let (count, zones) = (hosts.len(), plan.zones.len());
-    if !(1..=NODES_MAX).contains(&count) {
-        bail!("{count} hosts are given; give 1 to {NODES_MAX} (3 or 5 are recommended)");
+    if ![0, 1, 3].contains(&(count - voters)) {
+        bail!("--standby lists {} hosts; give 1 or 3", count - voters);
     }
     if zones != 0 && zones != count {
         bail!("--zones lists {zones} zones for {count} hosts; list one zone for each host");
     }
     let mut nodes: Vec<PlannedNode> = Vec::new();
     for (index, text) in hosts.into_iter().enumerate() {
-        let numbered = format!("n{}", index + 1);
+        let is_standby = index >= voters;
+        let numbered =
+            if is_standby { format!("s{}", index - voters + 1) } else { format!("n{}", index + 1) };
         let kept = first_name.filter(|_| index == 0);
         let (name, host) = text.split_once('=').unwrap_or((kept.unwrap_or(&numbered), text));
         if let Some(kept) = kept.filter(|kept| *kept != name) {
@@ -44,7 +56,7 @@ pub fn parse(plan: &Plan, first_name: Option<&str>) -> anyhow::Result<Vec<Planne
         let host = parse_host(host)?;
         let port_offset = nodes.iter().filter(|node| node.host == host).count() as u32;
         let zone = plan.zones.get(index).cloned();
-        nodes.push(PlannedNode { name: name.to_owned(), host, zone, port_offset });
+        nodes.push(PlannedNode { name: name.to_owned(), host, zone, is_standby, port_offset });
     }
     Ok(nodes)
 }

@@ -69,6 +69,8 @@ pub struct Deployment {
     pub user: Option<String>,
     /// Whether each machine gets a bundle.
     pub has_bundles: bool,
+    /// The hosts of the standby, each as `[NAME=]HOST`.
+    pub standby: Vec<String>,
     /// The host that runs the backup.
     pub backup: Option<String>,
     /// The hosts that run a proxy for their applications.
@@ -103,7 +105,7 @@ pub fn write(plan: &Plan, deployment: &Deployment) -> anyhow::Result<Written> {
     }
     let password_file =
         plan.password_file.as_deref().map(|it| as_seen_from(file, it)).transpose()?;
-    let nodes = hosts::parse(plan, single.map(|single| single.name.as_str()))?;
+    let nodes = hosts::parse(plan, &deployment.standby, single.map(|single| single.name.as_str()))?;
     let text = template::render(plan, deployment, &nodes, password_file.as_deref())?;
     let config = Config::parse(file, &text)
         .map_err(|error| anyhow!("the arguments give no valid config: {}", error.message))?;

@@ -15,6 +15,9 @@ use crate::config::{Config, NodeConfig, check_name};
 use crate::net::host_of;
 use crate::status::description::Description;
 
+/// The state of a standby that the config lists, but that has never been a member.
+const ABSENT: &str = "absent";
+
 /// The members, with those that are about to be added.
 pub struct Roster<'a> {
     config: &'a Config,
@@ -51,6 +54,18 @@ impl<'a> Roster<'a> {
                 );
             }
         }
+        // After a recovery or a restore, the config keeps the standby until it is added again.
+        let absent =
+            master.first_status().absent_standbys.split(',').filter_map(|it| config.node(it));
+        for node in absent {
+            if members.iter().all(|it| it.name != node.name) {
+                members.push(Listed {
+                    role: "standby".into(),
+                    state: ABSENT.into(),
+                    ..listed(node)
+                });
+            }
+        }
         Ok(Roster { config, members, added: Vec::new(), tuning })
     }
 
@@ -68,6 +83,7 @@ impl<'a> Roster<'a> {
         machine: &str,
         old: Option<&str>,
         zone: Option<&str>,
+        is_standby: bool,
     ) -> anyhow::Result<()> {
         let (name, host) =
             machine.split_once('=').map_or((None, machine), |(name, host)| (Some(name), host));
@@ -81,7 +97,9 @@ impl<'a> Roster<'a> {
                 old.name == present.name || present.replaces.as_ref() == Some(&old.name)
             };
             ensure!(
-                name.is_none_or(|name| name == present.name) && replaced.is_none_or(is_meant),
+                name.is_none_or(|name| name == present.name)
+                    && replaced.is_none_or(is_meant)
+                    && (present.is_standby() || !is_standby),
                 "{host} is the machine of the member {}; to set it up again, run `arakoon init --bundles` alone",
                 present.name
             );
@@ -100,7 +118,8 @@ impl<'a> Roster<'a> {
                  `arakoon member remove {name}`"
             );
         }
-        let name = name.map_or_else(|| self.unused_name(), str::to_owned);
+        let role = if is_standby { "standby" } else { replaced.map_or("voter", |it| &it.role) };
+        let name = name.map_or_else(|| self.unused_name(role), str::to_owned);
         check_name(&name).map_err(|why| anyhow!("the name {name:?} {why}"))?;
         ensure!(
             self.members.iter().all(|it| it.name != name),
@@ -117,7 +136,7 @@ impl<'a> Roster<'a> {
             |address: &str| format!("{host}:{}", address.rsplit(':').next().unwrap_or_default());
         let member = Listed {
             name: name.clone(),
-            role: replaced.map_or("voter".to_owned(), |it| it.role.clone()),
+            role: role.to_owned(),
             state: "joining".to_owned(),
             zone,
             client: at_host(model.advertised()),
@@ -131,13 +150,30 @@ impl<'a> Roster<'a> {
     }
 
     /// Returns a name whose certificate no earlier machine has.
-    fn unused_name(&self) -> String {
+    fn unused_name(&self, role: &str) -> String {
+        let prefix = if self.is_second_region_of(role) { 's' } else { 'n' };
         let configured = self.config.nodes.iter().map(|it| &it.name);
         let names = self.members.iter().map(|it| &it.name).chain(configured);
-        let numbers = names.filter_map(|name| name.strip_prefix('n')?.parse::<u32>().ok());
+        let numbers = names.filter_map(|name| name.strip_prefix(prefix)?.parse::<u32>().ok());
         let first = u64::from(numbers.max().unwrap_or(0)) + 1;
-        let mut names = (first..u64::MAX).map(|number| format!("n{number}"));
+        let mut names = (first..u64::MAX).map(|number| format!("{prefix}{number}"));
         names.find(|name| !self.config.tls.dir.peer(name).cert.exists()).unwrap_or_default()
+    }
+
+    /// Returns whether a new member with `role` belongs to the config's second region, which votes after a
+    /// switch or a takeover.
+    fn is_second_region_of(&self, role: &str) -> bool {
+        let is_second =
+            |it: &Listed| self.config.node(&it.name).is_some_and(NodeConfig::is_in_second_region);
+        let mut voters =
+            self.members.iter().filter(|it| it.role == "voter" && it.state != "yielding");
+        if voters.any(is_second) { role == "voter" } else { role == "standby" }
+    }
+
+    fn is_in_second_region(&self, member: &Listed) -> bool {
+        let configured = self.config.node(&member.name).map(NodeConfig::is_in_second_region);
+        let role = if member.state == "yielding" { "standby" } else { &member.role };
+        configured.unwrap_or_else(|| self.is_second_region_of(role))
     }
 
     /// Returns the node `name` of the config, or else its last one with data.
@@ -149,9 +185,13 @@ impl<'a> Roster<'a> {
     /// Tells the cluster of the added members.
     pub fn announce(&self, master: &mut Master) -> anyhow::Result<()> {
         for member in self.members.iter().filter(|it| self.added.contains(&it.name)) {
-            let mut request =
-                member.replaces.as_deref().map_or(vec!["ADD"], |old| vec!["REPLACE", old]);
-            request.extend([&member.name, "CLIENT", &member.client, "PEER", &member.peer]);
+            let is_member =
+                |old: &&str| self.members.iter().any(|it| it.name == *old && it.state != ABSENT);
+            let mut request = match member.replaces.as_deref().filter(is_member) {
+                Some(old) => vec!["REPLACE", old, &member.name],
+                None => vec!["ADD", &member.name, "ROLE", &member.role],
+            };
+            request.extend(["CLIENT", &member.client, "PEER", &member.peer]);
             request.extend(member.zone.iter().flat_map(|zone| ["ZONE", zone]));
             change(master, &request)?;
         }
@@ -164,8 +204,18 @@ impl<'a> Roster<'a> {
         let is_listed = |it: &&Listed| {
             it.role != "learner" || text.node(&it.name).is_some() || own == Some(&it.name)
         };
-        let tables =
-            self.staying().filter(is_listed).map(|it| Ok((it.name.clone(), self.table(text, it)?)));
+        // If the first region has been removed, the second one takes its place.
+        let has_first_region =
+            self.staying().filter(is_listed).any(|it| !self.is_in_second_region(it));
+        let tables = self.staying().filter(is_listed).map(|member| {
+            let mut table = self.table(text, member)?;
+            if has_first_region && self.is_in_second_region(member) {
+                table = with_key(&table, "role", Some("\"standby\"".into()))?;
+            } else if !has_first_region {
+                table = with_key(&table, "role", None)?;
+            }
+            Ok((member.name.clone(), table))
+        });
         let mut text = text.clone();
         text.nodes = tables.collect::<anyhow::Result<_>>()?;
         Ok(text)

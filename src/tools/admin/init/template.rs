@@ -121,6 +121,7 @@ fn node_table(plan: &Plan, deployment: &Deployment, node: &PlannedNode) -> anyho
         ("peer_listen", plan.listen_all.then(|| address(listening, plan.peer_port))),
         ("http", (!plan.no_http).then(|| address(listening, plan.http_port))),
         ("zone", node.zone.clone()),
+        ("role", node.is_standby.then(|| "standby".to_owned())),
     ];
     let lines: String = keys
         .into_iter()

@@ -34,7 +34,9 @@ pub struct Request<'a> {
     pub added: &'a [String],
     /// The name or host of the member that each of them replaces, or nothing.
     pub replaced: &'a [String],
-    /// The zone of each of them, or nothing.
+    /// The machines to add as the standby, each as `[NAME=]HOST`.
+    pub standby: &'a [String],
+    /// The zone of each added machine and then of each standby, or nothing.
     pub zones: &'a [String],
     /// The host of the backup, in place of that of the earlier bundles.
     pub backup: Option<&'a str>,
@@ -192,6 +194,7 @@ fn may_be_new(request: &Request, text: &str, earlier: &[Bundle]) -> bool {
         it.may_bootstrap || it.files.get(bundle::CONFIG).is_some_and(|old| old != text)
     };
     request.added.is_empty()
+        && request.standby.is_empty()
         && request.server.is_none()
         && earlier.iter().all(is_first)
         && earlier.iter().any(is_edited)
@@ -210,7 +213,12 @@ fn awaits_growth(
     let is_outdated = |it: &Bundle| {
         it.single.is_some() && it.files.get(bundle::CONFIG).is_some_and(|old| old != text)
     };
-    if asks_for_more || *is_offline || server.is_some() || !earlier.iter().any(is_outdated) {
+    if asks_for_more
+        || !request.standby.is_empty()
+        || *is_offline
+        || server.is_some()
+        || !earlier.iter().any(is_outdated)
+    {
         return Ok(false);
     }
     Ok(reports_only(&cluster(request, config)?, config, |node| node.members.len() == 1))
@@ -385,20 +393,25 @@ fn plan_members<'a>(
     config: &'a Config,
     master: Option<&mut Master>,
 ) -> anyhow::Result<Roster<'a>> {
-    for (option, given) in [("--replace", request.replaced), ("--zones", request.zones)] {
+    let added = request.added.len();
+    for (option, given, count) in [
+        ("--replace", request.replaced, added),
+        ("--zones", request.zones, added + request.standby.len()),
+    ] {
+        let hosts = if count > added { "--add and --standby" } else { "--add" };
         ensure!(
-            given.is_empty() || given.len() == request.added.len(),
-            "{option} needs one item for each host of --add"
+            given.is_empty() || given.len() == count,
+            "{option} needs one item for each host of {hosts}"
         );
     }
     let mut roster = match master {
         Some(master) => Roster::fetch(config, master).map_err(|error| explain(&error))?,
         None => Roster::of_config(config),
     };
-    for (at, machine) in request.added.iter().enumerate() {
+    for (at, machine) in request.added.iter().chain(request.standby).enumerate() {
         let [old, zone] =
             [request.replaced, request.zones].map(|items| items.get(at).map(String::as_str));
-        roster.add(machine, old, zone)?;
+        roster.add(machine, old, zone, at >= added)?;
     }
     Ok(roster)
 }

@@ -17,9 +17,9 @@ const SILENT_MS_MAX: i64 = 1000;
 pub struct Listed {
     /// Its name, which no other member has.
     pub name: String,
-    /// Whether it is a voter, a witness or a learner.
+    /// Whether it is a voter, a witness, a learner or a standby.
     pub role: String,
-    /// Whether it is active, joining or leaving.
+    /// Whether it is active, joining, leaving or yielding.
     pub state: String,
     /// Its zone, if the cluster has zones.
     pub zone: Option<String>,
@@ -85,9 +85,19 @@ impl Listed {
         self.silent_ms.is_some_and(|silent_ms| silent_ms > SILENT_MS_MAX)
     }
 
+    /// Returns whether the member is a standby.
+    pub fn is_standby(&self) -> bool {
+        self.role == "standby"
+    }
+
+    /// Returns whether the member's role has no vote.
+    pub fn is_learner(&self) -> bool {
+        self.role == "learner" || self.is_standby()
+    }
+
     /// Returns whether the member list gives the member a vote.
     pub fn votes(&self) -> bool {
-        self.role != "learner" && self.state != "joining"
+        !self.is_learner() && self.state != "joining"
     }
 
     /// Returns whether a quorum can include the member now, as far as that is known.
@@ -97,16 +107,18 @@ impl Listed {
 
     /// Returns what the member is doing, or which of `members` it waits for.
     pub fn note(&self, members: &[Listed]) -> String {
+        let is_switching = members.iter().any(|it| it.state == "yielding");
         let mut notes = Vec::new();
         notes.extend(self.is_master.then(|| "master".to_owned()));
         notes.extend(self.replaces.as_ref().map(|old| format!("replaces {old}")));
         notes.extend(match (self.state.as_str(), self.lag) {
-            ("joining", _) if self.is_silent() => {
+            ("joining", _) if self.is_silent() && !self.is_standby() && !is_switching => {
                 Some("does not respond; start it with --join".to_owned())
             }
             _ if self.is_silent() => Some("does not respond".to_owned()),
             ("joining", Some(lag)) => Some(format!("catching up, {lag} entries behind")),
             ("leaving", _) => Some("is removed once the others form a quorum".to_owned()),
+            ("yielding", _) => Some("becomes a standby once the other region votes".to_owned()),
             _ if self.votes() && !self.counts() => Some(
                 "its vote does not count, because it is catching up or stores no entries"
                     .to_owned(),
@@ -124,7 +136,7 @@ impl Listed {
             other.votes() && other.is_silent() && self.replaces.as_ref() != Some(&other.name)
         };
         let missing: Vec<&str> = members.iter().filter(is_missing).map(|it| &*it.name).collect();
-        let awaits_vote = self.state == "joining" && self.role != "learner" && !self.is_silent();
+        let awaits_vote = self.state == "joining" && !self.is_learner() && !self.is_silent();
         (awaits_vote && !missing.is_empty()).then(|| {
             format!("it may get no vote until you start, replace or remove {}", missing.join(", "))
         })

@@ -17,7 +17,7 @@ use self::listing::Listed;
 use crate::client::{Cluster, Master};
 use crate::terminal::progress::print_line;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// While a wait lasts, its progress is printed after this many polls.
 const POLLS_PER_LINE: u32 = 20;
 /// How long the cluster may be unavailable before a change fails.

@@ -28,14 +28,29 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Compares the members. Learners stay, because a config need not list them.
+    /// Compares the members. Learners stay, because a config need not list them. The log, and not the file,
+    /// says which region votes.
     ///
     /// # Errors
     /// The changes would lower the number of copies below both the present and the wanted one, or a
     /// member has another role or zone than is wanted.
     pub fn new(wanted: &[Member], members: &[Listed]) -> anyhow::Result<Plan> {
         let mut plan = Plan::default();
-        for member in wanted {
+        let is_voting = |one: &Member| {
+            members
+                .iter()
+                .any(|it| it.name == one.name && !it.is_learner() && it.state != "yielding")
+        };
+        let second_region_votes = wanted.iter().any(|one| one.is_standby() && is_voting(one));
+        let present_role = |one: &Member| match one.role {
+            MemberRole::Standby if second_region_votes => MemberRole::Voter,
+            MemberRole::Voter if second_region_votes => MemberRole::Standby,
+            role => role,
+        };
+        let wanted = Vec::from_iter(
+            wanted.iter().map(|one| Member { role: present_role(one), ..one.clone() }),
+        );
+        for member in &wanted {
             let name = &member.name;
             let Some(present) = members.iter().find(|it| it.name == *name) else {
                 plan.added.push(member.clone());
@@ -66,7 +81,7 @@ impl Plan {
             );
         }
         let lacks_vote = |it: &&Listed| {
-            let is_wanted = |one: &Member| one.name == it.name && one.role != MemberRole::Learner;
+            let is_wanted = |one: &Member| one.name == it.name && !one.is_learner();
             !it.votes() && wanted.iter().any(is_wanted)
         };
         if let (Some(new), Some(old)) = (members.iter().find(lacks_vote), leaving_voter) {
@@ -108,7 +123,7 @@ impl Plan {
             request.extend(zone.iter().flat_map(|zone| ["ZONE", zone]));
             change(master, &request)?;
             print(&format!(
-                "{name} is added, and gets its vote once it runs and has caught up.\n"
+                "{name} is added, and takes up its role once it runs and has caught up.\n"
             ))?;
         }
         Ok(())
@@ -238,6 +253,16 @@ mod tests {
             plan,
             Plan { removed: vec!["c".into()], kept: vec!["b".into()], added: wanted("d") }
         );
+    }
+
+    #[test]
+    fn the_log_says_which_region_votes() {
+        let (mut file, mut switched) = (wanted("a b s t"), members("a s", ""));
+        file[2..].iter_mut().for_each(|it| it.role = MemberRole::Standby);
+        switched[0].role = "standby".into();
+        let Plan { removed, added, .. } = Plan::new(&file, &switched).expect("only additions");
+        let roles = Vec::from_iter(added.iter().map(|it| (it.name.as_str(), it.role.name())));
+        assert_eq!((removed.len(), roles), (0, vec![("b", "standby"), ("t", "voter")]));
     }
 
     #[test]

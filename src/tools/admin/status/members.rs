@@ -20,6 +20,8 @@ pub(super) fn present(
     };
     let old = queried.iter().map(|it| (&it.member.name, &it.member.client));
     if members.iter().map(|it| (&it.name, &it.client)).eq(old) {
+        // Only the list says which region votes.
+        queried.iter_mut().zip(members).for_each(|(node, member)| node.member = member);
         return queried;
     }
     let answers = |node: &QueriedNode| {

@@ -4,6 +4,7 @@ mod members;
 pub mod other_clusters;
 pub(super) mod patience;
 pub mod risks;
+pub mod standby;
 mod strangers;
 
 pub use self::strangers::Reference;
@@ -157,7 +158,7 @@ impl ClusterStatus {
         if self.reachable().next().is_none() {
             return Some("The master is unknown, because no member answers".to_owned());
         }
-        let voters = self.nodes.iter().filter(|it| it.member.role() != "learner").count();
+        let voters = self.nodes.iter().filter(|it| !it.member.is_learner()).count();
         (2 * hidden.len() > voters).then(|| {
             format!("The master is unknown, because {} could not be asked", hidden.join(", "))
         })

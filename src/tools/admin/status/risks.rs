@@ -17,8 +17,7 @@ pub fn of_machines(status: &ClusterStatus) -> Vec<String> {
         return Vec::new();
     }
     // The master's list has the roles and zones, and leaves out a config's nodes that are no members.
-    let has_vote =
-        |it: &&MemberInfo| it.role() != "learner" && it.state.as_deref() != Some("joining");
+    let has_vote = |it: &&MemberInfo| !it.is_learner() && it.state.as_deref() != Some("joining");
     let voters: Vec<&MemberInfo> = master.members.iter().filter(has_vote).collect();
     let node = |name: &str| status.nodes.iter().find(|it| it.member.name == name);
     let works = |member: &&MemberInfo| {

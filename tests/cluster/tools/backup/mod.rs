@@ -150,6 +150,22 @@ fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
 }
 
 #[test]
+fn a_backup_follows_a_switch() {
+    let mut cluster = super::standby::start(1, 1);
+    let line = format!("backup --connect {} --to backup --follow", cluster.address(0));
+    let follower = Follower::start(&cluster, &line);
+    follower.wait_for("the backup is complete");
+    super::standby::switch(&cluster, "n2");
+    cluster.kill(0);
+    ask(&cluster, &["SET", "key", "after"]);
+    let history = "history --from backup --key key";
+    eventually("the backup has the write", || {
+        arakoon(&cluster, history).has(&["Listed 1 write"]).then_some(())
+    });
+    follower.stop();
+}
+
+#[test]
 fn a_backup_needs_all_keys_and_keeps_the_users() {
     let mut cluster = secured();
     let add =

@@ -210,7 +210,7 @@ impl Registrar {
             } else {
                 times.grace_us()
             };
-            members.get(id).is_some_and(|member| !member.is_witness())
+            members.get(id).is_some_and(|member| !member.is_witness() && !member.is_standby())
                 && !is_complete
                 && leadership.silent_us(id.0, self.now_us) < times.pause_us()
                 && self.now_us < changed_us + wait_us

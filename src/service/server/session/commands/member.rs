@@ -18,7 +18,7 @@ const HELP: &[&str] = &[
     "AK.MEMBER <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "LIST",
     "    Return each member's name, role, state, zone and addresses. The master adds the lag.",
-    "ADD <name> CLIENT <host:port> PEER <host:port> [ZONE <zone>] [ROLE (voter|learner|witness)]",
+    "ADD <name> CLIENT <host:port> PEER <host:port> [ZONE <zone>] [ROLE (voter|learner|witness|standby)]",
     "    Add a member, which takes up its role once it has caught up. `arakoon member add` also",
     "    prints how to start it.",
     "REPLACE <old> <name> CLIENT <host:port> PEER <host:port> [ZONE <zone>]",
@@ -27,6 +27,8 @@ const HELP: &[&str] = &[
     "    Change the addresses at which a member is reached, or its zone.",
     "PROMOTE <name>",
     "    Make a learner a voter once it has caught up.",
+    "SWITCH <name>",
+    "    Make the standby that <name> belongs to the voters, and the voters the standby.",
     "REMOVE <name>",
     "    Remove a member for ever. A master first hands over to another node.",
     "JOIN <name>",
@@ -202,6 +204,7 @@ fn parse(args: &[Bytes]) -> Result<MemberChange, Reply> {
         },
         [word, name] if is(word, "REMOVE") => MemberChange::Remove(name_of("name", name)?),
         [word, name] if is(word, "PROMOTE") => MemberChange::Promote(name_of("name", name)?),
+        [word, name] if is(word, "SWITCH") => MemberChange::Switch(name_of("name", name)?),
         [word, name, rest @ ..] if is(word, "UPDATE") && !rest.is_empty() => {
             let Options { client, peer, zone, role: None } = options(rest)? else {
                 return Err(SYNTAX);
@@ -232,8 +235,9 @@ fn options(args: &[Bytes]) -> Result<Options, Reply> {
             () if is(word, "ZONE") => options.zone.replace(name_of("zone", value)?).is_some(),
             () if is(word, "ROLE") => {
                 let role = MemberRole::parse(&String::from_utf8_lossy(value));
-                let role =
-                    role.ok_or(Reply::error("ERR the role must be voter, learner or witness"))?;
+                let role = role.ok_or(Reply::error(
+                    "ERR the role must be voter, learner, witness or standby",
+                ))?;
                 options.role.replace(role).is_some()
             }
             () => return Err(SYNTAX),
