@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use bytes::Bytes;
 use parking_lot::RwLockWriteGuard;
@@ -13,12 +14,17 @@ use super::memtable::changes::HashedKey;
 use super::memtable::{FrozenMemtable, MemtableRef, Memtables};
 use super::merge::{Merged, Range, values_only};
 use super::portion::{Part, Portion, VisitPortion};
+use super::row_cache::cached_bytes;
 use super::rows::{Rows, StoreError};
 use super::shared::{Shared, Store};
 
-/// A long-lived read view of the store as of one log index. Its reads bypass the row cache. Unless the
-/// engine has snapshots, memtables with later changes cannot be flushed while the view exists. Do
-/// not create or drop it on a thread that holds a [`super::ReadView`].
+/// The rows that one view adds to the row cache may take the cache's size divided by this. A read that is
+/// repeated thus gets all its rows cached in the end, and a single scan displaces next to nothing.
+const CACHED_DIVISOR: u64 = 64;
+
+/// A long-lived read view of the store as of one log index. Its lookups use the cached rows that no later
+/// entry has changed. Unless the engine has snapshots, memtables with later changes cannot be flushed
+/// while the view exists. Do not create or drop it on a thread that holds a [`super::ReadView`].
 pub struct FrozenView {
     shared: Arc<Shared>,
     applied: u64,
@@ -28,6 +34,8 @@ pub struct FrozenView {
     /// The rows below the memtables. Without it, `barrier` keeps the engine as it is.
     snapshot: Option<Box<dyn EngineRows>>,
     barrier: Option<FlushBarrier>,
+    /// The size of the rows that this view may still add to the row cache.
+    cacheable_bytes: AtomicU64,
 }
 
 impl Store {
@@ -55,6 +63,7 @@ impl Store {
             memtables: memtables.frozen.iter().rev().cloned().collect(),
             snapshot: self.shared.engine.snapshot(),
             barrier: Some(barrier),
+            cacheable_bytes: AtomicU64::new(0),
         };
         drop(memtables);
         view.barrier.take_if(|_| view.snapshot.is_some());
@@ -103,6 +112,13 @@ impl FrozenView {
     /// Returns the index of the last log entry that is applied in this view.
     pub fn applied(&self) -> u64 {
         self.applied
+    }
+
+    /// Lets the view add its first rows to the row cache. That suits a client's read, which is likely to be
+    /// repeated.
+    pub fn for_client(self) -> FrozenView {
+        self.cacheable_bytes.store(self.shared.options.cache_bytes / CACHED_DIVISOR, Relaxed);
+        self
     }
 
     /// Returns the address and the size of each memtable that this view keeps in memory, even after
@@ -175,9 +191,27 @@ impl FrozenView {
         if let Some(value) = self.memtables.iter().find_map(|memtable| memtable.changes.get(key)) {
             return Ok(value.clone().map(Portion::whole));
         }
+        let cache = self.shared.cache.as_ref();
+        if let Some(value) = cache.and_then(|cache| cache.get_as_of(key, part, self.applied)) {
+            return self.check().map(|()| value);
+        }
         let value = self.shared.read_from(self.engine(), row, part);
         self.check()?;
-        self.shared.record_corruption(value)
+        self.shared.record_corruption(value).inspect(|value| self.cache(key, part, value.as_ref()))
+    }
+
+    /// Caches a row from the engine, if it is still current and the view's share has room.
+    fn cache(&self, key: HashedKey, part: Part, value: Option<&Portion>) {
+        let take = |left: u64| left.checked_sub(cached_bytes(key.row(), part, value));
+        let Some(cache) = &self.shared.cache else { return };
+        if self.cacheable_bytes.fetch_update(Relaxed, Relaxed, take).is_err() {
+            return;
+        }
+        // Under this lock, a later change is either still in a memtable or already known to the cache.
+        let memtables = self.shared.memtables.read_recursive();
+        if memtables.generation == self.generation && cache.is_unchanged(key, self.applied) {
+            self.shared.cache_row(&memtables, key.row(), part, value);
+        }
     }
 
     fn scan_memtables<'a>(

@@ -11,6 +11,9 @@
 //!
 //! A *large* row would displace most of its shard. Large rows therefore share one budget, which they
 //! take from all shards evenly, and leave the cache in the order in which they were read.
+//!
+//! The cache follows the engine, so a flush can make it newer than a frozen view. Each shard therefore
+//! records up to which log index its rows have changed, in a few hundred groups by hash.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -51,6 +54,8 @@ const GROWTH_DIVISOR: usize = 4;
 const CAPACITY_MIN: usize = 256;
 /// Prefixes take at most this many thirds of a shard, so that the most used rows stay whole.
 const PREFIX_THIRDS_MAX: usize = 2;
+/// The number of groups in [`ChangeIndexes`].
+const CHANGE_GROUPS: usize = 256;
 
 /// What a slot holds after its key.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -127,6 +132,29 @@ impl Slot {
         }
     }
 
+    /// Returns the start of the value and its whole length, unless the row is absent.
+    fn start(&self) -> Option<(&[u8], usize)> {
+        match (self.holds, self.parts().1) {
+            (Holds::Absence, _) => None,
+            (Holds::Value, value) => Some((value, value.len())),
+            (Holds::Prefix, rest) => {
+                let (prefix, length) = rest.split_last_chunk().expect("a prefix has a length");
+                Some((prefix, u32::from_le_bytes(*length) as usize))
+            }
+        }
+    }
+
+    /// Returns `part` of the row, or `None` if the slot has too little of it.
+    fn portion(&self, part: Part) -> Option<Option<Portion>> {
+        if part != Part::Prefix {
+            return Some(self.owned_value()?.map(Portion::whole));
+        }
+        Some(self.start().map(|(start, length)| {
+            let bytes = Bytes::copy_from_slice(&start[..length.min(VALUE_PREFIX_BYTES)]);
+            Portion { bytes, length }
+        }))
+    }
+
     fn truncated(&self) -> Option<Slot> {
         let (row, value) = self.parts();
         let is_long = self.holds == Holds::Value && may_truncate(row, value);
@@ -181,6 +209,30 @@ fn widened(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }
 
+/// For each group of rows, the log index of the latest flush that has changed one of them.
+struct ChangeIndexes {
+    /// The highest of `groups`, which spares most lookups a CPU cache miss.
+    latest: u64,
+    groups: Box<[u64; CHANGE_GROUPS]>,
+}
+
+impl Default for ChangeIndexes {
+    fn default() -> ChangeIndexes {
+        ChangeIndexes { latest: 0, groups: Box::new([0; CHANGE_GROUPS]) }
+    }
+}
+
+impl ChangeIndexes {
+    fn note(&mut self, key: HashedKey, index: u64) {
+        self.latest = index;
+        self.groups[key.known_hash() as usize % CHANGE_GROUPS] = index;
+    }
+
+    fn is_unchanged(&self, key: HashedKey, since: u64) -> bool {
+        self.latest <= since || self.groups[key.known_hash() as usize % CHANGE_GROUPS] <= since
+    }
+}
+
 #[derive(Default)]
 struct Shard {
     /// Indices into `slots`.
@@ -191,6 +243,7 @@ struct Shard {
     bytes: usize,
     /// The part of `bytes` that the slots with prefixes take.
     prefix_bytes: usize,
+    changes: ChangeIndexes,
 }
 
 impl Shard {
@@ -312,15 +365,35 @@ impl RowCache {
 
     /// Works like [`super::Rows::peek_prefix`] while the shard is locked. Returns `None` on a miss.
     pub fn peek_prefix(&self, key: HashedKey, look: &mut dyn FnMut(&[u8], usize)) -> Option<()> {
-        self.with_slot(key, |slot| match (slot.holds, slot.parts().1) {
-            (Holds::Absence, _) => {}
-            (Holds::Value, value) => look(value, value.len()),
-            (Holds::Prefix, rest) => {
-                let (prefix, length) = rest.split_last_chunk().expect("a prefix has a length");
+        self.with_slot(key, |slot| {
+            if slot.holds == Holds::Prefix {
                 self.demand.note(Lookup::Overwrite);
-                look(prefix, u32::from_le_bytes(*length) as usize);
             }
+            slot.start().into_iter().for_each(|(start, length)| look(start, length));
         })
+    }
+
+    /// Like [`RowCache::get`], for `part` of a row.
+    pub fn get_part(&self, key: HashedKey, part: Part) -> Option<Option<Portion>> {
+        self.with_slot(key, |slot| {
+            if (slot.holds, part) == (Holds::Prefix, Part::Prefix) {
+                self.demand.note(Lookup::Overwrite);
+            }
+            slot.portion(part)
+        })?
+    }
+
+    /// Like [`RowCache::get_part`], but misses if an entry after `index` may have changed the row. It does
+    /// not count as a use, so that a scan gives no row an advantage over those of other clients.
+    pub fn get_as_of(&self, key: HashedKey, part: Part, index: u64) -> Option<Option<Portion>> {
+        let shard = self.shard(key.known_hash()).read();
+        let position = shard.position(key).filter(|_| shard.changes.is_unchanged(key, index))?;
+        shard.slots[position].portion(part)
+    }
+
+    /// Returns whether it is certain that no flush of an entry after `index` has changed the row.
+    pub fn is_unchanged(&self, key: HashedKey, index: u64) -> bool {
+        self.shard(key.known_hash()).read().changes.is_unchanged(key, index)
     }
 
     /// Returns whether the cache has `part` of the row.
@@ -372,10 +445,13 @@ impl RowCache {
 
     /// Caches the value of a row that has been written. If the row is large or was deleted, removes
     /// any cached version instead. Most deleted rows are never read again, so their negative entries
-    /// would fill the cache even while the data is small.
-    pub fn insert(&self, key: HashedKey, value: Option<&Bytes>) {
+    /// would fill the cache even while the data is small. The row's flush ends at the log index `index`.
+    pub fn insert(&self, key: HashedKey, value: Option<&Bytes>, index: u64) {
         let fits = value.is_some_and(|value| value.len() <= CACHED_VALUE_BYTES_MAX);
-        self.replace(key, (fits && is_short(key)).then(|| Slot::new(key, value)));
+        let slot = (fits && is_short(key)).then(|| Slot::new(key, value));
+        let mut shard = self.shard(key.known_hash()).write();
+        shard.changes.note(key, index);
+        self.replace_in(&mut shard, key, slot);
     }
 
     /// Like [`RowCache::insert`], for a row that has been read. It may be large or absent.
@@ -422,8 +498,11 @@ impl RowCache {
 
     /// Replaces the cached version of a row with `slot`, or removes it. Returns what was cached.
     fn replace(&self, key: HashedKey, slot: Option<Slot>) -> Option<Holds> {
+        self.replace_in(&mut self.shard(key.known_hash()).write(), key, slot)
+    }
+
+    fn replace_in(&self, shard: &mut Shard, key: HashedKey, slot: Option<Slot>) -> Option<Holds> {
         let bytes_max = self.shard_bytes_max();
-        let mut shard = self.shard(key.known_hash()).write();
         let position = shard.position(key);
         let held = position.map(|at| shard.slots[at].holds);
         match (position, slot.filter(|slot| slot.bytes() <= bytes_max)) {
@@ -464,7 +543,7 @@ mod tests {
         let value = |length: usize| Bytes::from(vec![b'v'; length]);
         let lengths = [0, 1, 300, CACHED_ROW_BYTES_MAX];
         for length in lengths {
-            cache.insert(HashedKey::new(&row(length)), Some(&value(length)));
+            cache.insert(HashedKey::new(&row(length)), Some(&value(length)), 1);
         }
         for length in lengths {
             assert_eq!(
@@ -481,7 +560,7 @@ mod tests {
         assert_eq!(cache.get(HashedKey::new(&row(1))), Some(None));
         // Trailing zero bytes are part of the key.
         assert_eq!(cache.get(HashedKey::new(b"x\0")), None);
-        cache.insert(HashedKey::new(&row(1)), Some(&value(CACHED_VALUE_BYTES_MAX + 1)));
+        cache.insert(HashedKey::new(&row(1)), Some(&value(CACHED_VALUE_BYTES_MAX + 1)), 1);
         assert_eq!(cache.get(HashedKey::new(&row(1))), None);
         cache.clear();
         assert_eq!(cache.get(HashedKey::new(&row(300))), None);
@@ -491,9 +570,9 @@ mod tests {
     fn deleted_rows_take_no_memory() {
         let cache = RowCache::new(1 << 20);
         for value in [Some(&Bytes::from_static(b"v")), None] {
-            (0..1000_u32).for_each(|n| cache.insert(HashedKey::new(&n.to_be_bytes()), value));
+            (0..1000_u32).for_each(|n| cache.insert(HashedKey::new(&n.to_be_bytes()), value, 1));
         }
-        cache.insert(HashedKey::new(b"written and deleted between two flushes"), None);
+        cache.insert(HashedKey::new(b"written and deleted between two flushes"), None, 1);
         assert_eq!(cache.shards.iter().map(|shard| shard.read().bytes).sum::<usize>(), 0);
     }
 
@@ -503,7 +582,7 @@ mod tests {
         let get = |n: u32| cache.get(HashedKey::new(&n.to_be_bytes())).flatten();
         let small = Bytes::from(vec![0; 4000]);
         for n in 100..5000_u32 {
-            cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&small));
+            cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&small), 1);
         }
         for n in 0..6_u32 {
             cache.insert_read(HashedKey::new(&n.to_be_bytes()), Some(&large));
@@ -516,7 +595,7 @@ mod tests {
         assert!((15 << 20..16 << 20).contains(&bytes), "{bytes}");
 
         // A flush never leaves an outdated version behind, and neither does a row above the limit.
-        cache.insert(HashedKey::new(&4_u32.to_be_bytes()), Some(&large));
+        cache.insert(HashedKey::new(&4_u32.to_be_bytes()), Some(&large), 1);
         cache.insert_read(HashedKey::new(&5_u32.to_be_bytes()), Some(&vec![0; 1 << 20].into()));
         assert_eq!([3, 4, 5].map(|n| get(n).is_some()), [true, false, false]);
         assert_eq!(cache.large_bytes.load(Ordering::Relaxed), 2 * (4 + large.len()));
@@ -536,7 +615,7 @@ mod tests {
                 }
             }
             for n in 0..10_000_u32 {
-                cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])));
+                cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])), 1);
             }
         }
     }
@@ -546,7 +625,7 @@ mod tests {
         let cache = RowCache::new(1 << 20);
         for (length, shared) in [(COPIED_BYTES_MAX, false), (COPIED_BYTES_MAX + 1, true)] {
             let value = Bytes::from(vec![b'v'; length]);
-            cache.insert(HashedKey::new(b"row"), Some(&value));
+            cache.insert(HashedKey::new(b"row"), Some(&value), 1);
             let [found, again] =
                 [(); 2].map(|()| cache.get(HashedKey::new(b"row")).flatten().expect("exists"));
             assert_eq!((found.len(), found.as_ptr() == again.as_ptr()), (length, shared));
@@ -557,7 +636,7 @@ mod tests {
     fn the_cache_respects_its_size_limit() {
         let cache = RowCache::new(1 << 20);
         for n in 0..100_000_u32 {
-            cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])));
+            cache.insert(HashedKey::new(&n.to_be_bytes()), Some(&Bytes::from(vec![0; 100])), 1);
         }
         let kept =
             (0..100_000_u32).filter(|n| cache.get(HashedKey::new(&n.to_be_bytes())).is_some());

@@ -23,7 +23,7 @@ use super::memtable::changes::{ChangeRef, HashedKey, hash_of};
 use super::memtable::usage::{MemtableUsage, UsageCounters};
 use super::options::StoreOptions;
 use super::portion::{Part, Portion};
-use super::prefix_demand::{Lookup, VALUE_PREFIX_BYTES};
+use super::prefix_demand::Lookup;
 use super::range_sizes::RangeSizes;
 use super::row_cache::{RowCache, caches_prefix};
 use super::rows::{RowList, StoreError};
@@ -120,15 +120,7 @@ impl Shared {
 
     /// Looks up `part` of a row in the row cache. Returns `None` on a miss.
     pub fn cached_part(&self, key: HashedKey, part: Part) -> Option<Option<Portion>> {
-        if part == Part::Whole {
-            return Some(self.cached(key)?.map(Portion::whole));
-        }
-        let mut found = None;
-        self.cache.as_ref()?.peek_prefix(key, &mut |start, length| {
-            let bytes = Bytes::copy_from_slice(&start[..length.min(VALUE_PREFIX_BYTES)]);
-            found = Some(Portion { bytes, length });
-        })?;
-        Some(found)
+        self.cache.as_ref()?.get_part(key, part)
     }
 
     /// Like [`Shared::get_hashed`], for [`super::Rows::peek_prefix`].
@@ -206,12 +198,13 @@ impl Shared {
         cache.insert_read(key, value.map(|value| &value.bytes));
     }
 
-    /// Caches the values of several rows. The caller must hold the `memtables` lock.
-    pub fn cache_rows(&self, rows: &[ChangeRef]) {
+    /// Caches the values of several rows of the flush that ends at `index`. The caller must hold the
+    /// `memtables` lock.
+    pub fn cache_rows(&self, rows: &[ChangeRef], index: u64) {
         let Some(cache) = &self.cache else { return };
         let hashes: Vec<u64> = rows.iter().map(|change| change.key().known_hash()).collect();
         cache.touch(&hashes, 0);
-        rows.iter().for_each(|change| cache.insert(change.key(), change.value));
+        rows.iter().for_each(|change| cache.insert(change.key(), change.value, index));
     }
 
     /// Clears the row cache. The caller must hold the `memtables` write lock.

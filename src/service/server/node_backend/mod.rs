@@ -217,6 +217,7 @@ impl Backend for NodeBackend {
             self.frozen_views.await_release(Duration::from_millis(500));
             return Err(ClientRefusal::TryAgain("other long reads hold too much memory".into()));
         };
+        let view = view.for_client();
         read(&view);
         Ok(view.applied())
     }

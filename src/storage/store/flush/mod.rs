@@ -250,7 +250,7 @@ impl Flusher {
         }
         for changes in changes.chunks(INGEST_CHUNK_ROWS) {
             pause();
-            changes.chunks(CACHE_CHUNK_ROWS).for_each(|rows| cache_flushed(shared, rows));
+            changes.chunks(CACHE_CHUNK_ROWS).for_each(|rows| cache_flushed(shared, rows, end));
         }
         Ok(())
     }
@@ -258,9 +258,9 @@ impl Flusher {
 
 /// Adds flushed rows to the row cache, since recently written rows are likely to be read. Reads
 /// check the memtables first, so a cached value is not used while any memtable holds the row.
-fn cache_flushed(shared: &Shared, changes: &[ChangeRef]) {
+fn cache_flushed(shared: &Shared, changes: &[ChangeRef], end: u64) {
     let _memtables = shared.memtables.read();
-    shared.cache_rows(changes);
+    shared.cache_rows(changes, end);
 }
 
 /// Merges two sorted lists of changes. If both contain a row, the newer change wins.

@@ -21,7 +21,7 @@ fn random_use_matches_a_plain_map() {
                     store.flush_step(&|| durable).expect("flushes");
                 }
                 15 => store.freeze_for_flush(),
-                16 => views.push((store.freeze(), states[states.len() - 1].clone())),
+                16 => views.push((store.freeze().for_client(), states[states.len() - 1].clone())),
                 17 if !views.is_empty() => {
                     views.swap_remove(random.usize(0..views.len()));
                 }

@@ -244,3 +244,48 @@ fn a_walk_over_neighbouring_nodes_takes_few_reads_and_sees_every_change() {
     flush(&store);
     assert_eq!([1001, 1002].map(get), [Some("new".into()), None]);
 }
+
+#[test]
+fn a_frozen_view_uses_the_cache_except_for_rows_that_have_changed_since() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 256 << 20, &[1500; 1000]);
+    let reads_of_all = |view: &FrozenView| {
+        growth_of("syscr: ", || {
+            for number in 0..1000 {
+                let value = view.get(&node(number)).expect("reads");
+                assert!(value.expect("exists") == vec![number as u8; 1500], "{number}");
+            }
+        })
+    };
+    let view = store.freeze().for_client();
+    assert!(reads_of_all(&view) > 300 && reads_of_all(&view) < 20);
+
+    let mut entry = store.entry();
+    entry.put(&node(1), "new".into());
+    entry.delete(&node(2));
+    entry.put(&node(1000), "added".into());
+    entry.commit(2);
+    flush(&store);
+    // The view neither sees the new values nor brings the old ones back into the cache.
+    for _ in 0..2 {
+        assert!(reads_of_all(&view) < 20);
+        assert_eq!(view.get(&node(1000)).expect("reads"), None);
+        let current = [1, 2, 1000].map(|number| store.read().get(&node(number)).expect("reads"));
+        assert_eq!(current, [Some("new".into()), None, Some("added".into())]);
+    }
+}
+
+#[test]
+fn a_long_read_of_more_than_the_cache_leaves_the_rows_of_others_in_it() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 1 << 20, &[1500; 4000]);
+    (0..600).for_each(|number| drop(store.read().get(&node(number)).expect("reads")));
+    let view = store.freeze().for_client();
+    (600..4000).for_each(|number| drop(view.get(&node(number)).expect("reads")));
+    let memtables = store.shared.memtables.read();
+    assert!(!(0..600).any(|number| store.shared.is_missing(
+        &memtables,
+        &node(number),
+        Part::Whole
+    )));
+}
