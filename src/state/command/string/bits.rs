@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use resp::Reply;
+use wide::u64x2;
 
 use super::values::{STRING_BYTES_MAX, length_of};
 use crate::command::collection::unless_out_of_memory;
@@ -207,10 +208,41 @@ fn visit_bits(
     })?)
 }
 
+/// The program may not assume an instruction that counts bits. So it first adds sixteen blocks bit by bit, which
+/// leaves only their carries to be counted (Muła, Kurz and Lemire, "Faster Population Counts Using AVX2
+/// Instructions").
 fn count_ones(bytes: &[u8]) -> u64 {
-    let (words, rest) = bytes.as_chunks();
-    let ones = words.iter().map(|word| u64::from_ne_bytes(*word).count_ones());
-    ones.map(u64::from).sum::<u64>() + rest.iter().map(|it| u64::from(it.count_ones())).sum::<u64>()
+    /// Adds two bits to each bit of `sum`, and returns the carries.
+    #[inline(always)]
+    fn add(sum: &mut u64x2, one: u64x2, other: u64x2) -> u64x2 {
+        let (before, odd) = (*sum, one ^ other);
+        *sum = before ^ odd;
+        one & other | before & odd
+    }
+    let count =
+        |bits: u64x2| bits.to_array().iter().map(|it| u64::from(it.count_ones())).sum::<u64>();
+    let load = |block: &[u8; 16]| {
+        let bits = u128::from_le_bytes(*block);
+        u64x2::new([bits as u64, (bits >> 64) as u64])
+    };
+    let (blocks, last_bytes) = bytes.as_chunks::<16>();
+    let (groups, last_blocks) = blocks.as_chunks::<16>();
+    let ([mut ones, mut twos, mut fours, mut eights], mut sixteens) = ([u64x2::splat(0); 4], 0);
+    for group in groups {
+        let mut add_four = |at: usize| {
+            let first = add(&mut ones, load(&group[at]), load(&group[at + 1]));
+            let second = add(&mut ones, load(&group[at + 2]), load(&group[at + 3]));
+            add(&mut twos, first, second)
+        };
+        let first = add(&mut fours, add_four(0), add_four(4));
+        let second = add(&mut fours, add_four(8), add_four(12));
+        sixteens += count(add(&mut eights, first, second));
+    }
+    let added =
+        [eights, fours, twos, ones].into_iter().fold(sixteens, |all, it| 2 * all + count(it));
+    added
+        + last_blocks.iter().map(|block| count(load(block))).sum::<u64>()
+        + last_bytes.iter().map(|byte| u64::from(byte.count_ones())).sum::<u64>()
 }
 
 /// Returns the offset in bits of the first bit that is equal to `bit`.
@@ -415,4 +447,17 @@ fn bitop(keyspace: &mut Keyspace, call: BitopCall) -> Outcome {
     keyspace.put_string(call.destination, &result, 0, old.as_ref())?;
     keyspace.notify(EventClass::String, "set", call.destination);
     Ok(Reply::Integer(longest as i64))
+}
+
+#[test]
+fn bits_are_counted_at_any_length() {
+    let mut random = fastrand::Rng::with_seed(1);
+    for length in (0..600).chain([4096, 70_001]) {
+        let bytes: Vec<u8> = (0..length).map(|_| random.u8(..)).collect();
+        assert_eq!(
+            count_ones(&bytes),
+            bytes.iter().map(|it| u64::from(it.count_ones())).sum::<u64>()
+        );
+        assert_eq!(count_ones(&vec![0xff; length]), 8 * length as u64);
+    }
 }

@@ -31,11 +31,13 @@ pub fn set(value: &mut [u8], register: usize, rank: u8) {
 
 /// Decodes all registers of a dense value.
 pub fn read(value: &[u8], registers: &mut Registers) {
-    let groups = value[HEADER_BYTES..].chunks_exact(3);
-    for (registers, bytes) in registers.chunks_exact_mut(4).zip(groups) {
-        let group = u32::from_le_bytes([bytes[0], bytes[1], bytes[2], 0]);
-        for (position, register) in registers.iter_mut().enumerate() {
-            *register = (group >> (position * 6)) as u8 & 0x3f;
-        }
+    let (groups, _) = value[HEADER_BYTES..].as_chunks::<6>();
+    for (registers, &[a, b, c, d, e, f]) in registers.as_chunks_mut().0.iter_mut().zip(groups) {
+        // Each step halves the fields, and moves their upper halves up. Eight registers end in a byte each.
+        let bits = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
+        let bits = bits & 0xff_ffff | (bits & 0xffff_ff00_0000) << 8;
+        let bits = bits & 0x0fff_0000_0fff | (bits & 0x00ff_f000_00ff_f000) << 4;
+        let bits = bits & 0x003f_003f_003f_003f | (bits & 0x0fc0_0fc0_0fc0_0fc0) << 2;
+        *registers = bits.to_le_bytes();
     }
 }

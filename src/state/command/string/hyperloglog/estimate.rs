@@ -27,8 +27,12 @@ pub fn locate(element: &[u8]) -> (usize, u8) {
 /// estimation algorithms for HyperLogLog sketches", arXiv:1702.01284. The result saturates at
 /// `i64::MAX`, which only a forged value can reach.
 pub fn count(registers: &Registers) -> i64 {
-    let mut histogram = [0u32; 64];
-    registers.iter().for_each(|rank| histogram[usize::from(*rank) % 64] += 1);
+    // Neighbours often have the same rank, and with one table each would wait for the previous increment.
+    let mut tables = [[0u32; 64]; 4];
+    for ranks in registers.as_chunks::<4>().0 {
+        tables.iter_mut().zip(ranks).for_each(|(table, rank)| table[usize::from(*rank) % 64] += 1);
+    }
+    let histogram: [u32; 64] = std::array::from_fn(|rank| tables.iter().map(|it| it[rank]).sum());
     let all = REGISTERS as f64;
     let mut sum = all * tau((all - f64::from(histogram[RANK_BITS + 1])) / all);
     for registers in histogram[1..=RANK_BITS].iter().rev() {
