@@ -123,6 +123,7 @@ pub use cluster::{
     CLUSTER_VERSION, ClusterRecord, Identity, NewerVersion, SERVING_VERSION, V1, V2, V3, V4, V5,
     V6, V7, V8, V9, V10,
 };
+pub(crate) use collections::batches::Member;
 pub use collections::bulk_load::HashField;
 pub use collections::editing::Collection;
 pub use collections::layouts::score_of;

@@ -182,6 +182,11 @@ rules! {
     splits_ordered_leaves: V6,
     /// A command that returns no values of a hash neither loads large ones nor is charged for any.
     omits_unwanted_values: V8,
+    /// A command that looks up many elements of a collection is charged for each node once, and for eight names
+    /// as for one.
+    looks_up_in_batches: V10,
+    /// A new set or sorted set is built at once from fewer members, unless Redis would keep their order.
+    builds_small_sets: V10,
     /// The new bits of a large Bloom filter collect in buffers before they reach its blocks.
     buffers_bloom_bits: V6,
 

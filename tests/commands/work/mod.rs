@@ -1,6 +1,7 @@
 //! The work that commands are charged for, and its limits.
 
 mod backlogs;
+mod batches;
 mod limits;
 mod metering;
 mod read_costs;

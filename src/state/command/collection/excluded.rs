@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::keyspace::{Elements, ReadError, Type};
+use crate::keyspace::{Elements, Member, ReadError, Type};
 
 /// The most memory, in bytes, that the sets subtracted by SDIFF or ZDIFF may take when they are
 /// loaded into a hash table.
@@ -14,9 +14,9 @@ const MEMBER_BYTES: u64 = 64;
 ///
 /// An input that is no larger than the command's first set is loaded into memory once, so that many
 /// small inputs cost only the sum of their sizes. A larger input stays in the store and is queried
-/// for each member of the first set.
+/// for each leaf of the first set.
 pub struct Excluded<'v, 'a> {
-    loaded: std::collections::HashSet<Bytes>,
+    loaded: foldhash::HashSet<Bytes>,
     searched: Vec<Elements<'v, 'a>>,
 }
 
@@ -36,6 +36,7 @@ impl<'v, 'a> Excluded<'v, 'a> {
                 continue;
             }
             loaded_bytes += bytes;
+            excluded.loaded.reserve((input.count() as usize).saturating_sub(excluded.loaded.len()));
             let mut load = |member: Bytes| {
                 excluded.loaded.insert(member);
                 Ok(true)
@@ -48,20 +49,28 @@ impl<'v, 'a> Excluded<'v, 'a> {
         Ok(excluded)
     }
 
-    /// Returns whether any input has the member.
-    pub fn contains(&self, member: &[u8]) -> Result<bool, ReadError> {
-        if self.loaded.contains(member) {
-            return Ok(true);
-        }
-        for input in &self.searched {
-            let is_found = match input.kind() {
-                Type::Set => input.contains(member)?,
-                _ => input.score(member)?.is_some(),
-            };
-            if is_found {
-                return Ok(true);
+    /// Passes the members of `first` that no input has to `visit`, until it returns false.
+    pub(crate) fn subtract_from(
+        &self,
+        first: &Elements,
+        visit: &mut dyn FnMut(&Member) -> Result<bool, ReadError>,
+    ) -> Result<(), ReadError> {
+        first.search_members(&mut |members| {
+            let mut left = Vec::with_capacity(members.len());
+            left.extend(members.iter().filter(|it| !self.loaded.contains(it.name())));
+            for input in &self.searched {
+                if left.is_empty() {
+                    break;
+                }
+                let mut scores = input.scores(left.iter().map(|it| it.name()))?.into_iter();
+                left.retain(|_| scores.next().flatten().is_none());
             }
-        }
-        Ok(false)
+            for member in left {
+                if !visit(member)? {
+                    return Ok(false);
+                }
+            }
+            Ok(true)
+        })
     }
 }

@@ -1,6 +1,7 @@
 //! Helpers shared by the commands on hashes, lists, sets, sorted sets and streams.
 
 pub(crate) mod excluded;
+pub(crate) mod intersection;
 pub(crate) mod popping;
 pub mod random;
 pub mod scan;
@@ -38,6 +39,17 @@ pub fn collection<'k, 'a>(
         return Err(WRONG_TYPE.into());
     }
     Ok(keyspace.collection(key, kind, stored.as_ref())?)
+}
+
+/// Returns the score of each member in the set or sorted set at a key; see [`Elements::scores`].
+pub(crate) fn scores_at(
+    view: &View,
+    key: &[u8],
+    kind: Type,
+    members: &[Bytes],
+) -> Result<Vec<Option<f64>>, Failure> {
+    let Some(set) = elements(view, key, kind)? else { return Ok(vec![None; members.len()]) };
+    Ok(set.scores(members.iter().map(|member| &member[..]))?)
 }
 
 /// Returns an error if any single element exceeds the size limit.
@@ -115,13 +127,15 @@ pub fn ranks(first: i64, last: i64, count: u64) -> Option<(u64, u64)> {
 }
 
 /// Sorts the members of a set by their values if Redis would store them as an `intset`.
-pub(super) fn sort_if_integers(rules: &Rules, members: &mut [Reply]) {
+pub(super) fn sort_if_integers(rules: &Rules, members: &mut Vec<Reply>) {
     const MEMBERS_MAX: usize = 512;
-    let value = |member: &Reply| if let Reply::Bulk(name) = member { integer(name) } else { None };
-    if rules.orders_small_collections
-        && members.len() <= MEMBERS_MAX
-        && members.iter().all(|member| value(member).is_some())
-    {
-        members.sort_by_cached_key(value);
+    if !rules.orders_small_collections || members.len() > MEMBERS_MAX {
+        return;
     }
+    let value = |member: &Reply| if let Reply::Bulk(name) = member { integer(name) } else { None };
+    let values = members.iter().enumerate().map(|(at, member)| Some((value(member)?, at)));
+    let Some(mut values) = values.collect::<Option<Vec<_>>>() else { return };
+    values.sort_unstable_by_key(|(value, _)| *value);
+    let take = |(_, at): (i64, usize)| std::mem::replace(&mut members[at], Reply::Null);
+    *members = values.into_iter().map(take).collect();
 }

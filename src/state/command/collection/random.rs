@@ -1,8 +1,7 @@
 //! Chooses elements of a collection uniformly at random.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
+use foldhash::{HashSet, HashSetExt};
 use resp::Reply;
 
 use crate::command::parse::integer_argument;
@@ -50,13 +49,15 @@ impl Sample {
             Sample::Distinct(wanted) if wanted >= count => Box::new(0..count),
             // Robert Floyd's sampling algorithm needs only one draw for each chosen element.
             Sample::Distinct(wanted) => {
-                let mut ranks = BTreeSet::new();
+                let mut ranks = HashSet::with_capacity(wanted.min(1 << 16) as usize);
                 for last in count - wanted..count {
                     let rank = random.below(last + 1);
                     if !ranks.insert(rank) {
                         ranks.insert(last);
                     }
                 }
+                let mut ranks = Vec::from_iter(ranks);
+                ranks.sort_unstable();
                 Box::new(ranks.into_iter())
             }
         }
@@ -72,7 +73,7 @@ fn all_ranks_are_equally_likely() {
             let ranks: Vec<u64> = Sample::of(wanted).ranks(10, &mut random).collect();
             assert_eq!(ranks.len(), drawn);
             ranks.iter().for_each(|rank| times[*rank as usize] += 1);
-            let distinct: BTreeSet<_> = ranks.iter().collect();
+            let distinct: HashSet<_> = ranks.iter().collect();
             assert!(wanted < 0 || distinct.len() == drawn);
         }
         let expected = drawn as i32 * 1000;

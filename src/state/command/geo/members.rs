@@ -6,7 +6,7 @@ use resp::Reply;
 use super::geohash::Point;
 use super::{coordinates, point, unit};
 use crate::command::admission::trial;
-use crate::command::collection::{check_elements, elements};
+use crate::command::collection::{check_elements, scores_at};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, is};
@@ -101,12 +101,8 @@ fn parse_geoadd(args: &[Bytes]) -> Result<Add<'_>, Failure> {
 
 /// Returns the position of each member, or `None` for a missing one.
 fn points(view: &View, key: &Bytes, members: &[Bytes]) -> Result<Vec<Option<Point>>, Failure> {
-    let set = elements(view, key, Type::SortedSet)?;
-    let point = |member: &Bytes| -> Result<Option<Point>, Failure> {
-        let Some(set) = &set else { return Ok(None) };
-        Ok(set.score(member)?.map(Point::of_score))
-    };
-    members.iter().map(point).collect()
+    let scores = scores_at(view, key, Type::SortedSet, members)?;
+    Ok(scores.into_iter().map(|score| score.map(Point::of_score)).collect())
 }
 
 fn geodist(view: &View, args: &[Bytes]) -> Outcome {

@@ -336,9 +336,7 @@ fn hmget(view: &View, args: &[Bytes]) -> Outcome {
         return Ok(Reply::Array(vec![Reply::Null; fields.len()]));
     };
     let mut values = ReplyBuilder::with_capacity(view, fields.len());
-    for field in fields {
-        values.push(view, hash.get(field)?.map_or(Reply::Null, Reply::Bulk))?;
-    }
+    hash.get_each(fields, &mut |value| values.push(view, value.map_or(Reply::Null, Reply::Bulk)))?;
     Ok(values.into_array())
 }
 
@@ -440,31 +438,25 @@ fn hrandfield(view: &View, args: &[Bytes]) -> Outcome {
     let with_values = match &args[2..] {
         [] => {
             let Some(hash) = names(view, &args[1])? else { return Ok(Reply::Null) };
-            let mut name = Reply::Null;
-            random_fields(&hash, Sample::WithRepeats(1), &mut |found| {
-                name = Reply::Bulk(view.keep_free_under_old_rules(found)?.name);
-                Ok(())
-            })?;
-            return Ok(name);
+            let keep = |found| view.keep_free_under_old_rules(found);
+            let field = random_fields(&hash, Sample::WithRepeats(1), &keep)?.pop();
+            return Ok(field.map_or(Reply::Null, |field| Reply::Bulk(field.name)));
         }
         [_] => false,
         [_, option] if is(option, "WITHVALUES") => true,
         _ => return Err(SYNTAX.into()),
     };
     let wanted = Sample::parse(&args[2], with_values)?;
-    let (mut names, mut pairs) = (Vec::new(), Vec::new());
-    if let Some(hash) = elements(view, &args[1], Type::Hash)? {
-        let hash = if with_values { hash } else { hash.without_values() };
-        random_fields(&hash, wanted, &mut |found| {
-            let Found { name, value } = view.keep(found)?;
-            match with_values {
-                true => pairs.push((Reply::Bulk(name), Reply::Bulk(value))),
-                false => names.push(Reply::Bulk(name)),
-            }
-            Ok(())
-        })?;
-    }
-    Ok(if with_values { Reply::Pairs(pairs) } else { Reply::Array(names) })
+    let hash = elements(view, &args[1], Type::Hash)?;
+    let hash = if with_values { hash } else { hash.map(Elements::without_values) };
+    let fields = hash.map(|hash| random_fields(&hash, wanted, &|found| view.keep(found)));
+    let fields = fields.transpose()?.unwrap_or_default().into_iter();
+    Ok(match with_values {
+        true => {
+            Reply::Pairs(fields.map(|it| (Reply::Bulk(it.name), Reply::Bulk(it.value))).collect())
+        }
+        false => Reply::Array(fields.map(|it| Reply::Bulk(it.name)).collect()),
+    })
 }
 
 fn hscan(view: &View, args: &[Bytes]) -> Outcome {

@@ -6,19 +6,19 @@ use crate::command::collection::random::Sample;
 use crate::keyspace::tree::Found;
 use crate::keyspace::{Candidate, Elements, Random, ReadError};
 
-/// Calls `visit` with each field of the sample.
+/// Charges a chosen field, and returns it.
+type Keep<'f> = dyn Fn(Candidate<Found>) -> Result<Found, ReadError> + 'f;
+
+/// Returns the fields of the sample.
 pub fn random_fields(
     hash: &Elements,
     wanted: Sample,
-    visit: &mut dyn FnMut(Candidate<Found>) -> Result<(), ReadError>,
-) -> Result<(), ReadError> {
+    keep: &Keep,
+) -> Result<Vec<Found>, ReadError> {
     let mut random = Random::new(hash.view().seed());
     let (count, places) = (hash.count(), hash.places());
     if count == places {
-        for rank in wanted.ranks(count, &mut random) {
-            hash.at(rank)?.map_or(Ok(()), &mut *visit)?;
-        }
-        return Ok(());
+        return hash.at_each(wanted.ranks(count, &mut random), keep);
     }
     // Expired fields stay stored until background expiry deletes them, so a random position may
     // hold an expired field. Drawing again in that case (rejection sampling) needs few tries per
@@ -29,32 +29,32 @@ pub fn random_fields(
         Sample::Distinct(wanted) => wanted <= count / 2,
     };
     if few && places / 2 <= count {
-        return sample_by_rejection(hash, wanted, &mut random, visit);
+        return sample_by_rejection(hash, wanted, &mut random, keep);
     }
     let all = hash.candidates()?;
-    wanted.ranks(count, &mut random).try_for_each(|rank| visit(all[rank as usize].clone()))
+    wanted.ranks(count, &mut random).map(|rank| keep(all[rank as usize].clone())).collect()
 }
 
 fn sample_by_rejection(
     hash: &Elements,
     wanted: Sample,
     random: &mut Random,
-    visit: &mut dyn FnMut(Candidate<Found>) -> Result<(), ReadError>,
-) -> Result<(), ReadError> {
+    keep: &Keep,
+) -> Result<Vec<Found>, ReadError> {
     let (mut left, distinct) = match wanted {
         Sample::WithRepeats(wanted) => (wanted, false),
         Sample::Distinct(wanted) => (wanted, true),
     };
-    let mut tried = BTreeSet::new();
+    let (mut tried, mut fields) = (BTreeSet::new(), Vec::new());
     while left > 0 {
         let position = random.below(hash.places());
         if distinct && !tried.insert(position) {
             continue;
         }
         if let Some(found) = hash.stored_at(position)? {
-            visit(found)?;
+            fields.push(keep(found)?);
             left -= 1;
         }
     }
-    Ok(())
+    Ok(fields)
 }

@@ -344,8 +344,8 @@ fn lpos(view: &View, args: &[Bytes]) -> Outcome {
         };
         let mut skipped = search.rank.unsigned_abs() - 1;
         let (mut examined, reverse) = (0, search.rank < 0);
-        list.search(0, reverse, &mut |element| {
-            if element.name == search.element {
+        list.compare_each(search.element, reverse, |is_equal| {
+            if is_equal {
                 match skipped {
                     0 => {
                         let rank = if reverse { list.count() - 1 - examined } else { examined };

@@ -1,12 +1,12 @@
 //! Set union, intersection and difference.
 
-use std::collections::HashSet;
-
 use bytes::Bytes;
+use foldhash::HashSet;
 use resp::Reply;
 
 use super::RANDOM_ORDER;
 use crate::command::collection::excluded::Excluded;
+use crate::command::collection::intersection::intersect;
 use crate::command::collection::sort_if_integers;
 use crate::command::collection::source_view;
 use crate::command::outcome::{Failure, Outcome};
@@ -139,20 +139,14 @@ fn intersection(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), 
     // A missing key is an empty set, so the intersection is empty.
     let Some(mut sets) = sets else { return Ok(()) };
     sets.sort_by_key(Elements::count);
-    let (first, others) = sets.split_first().expect("the call has at least one key");
-    first.search(0, false, &mut |found| {
-        for other in others {
-            if !other.contains(&found.name)? {
-                return Ok(true);
-            }
-        }
-        Ok(visit(view.keep(found)?.name))
+    intersect(&Vec::from_iter(&sets), 0, &mut |member, _| {
+        Ok(visit(view.keep(member.candidate())?))
     })?;
     Ok(())
 }
 
 fn union(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     for set in sets(view, keys)?.into_iter().flatten() {
         set.search(0, false, &mut |found| {
             if seen.contains(&found.name) {
@@ -171,12 +165,7 @@ fn difference(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Fa
     let first = sets.next().expect("the call has at least one key");
     let Some(first) = first else { return Ok(()) };
     let others = Excluded::new(sets.flatten(), first.count())?;
-    first.search(0, false, &mut |found| {
-        if others.contains(&found.name)? {
-            return Ok(true);
-        }
-        Ok(visit(view.keep(found)?.name))
-    })?;
+    others.subtract_from(&first, &mut |member| Ok(visit(view.keep(member.candidate())?)))?;
     Ok(())
 }
 

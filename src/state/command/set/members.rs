@@ -4,12 +4,11 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::RANDOM_ORDER;
-use crate::command::collection::holds_for_all;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
 use crate::command::collection::unless_out_of_memory;
 use crate::command::collection::{
-    all_absent, check_elements, collection, elements, sort_if_integers,
+    all_absent, check_elements, collection, elements, scores_at, sort_if_integers,
 };
 use crate::command::context::ReadContext;
 use crate::command::outcome::{Failure, Outcome};
@@ -19,7 +18,7 @@ use crate::command::spec::{
     Cost, Flag, Group, KeySpec, More, Purpose, Spec, Tip, read_kind, write_kind,
 };
 use crate::keyspace::replica::words;
-use crate::keyspace::{Keyspace, Metering, Random, ReadError, Type, View};
+use crate::keyspace::{Keyspace, Metering, Random, Type, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -199,7 +198,7 @@ fn srem(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
 
 fn adds_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, Failure> {
     let Some(set) = elements(view, &args[1], Type::Set)? else { return Ok(None) };
-    let has_all = holds_for_all(&args[2..], |member| Ok(set.contains(member)?))?;
+    let has_all = set.has_each(&args[2..], true)?;
     unless_out_of_memory(view, has_all.then_some(Reply::Integer(0)))
 }
 
@@ -215,7 +214,7 @@ fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, 
     let Some(set) = elements(view, &args[1], Type::Set)? else {
         return Ok(Some(Reply::Integer(0)));
     };
-    Ok(holds_for_all(&args[2..], |member| Ok(!set.contains(member)?))?.then_some(Reply::Integer(0)))
+    Ok(set.has_each(&args[2..], false)?.then_some(Reply::Integer(0)))
 }
 
 fn smembers(view: &View, args: &[Bytes]) -> Outcome {
@@ -230,22 +229,14 @@ fn smembers(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Set(members))
 }
 
-/// Returns 1 for each given member that is in the set, and 0 for the others.
-fn has(view: &View, args: &[Bytes]) -> Result<Vec<Reply>, Failure> {
-    let set = elements(view, &args[1], Type::Set)?;
-    let has = |member: &Bytes| -> Result<Reply, ReadError> {
-        let found = set.as_ref().map_or(Ok(false), |set| set.contains(member))?;
-        Ok(Reply::Integer(i64::from(found)))
-    };
-    Ok(args[2..].iter().map(has).collect::<Result<_, _>>()?)
-}
-
 fn sismember(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(has(view, args)?.remove(0))
+    let Some(set) = elements(view, &args[1], Type::Set)? else { return Ok(Reply::Integer(0)) };
+    Ok(Reply::Integer(set.contains(&args[2])?.into()))
 }
 
 fn smismember(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(has(view, args)?))
+    let scores = scores_at(view, &args[1], Type::Set, &args[2..])?;
+    Ok(Reply::Array(scores.iter().map(|score| Reply::Integer(score.is_some().into())).collect()))
 }
 
 fn scard(view: &View, args: &[Bytes]) -> Outcome {
@@ -306,14 +297,11 @@ fn srandmember(view: &View, args: &[Bytes]) -> Outcome {
         [count] => Sample::parse(count, false)?,
         _ => return Err(SYNTAX.into()),
     };
-    let mut members = Vec::new();
-    if let Some(set) = elements(view, &args[1], Type::Set)? {
-        for rank in wanted.ranks(set.count(), &mut random) {
-            let Some(found) = set.at(rank)? else { continue };
-            members.push(Reply::Bulk(view.keep(found)?.name));
-        }
-    }
-    Ok(Reply::Array(members))
+    let Some(set) = elements(view, &args[1], Type::Set)? else {
+        return Ok(Reply::Array(Vec::new()));
+    };
+    let ranks = wanted.ranks(set.count(), &mut random);
+    Ok(Reply::Array(set.at_each(ranks, &|found| Ok(Reply::Bulk(view.keep(found)?.name)))?))
 }
 
 fn smove(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {

@@ -1,22 +1,21 @@
 //! Sorted set union, intersection and difference. A plain set is accepted as input, with a score of
 //! 1 for each member.
 
-use std::collections::HashMap;
-
 use bytes::Bytes;
+use foldhash::HashMap;
 use resp::Reply;
 
 use super::members_reply;
 use super::ranges::store;
 use crate::command::collection::excluded::Excluded;
-use crate::command::collection::source_view;
+use crate::command::collection::{intersection, source_view};
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
 use crate::command::parse::{SYNTAX, WRONG_TYPE, all_arguments, integer_argument, is};
 use crate::command::set::algebra::limit_of;
 use crate::command::spec::access::{OVERWRITE, READ};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, read_kind, write_kind};
-use crate::keyspace::{Candidate, Elements, Keyspace, Metering, ReadError, Type, V5, View};
+use crate::keyspace::{Candidate, Elements, Keyspace, Member, Metering, ReadError, Type, V5, View};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -228,17 +227,14 @@ impl Input<'_, '_> {
         if score.is_nan() { 0.0 } else { score }
     }
 
-    fn score(&self, member: &[u8]) -> Result<Option<f64>, ReadError> {
-        let score = match self.elements.kind() {
-            Type::Set => self.elements.contains(member)?.then_some(1.0),
-            _ => self.elements.score(member)?,
-        };
+    /// Like [`Input::weigh`], for an input of an intersection other than the smallest.
+    fn weigh_later(&self, score: f64) -> f64 {
         // An infinite score times a weight of zero is NaN. Redis replaces that NaN by 0 only for
         // the first input, and aggregates it unchanged for the others. Cluster version 1 always
         // replaces it.
         let rules = self.elements.view().rules();
         let keeps_nan = rules.aggregates_scores_like_redis && !self.ignores_scores;
-        Ok(score.map(|score| if keeps_nan { score * self.weight } else { self.weigh(score) }))
+        if keeps_nan { score * self.weight } else { self.weigh(score) }
     }
 
     fn search(
@@ -297,7 +293,7 @@ fn combine(
     let mut members: Vec<(Bytes, f64)> = Vec::new();
     match operation {
         Operation::Union => {
-            let mut at: HashMap<Bytes, usize> = HashMap::new();
+            let mut at: HashMap<Bytes, usize> = HashMap::default();
             for input in inputs.iter().flatten() {
                 input.search(&mut |member, score| {
                     if let Some(at) = at.get(&*member) {
@@ -316,8 +312,7 @@ fn combine(
             intersect(inputs, |member, scores| {
                 let score =
                     scores.iter().copied().reduce(|one, other| options.aggregate.of(one, other));
-                let member = view.keep(member)?;
-                members.push((member, score.unwrap_or_default()));
+                members.push((view.keep(member.candidate())?, score.unwrap_or_default()));
                 Ok(true)
             })?;
         }
@@ -327,18 +322,14 @@ fn combine(
             if let Some(first) = first {
                 let others = inputs.flatten().map(|input| input.elements);
                 let others = Excluded::new(others, first.elements.count())?;
-                first.search(&mut |member, score| {
-                    if others.contains(&member)? {
-                        return Ok(true);
-                    }
-                    let member = view.keep(member)?;
-                    members.push((member, score));
+                others.subtract_from(&first.elements, &mut |member| {
+                    members.push((view.keep(member.candidate())?, first.weigh(member.score)));
                     Ok(true)
                 })?;
             }
         }
     }
-    members.sort_by(|(one, score), (other, other_score)| {
+    members.sort_unstable_by(|(one, score), (other, other_score)| {
         // Adding 0.0 turns a score of -0 into 0, so that -0 and 0 sort as equal, as in Redis.
         // Cluster version 1 must keep sorting -0 first, so it adds -0.0, which changes nothing.
         let zero = if follows_redis { 0.0 } else { -0.0 };
@@ -351,23 +342,18 @@ fn combine(
 /// order of `inputs`. Stops when `visit` returns false.
 fn intersect(
     inputs: Vec<Option<Input>>,
-    mut visit: impl FnMut(Candidate<Bytes>, &[f64]) -> Result<bool, ReadError>,
+    mut visit: impl FnMut(&Member, &[f64]) -> Result<bool, ReadError>,
 ) -> Result<(), ReadError> {
     let Some(inputs) = inputs.into_iter().collect::<Option<Vec<_>>>() else { return Ok(()) };
     let smallest = (0..inputs.len()).min_by_key(|at| inputs[*at].elements.count());
     let smallest = smallest.expect("the call has at least one key");
-    let mut scores = vec![0.0; inputs.len()];
-    inputs[smallest].search(&mut |member, score| {
-        for (at, input) in inputs.iter().enumerate() {
-            scores[at] = match at == smallest {
-                true => score,
-                false => match input.score(&member)? {
-                    Some(score) => score,
-                    None => return Ok(true),
-                },
-            };
-        }
-        visit(member, &scores)
+    let (all, mut weighed) = (inputs.iter().map(|input| &input.elements), Vec::new());
+    intersection::intersect(&Vec::from_iter(all), smallest, &mut |member, scores| {
+        weighed.clear();
+        weighed.extend(inputs.iter().zip(scores).enumerate().map(|(at, (input, score))| {
+            if at == smallest { input.weigh(*score) } else { input.weigh_later(*score) }
+        }));
+        visit(member, &weighed)
     })
 }
 

@@ -9,7 +9,7 @@ use crate::command::collection::holds_for_all;
 use crate::command::collection::random::Sample;
 use crate::command::collection::scan::page;
 use crate::command::collection::unless_out_of_memory;
-use crate::command::collection::{check_elements, collection, elements};
+use crate::command::collection::{check_elements, collection, elements, scores_at};
 use crate::command::context::ReadContext;
 use crate::command::double;
 use crate::command::outcome::{Failure, Outcome};
@@ -17,7 +17,7 @@ use crate::command::parse::{SYNTAX, all_arguments, is};
 use crate::command::spec::access::{CHANGE, DROP, INSPECT, READ, UPDATE};
 use crate::command::spec::{Cost, Flag, Group, KeySpec, More, Spec, Tip, read_kind, write_kind};
 use crate::keyspace::replica::words;
-use crate::keyspace::{Keyspace, Metering, Random, ReadError, Type, View, score_of};
+use crate::keyspace::{Keyspace, Metering, Random, Type, View, score_of};
 
 /// The specs of the commands in this module.
 pub static COMMANDS: &[Spec] = &[
@@ -308,8 +308,7 @@ fn removes_nothing(view: &ReadContext, args: &[Bytes]) -> Result<Option<Reply>, 
     let Some(set) = elements(view, &args[1], Type::SortedSet)? else {
         return Ok(Some(Reply::Integer(0)));
     };
-    let has_none = holds_for_all(&args[2..], |member| Ok(set.score(member)?.is_none()))?;
-    Ok(has_none.then_some(Reply::Integer(0)))
+    Ok(set.has_each(&args[2..], false)?.then_some(Reply::Integer(0)))
 }
 
 fn zcard(view: &View, args: &[Bytes]) -> Outcome {
@@ -317,21 +316,14 @@ fn zcard(view: &View, args: &[Bytes]) -> Outcome {
     Ok(Reply::Integer(set.map_or(0, |set| set.count() as i64)))
 }
 
-fn scores(view: &View, args: &[Bytes]) -> Result<Vec<Reply>, Failure> {
-    let set = elements(view, &args[1], Type::SortedSet)?;
-    let score = |member: &Bytes| -> Result<Reply, ReadError> {
-        let score = set.as_ref().map(|set| set.score(member)).transpose()?.flatten();
-        Ok(score.map_or(Reply::Null, Reply::Double))
-    };
-    Ok(args[2..].iter().map(score).collect::<Result<_, _>>()?)
-}
-
 fn zscore(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(scores(view, args)?.remove(0))
+    let Some(set) = elements(view, &args[1], Type::SortedSet)? else { return Ok(Reply::Null) };
+    Ok(set.score(&args[2])?.map_or(Reply::Null, Reply::Double))
 }
 
 fn zmscore(view: &View, args: &[Bytes]) -> Outcome {
-    Ok(Reply::Array(scores(view, args)?))
+    let scores = scores_at(view, &args[1], Type::SortedSet, &args[2..])?.into_iter();
+    Ok(Reply::Array(scores.map(|score| score.map_or(Reply::Null, Reply::Double)).collect()))
 }
 
 fn rank(view: &View, args: &[Bytes], reverse: bool) -> Outcome {
@@ -374,16 +366,8 @@ fn zrandmember(view: &View, args: &[Bytes]) -> Outcome {
         _ => return Err(SYNTAX.into()),
     };
     let wanted = Sample::parse(&args[2], with_scores)?;
-    let mut members = Vec::new();
-    if let Some(set) = set {
-        for rank in wanted.ranks(set.count(), &mut random) {
-            set.scan_scored(rank, false, &mut |member, score| {
-                members.push((member, score));
-                Ok(false)
-            })?;
-        }
-    }
-    Ok(members_reply(members, with_scores))
+    let members = set.map(|set| set.scored_at_each(wanted.ranks(set.count(), &mut random)));
+    Ok(members_reply(members.transpose()?.unwrap_or_default(), with_scores))
 }
 
 fn zscan(view: &View, args: &[Bytes]) -> Outcome {

@@ -203,6 +203,7 @@ fn get(view: &View, args: &[Bytes]) -> Outcome {
 }
 
 fn mget(view: &View, args: &[Bytes]) -> Outcome {
+    view.meter().try_expect(args.len() as u64 - 1)?;
     let mut values = ReplyBuilder::with_capacity(view, args.len() - 1);
     for key in &args[1..] {
         let stored = view.find(key)?.filter(|stored| stored.header.kind == Type::String);

@@ -4,7 +4,8 @@
 //! [`crate::keyspace::Keyspace::replacement`]. The result has the same elements as inserting them
 //! one by one, so the last of several equal names wins. Elements are still inserted one by one in
 //! two cases: below cluster version 2, where the tree shape must not change, and when there are few
-//! elements, because a small set or hash keeps its insertion order.
+//! elements, because a small set or hash keeps its insertion order. From cluster version 10 on, that
+//! exception covers a set only while Redis would keep its order, and a sorted set only while it is tiny.
 
 use bytes::Bytes;
 
@@ -12,7 +13,7 @@ use super::editing::Collection;
 use super::field_expiry::{BY_DEADLINE, DEADLINES, by_deadline};
 use super::layouts::{HASHED_NAMES, HASHED_PAIRS, SEQUENCE, SORTED_NAMES, score_bytes};
 use crate::keyspace::keys::header::is_past;
-use crate::keyspace::tree::{Builder, Layout, NODE_BYTES_MAX, Root, hash_order};
+use crate::keyspace::tree::{Builder, Layout, NODE_BYTES_MAX, Root, allows_order, hash_order};
 use crate::store::StoreError;
 
 /// A field for [`Collection::load_hash`].
@@ -30,7 +31,18 @@ pub struct HashField<'a> {
 /// one B+ tree leaf, because every element except the empty string takes at least two bytes.
 const ONE_BY_ONE_MAX: usize = NODE_BYTES_MAX / 2;
 
+/// The same for members whose order does not matter, under [`crate::keyspace::Rules::builds_small_sets`].
+const UNORDERED_ONE_BY_ONE_MAX: usize = 16;
+
 impl Collection<'_, '_> {
+    fn loads_members_in_bulk(&self, members: usize, keeps_order: impl Fn() -> bool) -> bool {
+        self.loads_in_bulk(members)
+            || self.rules().builds_small_sets
+                && self.count == 0
+                && members > UNORDERED_ONE_BY_ONE_MAX
+                && !keeps_order()
+    }
+
     pub(in crate::keyspace) fn loads_in_bulk(&self, elements: usize) -> bool {
         self.rules().edits_in_bulk && self.count == 0 && elements > ONE_BY_ONE_MAX
     }
@@ -66,7 +78,9 @@ impl Collection<'_, '_> {
 
     /// Fills an empty set.
     pub(crate) fn load_set(&mut self, members: &[Bytes]) -> Result<(), StoreError> {
-        if !self.loads_in_bulk(members.len()) {
+        let count = members.len() as u64;
+        let keeps_order = || members.iter().all(|it| allows_order(HASHED_NAMES, it, &[], count));
+        if !self.loads_members_in_bulk(members.len(), keeps_order) {
             return members.iter().try_for_each(|member| self.set(member, &[]).map(drop));
         }
         let order = hash_order(members.len(), |at| &members[at]);
@@ -114,7 +128,7 @@ impl Collection<'_, '_> {
 
     /// Fills an empty sorted set. No score may be NaN.
     pub(crate) fn load_sorted_set(&mut self, members: &[(Bytes, f64)]) -> Result<(), StoreError> {
-        if !self.loads_in_bulk(members.len()) {
+        if !self.loads_members_in_bulk(members.len(), || false) {
             return members
                 .iter()
                 .try_for_each(|(name, score)| self.set_score(name, *score).map(drop));

@@ -143,7 +143,7 @@ impl Collection<'_, '_> {
             let nodes =
                 &FilteredNodes { nodes, filter: LeafFilter::new(&self.keyspace.rows, element) };
             let reader = Reader { nodes, layout, level, root };
-            reader.scan(0, reverse, &mut |found| Ok(visit(found.name == element)))
+            reader.scan_in_place(0, reverse, |it| Ok(visit(it.name() == element)))
         })
     }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use crate::keyspace::Type;
-use crate::keyspace::tree::{Found, Layout, Nodes, Order, Reader, StaleMembers};
+use crate::keyspace::tree::{Found, InLeaf, Layout, Nodes, Order, Reader, StaleMembers};
 use crate::store::StoreError;
 
 /// Strings ordered by position: the elements of a list.
@@ -56,6 +56,7 @@ pub fn score_bytes(score: f64) -> [u8; SCORE_BYTES] {
 }
 
 /// Decodes the score at the start of `bytes`.
+#[inline]
 pub fn score_of(bytes: &[u8]) -> Option<f64> {
     let ordered = u64::from_be_bytes(*bytes.first_chunk()?);
     Some(f64::from_bits(if ordered >> 63 == 1 { ordered & !(1 << 63) } else { !ordered }))
@@ -68,10 +69,17 @@ pub(super) fn scored(score: f64, member: &[u8]) -> Vec<u8> {
 
 /// Splits an element of the score tree into score and member.
 pub(super) fn split_scored(element: &Bytes) -> Result<(f64, Bytes), StoreError> {
-    let score = score_of(element);
-    let score =
-        score.ok_or_else(|| StoreError::Damaged("a sorted set element has no score".into()))?;
-    Ok((score, element.slice(SCORE_BYTES..)))
+    Ok((score_of(element).ok_or_else(no_score)?, element.slice(SCORE_BYTES..)))
+}
+
+/// Like [`split_scored`], without a copy.
+#[inline]
+pub(super) fn split_in_leaf(element: InLeaf) -> Result<(f64, InLeaf), StoreError> {
+    score_of(element.name()).zip(element.after(SCORE_BYTES)).ok_or_else(no_score)
+}
+
+pub(super) fn no_score() -> StoreError {
+    StoreError::Damaged("a sorted set element has no score".into())
 }
 
 /// Returns the score of a member in a sorted set that is too small for a member-to-score index.

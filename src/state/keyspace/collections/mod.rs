@@ -1,5 +1,6 @@
 //! Lists, sets, hashes and sorted sets, built from the trees in `keyspace::tree`.
 
+pub(super) mod batches;
 pub(super) mod bulk_load;
 pub(super) mod bulk_removal;
 pub(super) mod editing;

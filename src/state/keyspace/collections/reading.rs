@@ -6,12 +6,13 @@ use bytes::Bytes;
 
 use super::layouts::{
     HASHED_PAIRS, SCORE_BYTES, is_valid, layout_of, score_bytes, score_of, score_without_index,
-    scored, split_scored,
+    scored, split_in_leaf,
 };
 use crate::keyspace::limits::meter::steps_of;
 use crate::keyspace::limits::metering::ELEMENT_BYTES;
 use crate::keyspace::tree::{
-    Content, Found, InsertionOrder, Layout, Location, Node, Nodes, Reader, read_node, without_value,
+    Content, Found, InLeaf, InsertionOrder, Layout, Location, Node, Nodes, Reader, read_node,
+    without_value,
 };
 use crate::keyspace::{Candidate, Header, Metering, ReadError, Stored, Type, View};
 use crate::store::StoreError;
@@ -28,7 +29,7 @@ pub struct Elements<'v, 'a> {
     names: Option<Box<ViewNodes<'v, 'a>>>,
     kind: Type,
     count: u64,
-    content: Content,
+    pub(super) content: Content,
     pub(in crate::keyspace) expired: Expired,
 }
 
@@ -148,7 +149,7 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     /// Drops the value of a field that a command does not want, so that it is not charged for it.
     #[inline]
-    fn wanted(&self, mut found: Found) -> Found {
+    pub(super) fn wanted(&self, mut found: Found) -> Found {
         if self.names.is_some() {
             found.value = Bytes::new();
         }
@@ -220,7 +221,7 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     /// Returns the first tree in the order that clients see. The leaves of an ordered collection are
     /// charged as the one leaf of cluster version 5, so that what fits a limit there still does.
-    fn in_order(&self) -> Result<Reader<'_, ViewNodes<'v, 'a>>, ReadError> {
+    pub(super) fn in_order(&self) -> Result<Reader<'_, ViewNodes<'v, 'a>>, ReadError> {
         if !self.content.has_order() {
             return Ok(self.first());
         }
@@ -255,8 +256,8 @@ impl<'v, 'a> Elements<'v, 'a> {
 
     fn look_up(&self, name: &[u8]) -> Result<Option<Bytes>, ReadError> {
         self.view().spend_on_elements(steps_of(name))?;
-        match self.first().find(name)? {
-            Some(found) if self.is_live(name)? => Ok(Some(found.value)),
+        match self.first().find_with(name, |element| element.load_value())? {
+            Some(value) if self.is_live(name)? => Ok(Some(value)),
             _ => Ok(None),
         }
     }
@@ -265,9 +266,9 @@ impl<'v, 'a> Elements<'v, 'a> {
     pub fn score(&self, member: &[u8]) -> Result<Option<f64>, ReadError> {
         self.view().spend_on_elements(steps_of(member))?;
         if self.content.trees.len() > 1 {
-            let Some(entry) = self.tree(1, HASHED_PAIRS).find(member)? else { return Ok(None) };
-            let valid = is_valid(self.content.stale.as_ref(), &entry, &self.first())?;
-            return Ok(score_of(&entry.value).filter(|_| valid));
+            let score =
+                self.tree(1, HASHED_PAIRS).find_with(member, |it| self.indexed_score(&it))?;
+            return score.unwrap_or(Ok(None));
         }
         let root = &self.content.trees[0];
         if root.level == 0 && memchr::memmem::find(&root.node, member).is_none() {
@@ -275,6 +276,14 @@ impl<'v, 'a> Elements<'v, 'a> {
         }
         self.view().spend_on_elements(self.count / ELEMENTS_PER_STEP)?;
         score_without_index(&self.first(), member)
+    }
+
+    /// Returns the score in an entry of the member index, unless its member has been removed.
+    #[inline]
+    pub(super) fn indexed_score(&self, entry: &InLeaf) -> Result<Option<f64>, ReadError> {
+        let stale = self.content.stale.as_ref();
+        let valid = stale.is_none() || is_valid(stale, &entry.load(), &self.first())?;
+        Ok(score_of(entry.value()).filter(|_| valid))
     }
 
     /// Returns how many members of a sorted set sort before this score and member, which need not
@@ -302,7 +311,7 @@ impl<'v, 'a> Elements<'v, 'a> {
         reverse: bool,
         visit: &mut Visit<Found, ReadError>,
     ) -> Result<(), ReadError> {
-        self.walk_live(skip, reverse, |found| visit(self.keep(found.into())?))
+        self.walk_live(skip, reverse, |it| visit(self.keep(self.wanted(it.load()).into())?))
     }
 
     /// Like [`Elements::scan`], for a command that does not keep every element.
@@ -312,28 +321,38 @@ impl<'v, 'a> Elements<'v, 'a> {
         reverse: bool,
         visit: &mut Visit<Candidate<Found>, ReadError>,
     ) -> Result<(), ReadError> {
-        self.walk_live(skip, reverse, |found| visit(found.into()))
+        self.walk_live(skip, reverse, |it| visit(self.wanted(it.load()).into()))
+    }
+
+    /// Like [`Elements::search`], for a command that only compares the elements with `name`.
+    pub(crate) fn compare_each(
+        &self,
+        name: &[u8],
+        reverse: bool,
+        mut visit: impl FnMut(bool) -> Result<bool, ReadError>,
+    ) -> Result<(), ReadError> {
+        self.walk_live(0, reverse, |it| visit(it.name() == name))
     }
 
     fn walk_live(
         &self,
         skip: u64,
         reverse: bool,
-        mut visit: impl FnMut(Found) -> Result<bool, ReadError>,
+        mut visit: impl FnMut(InLeaf) -> Result<bool, ReadError>,
     ) -> Result<(), ReadError> {
         self.view().spend(1)?;
         let gone = self.expired_names()?;
         // Expired fields do not count towards `skip`, so each skipped field has to be examined.
         let (skip, mut skip_seen) = if self.expired.gone == 0 { (skip, 0) } else { (0, skip) };
         let mut visited = 0;
-        self.in_order()?.scan(skip, reverse, &mut |found| {
+        self.in_order()?.scan_in_place(skip, reverse, |element| {
             visited += 1;
             if visited % ELEMENTS_PER_STEP == 0 {
                 self.view().spend(1)?;
             }
             let is_gone = match &gone {
-                Some(names) => names.contains(&found.name),
-                None => !self.is_live(&found.name)?,
+                Some(names) => !names.is_empty() && names.contains(element.name()),
+                None => !self.is_live(element.name())?,
             };
             if is_gone {
                 return Ok(true);
@@ -342,7 +361,7 @@ impl<'v, 'a> Elements<'v, 'a> {
                 skip_seen -= 1;
                 return Ok(true);
             }
-            visit(self.wanted(found))
+            visit(element)
         })
     }
 
@@ -353,9 +372,9 @@ impl<'v, 'a> Elements<'v, 'a> {
         reverse: bool,
         visit: &mut VisitScored<Bytes, ReadError>,
     ) -> Result<(), ReadError> {
-        self.walk_live(skip, reverse, |found| {
-            let (score, member) = split_scored(&found.name)?;
-            visit(self.keep(member.into())?, score)
+        self.walk_live(skip, reverse, |element| {
+            let (score, member) = split_in_leaf(element)?;
+            visit(self.keep(member.load_name().into())?, score)
         })
     }
 
@@ -366,16 +385,17 @@ impl<'v, 'a> Elements<'v, 'a> {
         reverse: bool,
         visit: &mut VisitScored<Candidate<Bytes>, ReadError>,
     ) -> Result<(), ReadError> {
-        self.walk_live(skip, reverse, |found| {
-            let (score, member) = split_scored(&found.name)?;
-            visit(member.into(), score)
+        self.walk_live(skip, reverse, |element| {
+            let (score, member) = split_in_leaf(element)?;
+            visit(member.load_name().into(), score)
         })
     }
 
     /// Returns all elements, for a command that chooses among them. Fails unless they fit in memory.
     pub fn candidates(&self) -> Result<Vec<Candidate<Found>>, ReadError> {
         let (mut all, mut bytes) = (Vec::new(), 0);
-        self.walk_live(0, false, |found| {
+        self.walk_live(0, false, |element| {
+            let found = self.wanted(element.load());
             bytes += ELEMENT_BYTES + (found.name.len() + found.value.len()) as u64;
             self.view().reserve(bytes)?;
             all.push(found.into());

@@ -53,6 +53,16 @@ pub fn child_at(branch: &[u8], at: usize, number: usize) -> Result<Option<Child>
     child().map(Some).ok_or_else(|| damaged("malformed branch"))
 }
 
+/// Returns the offset of each child.
+pub fn child_starts(branch: &[u8]) -> Result<Vec<usize>, StoreError> {
+    let (mut starts, mut at) = (Vec::with_capacity(branch.len() / LIST_CHILD_BYTES), 0);
+    while at < branch.len() {
+        starts.push(at);
+        at = string_at(branch, at + 2 * U48_BYTES).ok_or_else(|| damaged("malformed branch"))?.end;
+    }
+    Ok(starts)
+}
+
 /// Returns the separator of the child at the offset `at`, if its length takes one byte.
 #[inline(always)]
 fn short_separator_at(branch: &[u8], at: usize) -> Option<Range<usize>> {

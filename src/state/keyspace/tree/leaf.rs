@@ -9,6 +9,9 @@ use super::order::{Layout, Order, SortKey};
 use super::{STRIDE, damaged};
 use crate::store::StoreError;
 
+/// Few leaves have more entries than this.
+pub const USUAL_ENTRIES_MAX: usize = 256;
+
 /// The offsets of an element in its leaf.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
@@ -24,6 +27,7 @@ pub struct Entry {
 
 impl Entry {
     /// Returns the offset after the entry's last byte.
+    #[inline]
     pub fn end(&self) -> usize {
         self.name.end.max(self.value.end)
     }
@@ -50,12 +54,28 @@ pub fn entry_at(leaf: &[u8], at: usize, layout: Layout) -> Result<Option<Entry>,
 
 /// Decodes all entries.
 pub fn entries(leaf: &[u8], layout: Layout) -> Result<Vec<Entry>, StoreError> {
-    let (mut all, mut at) = (Vec::new(), 0);
+    let (mut all, mut at) = (Vec::with_capacity(USUAL_ENTRIES_MAX.min(leaf.len() / 16)), 0);
     while let Some(entry) = entry_at(leaf, at, layout)? {
         at = entry.end();
         all.push(entry);
     }
     Ok(all)
+}
+
+/// Replaces the contents of `starts` with the offset of each entry.
+pub fn entry_starts(
+    leaf: &[u8],
+    layout: Layout,
+    starts: &mut Vec<usize>,
+) -> Result<(), StoreError> {
+    starts.clear();
+    starts.reserve(USUAL_ENTRIES_MAX.min(leaf.len()));
+    let mut at = 0;
+    while let Some(entry) = entry_at(leaf, at, layout)? {
+        starts.push(at);
+        at = entry.end();
+    }
+    Ok(())
 }
 
 /// Returns the entry with this name.

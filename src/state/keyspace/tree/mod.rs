@@ -42,6 +42,7 @@
 //! build the same trees. [`NODE_BYTES_MAX`] and the split and merge rules of `edit.rs` are
 //! therefore part of the log format.
 
+mod batch;
 mod branch;
 mod build;
 mod cache;
@@ -60,6 +61,7 @@ mod retain;
 #[cfg(test)]
 mod tests;
 
+pub(super) use batch::BATCH_MAX;
 pub use build::Builder;
 pub use cache::{Cache, CachedNodes, read as read_node};
 pub use content::{Allocation, Content, NodeList, Root, StaleMembers};
@@ -72,6 +74,7 @@ pub(super) use leaf_filter::{FilteredNodes, LeafFilter};
 pub use merge::Element;
 pub use node::{Data, Node, Nodes};
 pub use order::{Layout, Order, hash_order};
+pub(super) use read::InLeaf;
 pub use read::{Found, Reader, sum_of_elements};
 pub use retain::Keep;
 

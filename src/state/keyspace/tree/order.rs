@@ -91,11 +91,6 @@ impl<'a> SortKey<'a> {
     pub fn to_vec(self) -> Vec<u8> {
         [&self.hash[..self.hash_bytes], self.name].concat()
     }
-
-    /// Returns the key's hash as a scan cursor.
-    pub fn cursor(&self) -> u64 {
-        cursor_of(&self.hash)
-    }
 }
 
 impl Ord for SortKey<'_> {
@@ -134,6 +129,12 @@ fn first_bytes(within: &[u8], string: Range<usize>) -> u64 {
     }
 }
 
+/// Returns the hash by which [`Order::Hash`] sorts a name. It is also the name's scan cursor.
+#[inline]
+pub fn hash_of(name: &[u8]) -> u64 {
+    xxh3_64(name) >> (64 - 8 * HASH_BYTES)
+}
+
 /// Converts the leading hash bytes of a sort key to a scan cursor. Missing bytes count as zeros.
 pub fn cursor_of(bytes: &[u8]) -> u64 {
     let byte = |at: usize| u64::from(bytes.get(at).copied().unwrap_or(0));
@@ -149,8 +150,7 @@ pub fn bytes_of_cursor(cursor: u64) -> [u8; HASH_BYTES] {
 /// Returns the indexes of `count` names, sorted by the hash of the name. If a name occurs several
 /// times, only its last index is kept.
 pub fn hash_order<'n>(count: usize, name: impl Fn(usize) -> &'n [u8]) -> Vec<usize> {
-    let hash = |at| SortKey::new(Order::Hash, name(at)).cursor();
-    let mut all: Vec<(u64, usize)> = (0..count).map(|at| (hash(at), at)).collect();
+    let mut all: Vec<(u64, usize)> = (0..count).map(|at| (hash_of(name(at)), at)).collect();
     all.sort_unstable_by_key(|(hash, _)| *hash);
     for same in all.chunk_by_mut(|one, other| one.0 == other.0).filter(|same| same.len() > 1) {
         same.sort_unstable_by_key(|(_, at)| (name(*at), std::cmp::Reverse(*at)));

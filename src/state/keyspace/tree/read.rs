@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 
-use super::branch::{Child, Search, child_at, children, skip_without_separator};
+use super::branch::{Child, Search, child_at, child_starts, children, skip_without_separator};
 use super::content::Root;
-use super::leaf::{Entry, entries, entry_at, find, seek};
+use super::leaf::{Entry, USUAL_ENTRIES_MAX, entries, entry_at, entry_starts, find, seek};
 use super::node::{Node, Nodes};
-use super::order::{Layout, Order, SortKey, bytes_of_cursor, cursor_of};
+use super::order::{Layout, Order, SortKey, bytes_of_cursor, cursor_of, hash_of};
 use crate::store::StoreError;
 
 /// An element that was read from a tree.
@@ -19,8 +19,52 @@ pub struct Found {
 }
 
 impl Found {
+    #[inline]
     pub(super) fn new(leaf: &Node, entry: &Entry) -> Found {
-        Found { name: leaf.slice(entry.name.clone()), value: leaf.slice(entry.value.clone()) }
+        let value =
+            if entry.value.is_empty() { Bytes::new() } else { leaf.slice(entry.value.clone()) };
+        Found { name: leaf.slice(entry.name.clone()), value }
+    }
+}
+
+/// An element that is still in its leaf, so that looking at it costs no copy.
+#[derive(Clone)]
+pub(in crate::keyspace) struct InLeaf<'l> {
+    pub(super) leaf: &'l Node<'l>,
+    pub(super) entry: Entry,
+}
+
+impl<'l> InLeaf<'l> {
+    #[inline]
+    pub fn name(&self) -> &'l [u8] {
+        &self.leaf[self.entry.name.clone()]
+    }
+
+    #[inline]
+    pub fn value(&self) -> &'l [u8] {
+        &self.leaf[self.entry.value.clone()]
+    }
+
+    /// Returns the element without the first `bytes` of its name, unless that is shorter.
+    #[inline]
+    pub fn after(mut self, bytes: usize) -> Option<InLeaf<'l>> {
+        self.entry.name.start += bytes;
+        (self.entry.name.start <= self.entry.name.end).then_some(self)
+    }
+
+    #[inline]
+    pub fn load_name(&self) -> Bytes {
+        self.leaf.slice(self.entry.name.clone())
+    }
+
+    #[inline]
+    pub fn load_value(&self) -> Bytes {
+        self.leaf.slice(self.entry.value.clone())
+    }
+
+    #[inline]
+    pub fn load(&self) -> Found {
+        Found::new(self.leaf, &self.entry)
     }
 }
 
@@ -47,13 +91,13 @@ impl Root {
 }
 
 impl<'a, N: Nodes> Reader<'a, N> {
-    fn search<'s>(&'s self, level: u8, branch: &'s [u8]) -> Search<'s, N> {
+    pub(super) fn search<'s>(&'s self, level: u8, branch: &'s [u8]) -> Search<'s, N> {
         Search { nodes: self.nodes, layout: self.layout, level, branch }
     }
 
     /// Reads a child of a branch at `level`.
     #[inline]
-    fn below(&self, level: u8, child: &Child) -> Result<Node<'a>, N::Error> {
+    pub(super) fn below(&self, level: u8, child: &Child) -> Result<Node<'a>, N::Error> {
         match level == 1 && child.count == 1 {
             true => self.nodes.single_leaf(child.node),
             false => self.nodes.node(child.node),
@@ -62,6 +106,16 @@ impl<'a, N: Nodes> Reader<'a, N> {
 
     /// Returns the element with this name.
     pub fn find(&self, name: &[u8]) -> Result<Option<Found>, N::Error> {
+        self.find_with(name, |element| element.load())
+    }
+
+    /// Passes the element with this name to `look`, and returns the result.
+    #[inline]
+    pub(in crate::keyspace) fn find_with<T>(
+        &self,
+        name: &[u8],
+        look: impl FnOnce(InLeaf) -> T,
+    ) -> Result<Option<T>, N::Error> {
         let (mut key, mut below) = (None, None::<Node>);
         for level in (1..=self.level).rev() {
             let key = key.get_or_insert_with(|| SortKey::new(self.layout.order, name));
@@ -69,7 +123,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
             below = Some(self.below(level, &child)?);
         }
         let leaf = below.as_ref().unwrap_or(&self.root);
-        Ok(find(leaf, name, self.layout)?.map(|entry| Found::new(leaf, &entry)))
+        Ok(find(leaf, name, self.layout)?.map(|entry| look(InLeaf { leaf, entry })))
     }
 
     /// Returns how many elements sort before these bytes. The tree must be in byte order.
@@ -88,12 +142,60 @@ impl<'a, N: Nodes> Reader<'a, N> {
     /// when `visit` returns false.
     pub fn scan(
         &self,
-        mut skip: u64,
+        skip: u64,
         reverse: bool,
         visit: &mut dyn FnMut(Found) -> Result<bool, N::Error>,
     ) -> Result<(), N::Error> {
-        let visit = &mut |leaf: &Node, entry: &Entry| visit(Found::new(leaf, entry));
-        self.walk(&self.root, self.level, &mut skip, reverse, visit).map(drop)
+        self.scan_in_place(skip, reverse, |element| visit(element.load()))
+    }
+
+    /// Like [`Reader::scan`], without copying the elements.
+    #[inline]
+    pub(in crate::keyspace) fn scan_in_place(
+        &self,
+        mut skip: u64,
+        reverse: bool,
+        mut visit: impl FnMut(InLeaf) -> Result<bool, N::Error>,
+    ) -> Result<(), N::Error> {
+        let (layout, mut starts) = (self.layout, Vec::new());
+        let visit_leaf = &mut |leaf: &Node, skip: &mut u64| -> Result<bool, N::Error> {
+            let mut at = 0;
+            if reverse {
+                entry_starts(leaf, layout, &mut starts)?;
+                let skipped = (*skip).min(starts.len() as u64);
+                starts.truncate(starts.len() - skipped as usize);
+                *skip -= skipped;
+            }
+            loop {
+                if reverse {
+                    at = starts.pop().unwrap_or(leaf.len());
+                }
+                let Some(entry) = entry_at(leaf, at, layout)? else { return Ok(true) };
+                at = entry.end();
+                if *skip > 0 {
+                    *skip -= 1;
+                } else if !visit(InLeaf { leaf, entry })? {
+                    return Ok(false);
+                }
+            }
+        };
+        self.walk(&self.root, self.level, &mut skip, reverse, visit_leaf).map(drop)
+    }
+
+    /// Passes the elements of one leaf after the other to `visit`, until it returns false.
+    pub(in crate::keyspace) fn scan_leaves(
+        &self,
+        mut visit: impl FnMut(Vec<InLeaf>) -> Result<bool, N::Error>,
+    ) -> Result<(), N::Error> {
+        let visit_leaf = &mut |leaf: &Node, _: &mut u64| -> Result<bool, N::Error> {
+            let (mut elements, mut at) = (Vec::with_capacity(USUAL_ENTRIES_MAX), 0);
+            while let Some(entry) = entry_at(leaf, at, self.layout)? {
+                at = entry.end();
+                elements.push(InLeaf { leaf, entry });
+            }
+            visit(elements)
+        };
+        self.walk(&self.root, self.level, &mut 0, false, visit_leaf).map(drop)
     }
 
     /// Passes the names to `look` in order and without copying them, until it returns a result.
@@ -102,69 +204,43 @@ impl<'a, N: Nodes> Reader<'a, N> {
         look: impl Fn(&[u8]) -> Option<T>,
     ) -> Result<Option<T>, N::Error> {
         let mut result = None;
-        self.walk(&self.root, self.level, &mut 0, false, &mut |leaf, entry| {
-            result = look(&leaf[entry.name.clone()]);
+        self.scan_in_place(0, false, |element| {
+            result = look(element.name());
             Ok(result.is_none())
         })?;
         Ok(result)
     }
 
-    /// Scans one subtree, and returns whether to continue.
+    /// Visits the leaves of one subtree, and returns whether to continue. The visitor gets the number of
+    /// elements that remain to be skipped, and must reduce it.
     fn walk(
         &self,
         node: &Node,
         level: u8,
         skip: &mut u64,
         reverse: bool,
-        visit: &mut impl FnMut(&Node, &Entry) -> Result<bool, N::Error>,
+        visit: &mut dyn FnMut(&Node, &mut u64) -> Result<bool, N::Error>,
     ) -> Result<bool, N::Error> {
-        if level == 0 && !reverse {
-            let mut at = 0;
-            while let Some(entry) = entry_at(node, at, self.layout)? {
-                at = entry.end();
-                if *skip > 0 {
-                    *skip -= 1;
-                } else if !visit(node, &entry)? {
-                    return Ok(false);
-                }
-            }
-            return Ok(true);
-        }
         if level == 0 {
-            for entry in entries(node, self.layout)?.iter().rev() {
-                if *skip > 0 {
-                    *skip -= 1;
-                } else if !visit(node, entry)? {
-                    return Ok(false);
-                }
+            return visit(node, skip);
+        }
+        let (mut starts, mut at) = (Vec::new(), 0);
+        match reverse {
+            true => starts = child_starts(node)?,
+            false => (at, *skip) = skip_without_separator(node, *skip),
+        }
+        loop {
+            if reverse {
+                at = starts.pop().unwrap_or(node.len());
             }
-            return Ok(true);
-        }
-        let (mut after, mut at) = (Vec::new(), 0);
-        if !reverse {
-            (at, *skip) = skip_without_separator(node, *skip);
-        }
-        let mut below = |child: &Child| -> Result<bool, N::Error> {
+            let Some(child) = child_at(node, at, 0)? else { return Ok(true) };
+            at = child.separator.end;
             if *skip >= child.count {
                 *skip -= child.count;
-                return Ok(true);
-            }
-            self.walk(&self.below(level, child)?, level - 1, skip, reverse, visit)
-        };
-        while let Some(child) = child_at(node, at, 0)? {
-            at = child.separator.end;
-            if reverse {
-                after.push(child);
-            } else if !below(&child)? {
+            } else if !self.walk(&self.below(level, &child)?, level - 1, skip, reverse, visit)? {
                 return Ok(false);
             }
         }
-        for child in after.iter().rev() {
-            if !below(child)? {
-                return Ok(false);
-            }
-        }
-        Ok(true)
     }
 
     /// Visits at least `count` elements in hash order from a cursor on, unless the tree ends first.
@@ -186,7 +262,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
                 let name = &leaf[entry.name.clone()];
                 // Elements before the cursor are skipped, because the leaf may have been merged
                 // with one that an earlier page visited.
-                if cursor == 0 || SortKey::new(Order::Hash, name).cursor() >= cursor {
+                if cursor == 0 || hash_of(name) >= cursor {
                     visited += 1;
                     if !visit(Found::new(&leaf, &entry))? {
                         return Ok(0);
