@@ -4,16 +4,20 @@
 
 mod absent_fields;
 mod completion;
+mod scans;
 pub(in crate::server) mod sentinel;
 
-use std::fmt::Display;
+use std::fmt::{Display, Write};
+use std::path::PathBuf;
+use std::sync::LazyLock;
 
 use bytes::Bytes;
 
 pub(in crate::server) use self::completion::completed;
+pub(in crate::server) use self::scans::RecentScans;
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
-use crate::keyspace::{ImportRecord, Meta, ReadError, View, mean_ttl_ms, script_count};
+use crate::keyspace::{ImportRecord, Meta, script_count};
 use crate::server::Shared;
 use crate::server::clients::mailbox::Kind;
 use crate::server::discovery::replication;
@@ -58,20 +62,19 @@ impl Databases {
         rows: &dyn Rows,
         now_ms: u64,
         asked: &[Bytes],
+        scans: &RecentScans,
     ) -> Result<Databases, StoreError> {
         let meta = Meta::read(rows)?;
         let mut mean_lifetimes_ms = vec![0; meta.databases.count()];
         if is_shown("Keyspace", Shown::Default, asked) {
             for (mean, database) in mean_lifetimes_ms.iter_mut().zip(meta.databases.iter()) {
-                *mean = mean_ttl_ms(rows, database, now_ms)?;
+                *mean = scans.mean_ttl_ms(rows, database, now_ms)?;
             }
         }
         let import = meta.is_importing.then(|| ImportRecord::read(rows)).transpose()?;
         let mut functions = (0, 0);
         if is_shown("Memory", Shown::Default, asked) {
-            let view = View::open(rows, 0, now_ms, 0)?;
-            let count = || Ok((view.libraries_without_code()?.len(), view.functions()?.len()));
-            functions = count().map_err(ReadError::into_store_error)?;
+            functions = scans.functions(rows, now_ms)?;
         }
         Ok(Databases { meta, mean_lifetimes_ms, scripts: script_count(rows)?, functions, import })
     }
@@ -88,6 +91,9 @@ enum Shown {
     /// The section is included in INFO `all` and `everything`.
     All,
 }
+
+/// The default sections rarely take more than this.
+const USUAL_BYTES_MAX: usize = 12 << 10;
 
 type Section = (&'static str, Shown, fn(&Facts, Add));
 
@@ -154,7 +160,7 @@ pub(in crate::server) fn text_as(
     presentation: Presentation,
 ) -> String {
     let facts = Facts { node, shared, databases, presentation };
-    let mut text = String::new();
+    let mut text = String::with_capacity(USUAL_BYTES_MAX);
     for (title, shown, section) in SECTIONS {
         if !is_shown(title, shown, asked) {
             continue;
@@ -162,19 +168,25 @@ pub(in crate::server) fn text_as(
         if !text.is_empty() {
             text.push_str("\r\n");
         }
-        line(&mut text, &format!("# {title}"));
-        section(&facts, &mut |name, value| line(&mut text, &format!("{name}:{value}")));
+        text.extend(["# ", title, "\r\n"]);
+        section(&facts, &mut |name, value| line(&mut text, name, value));
         for (name, value) in absent_fields::fields(title) {
-            line(&mut text, &format!("{name}:{value}"));
+            text.extend([name, ":", value, "\r\n"]);
         }
     }
     text
 }
 
-fn line(text: &mut String, line: &str) {
+fn line(text: &mut String, name: &str, value: &dyn Display) {
+    let start = text.len();
+    text.extend([name, ":"]);
+    write!(text, "{value}").expect("a string takes any text");
     // Remove line breaks, because one inside a value would make the rest look like another INFO
     // field.
-    text.extend(line.chars().filter(|character| !matches!(character, '\r' | '\n')));
+    if memchr::memchr2(b'\r', b'\n', &text.as_bytes()[start..]).is_some() {
+        let line = text.split_off(start).replace(['\r', '\n'], "");
+        text.push_str(&line);
+    }
     text.push_str("\r\n");
 }
 
@@ -202,8 +214,9 @@ fn server(facts: &Facts, add: Add) {
     add("configured_hz", &shared.parameters.hz());
     // Redis' LRU clock is the time in seconds, truncated to 24 bits.
     add("lru_clock", &(shared.clock.wall_s() & 0xff_ffff));
-    let executable = std::env::current_exe();
-    add("executable", &executable.map_or(String::new(), |path| path.display().to_string()));
+    static EXECUTABLE: LazyLock<PathBuf> =
+        LazyLock::new(|| std::env::current_exe().unwrap_or_default());
+    add("executable", &EXECUTABLE.display());
 }
 
 /// Returns 40 hexadecimal digits, like Redis' run id. They are a hash of the node's name and
@@ -461,7 +474,7 @@ mod tests {
     #[test]
     fn a_value_cannot_forge_another_line() {
         let mut text = String::new();
-        line(&mut text, "node:a\r\nrole:master");
+        line(&mut text, "node", &"a\r\nrole:master");
         assert_eq!(text, "node:arole:master\r\n");
     }
 }

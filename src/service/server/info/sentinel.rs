@@ -25,17 +25,15 @@ pub fn text(asked: &[Bytes], node: &NodeInfo, shared: &Shared, port: &SentinelPo
                 Some(("listener0", _)) => &format!("listener0:name=tcp,bind={host},port={number}"),
                 _ => field,
             };
-            line(&mut text, field);
+            text.extend([field, "\r\n"]);
         }
     }
     if is_shown("Sentinel", Shown::Default, asked) {
         if !text.is_empty() {
-            line(&mut text, "");
+            text.push_str("\r\n");
         }
-        line(&mut text, "# Sentinel");
-        sentinel::section(node, port, &mut |name, value| {
-            line(&mut text, &format!("{name}:{value}"))
-        });
+        text.push_str("# Sentinel\r\n");
+        sentinel::section(node, port, &mut |name, value| line(&mut text, name, value));
     }
     text
 }

@@ -262,8 +262,9 @@ pub fn info(cx: Context, sections: &[Bytes]) -> Reply {
     let mut databases = None;
     // Ignore the error, so that a node whose store is not open yet still reports everything except
     // its databases.
-    let _ =
-        cx.backend.with_rows(&mut |rows| databases = Some(Databases::read(rows, now_ms, sections)));
+    let _ = cx.backend.with_rows(&mut |rows| {
+        databases = Some(Databases::read(rows, now_ms, sections, &cx.shared.info_scans))
+    });
     let databases =
         databases.and_then(|read| read.map_err(|error| cx.backend.store_failed(error)).ok());
     let loading =
