@@ -5,7 +5,7 @@
 
 use bytes::{BufMut, BytesMut};
 
-use crate::number::format_double;
+use crate::number::{format_double, whole_number};
 use crate::reply::{Protocol, Reply};
 
 impl Reply {
@@ -62,6 +62,10 @@ impl Reply {
                     value.encode(protocol, out);
                 }
             }
+            Reply::Double(value) if let Some(whole) = whole_number(*value) => match resp3 {
+                true => put_number(out, b',', whole),
+                false => put_bulk(out, b'$', itoa::Buffer::new().format(whole).as_bytes()),
+            },
             Reply::Double(value) if resp3 => put_line(out, b',', format_double(*value).as_bytes()),
             Reply::Decimal(digits) if resp3 => put_line(out, b',', digits.as_bytes()),
             Reply::BigNumber(digits) if resp3 => put_line(out, b'(', digits.as_bytes()),
@@ -108,7 +112,20 @@ fn put_length(out: &mut BytesMut, kind: u8, length: usize) {
     put_number(out, kind, i64::try_from(length).expect("a length in memory fits an i64"));
 }
 
+/// Most numbers in a reply are short lengths, whose lines of a fixed size need no call to copy them.
+#[inline]
 fn put_number(out: &mut BytesMut, kind: u8, value: i64) {
+    let digit = |number: i64| b'0' + number as u8;
+    match value {
+        0..10 => out.extend_from_slice(&[kind, digit(value), b'\r', b'\n']),
+        10..100 => {
+            out.extend_from_slice(&[kind, digit(value / 10), digit(value % 10), b'\r', b'\n'])
+        }
+        _ => put_long_number(out, kind, value),
+    }
+}
+
+fn put_long_number(out: &mut BytesMut, kind: u8, value: i64) {
     let mut digits = itoa::Buffer::new();
     let digits = digits.format(value).as_bytes();
     // The longest i64 has 20 characters.
@@ -175,6 +192,9 @@ mod tests {
             (Reply::Map(pair()), "*2\r\n$1\r\nk\r\n:1\r\n", "%1\r\n$1\r\nk\r\n:1\r\n"),
             (Reply::by_protocol(Reply::OK, Reply::Null), "+OK\r\n", "_\r\n"),
             (Reply::Double(1.5), "$3\r\n1.5\r\n", ",1.5\r\n"),
+            (Reply::Double(-42.0), "$3\r\n-42\r\n", ",-42\r\n"),
+            (Reply::Double(-0.0), "$2\r\n-0\r\n", ",-0\r\n"),
+            (Reply::Integer(99), ":99\r\n", ":99\r\n"),
             (Reply::Decimal("1.50".to_owned()), "$4\r\n1.50\r\n", ",1.50\r\n"),
             (Reply::Double(f64::NEG_INFINITY), "$4\r\n-inf\r\n", ",-inf\r\n"),
             (Reply::BigNumber("12".to_owned()), "$2\r\n12\r\n", "(12\r\n"),

@@ -27,6 +27,12 @@ pub(crate) fn parse_integer(text: &[u8]) -> Option<i64> {
 /// Whole numbers up to this value are printed without an exponent.
 const PLAIN_MAX: f64 = (1u64 << 62) as f64;
 
+/// Returns the integer as which a double is printed, if there is one. There is none for -0.
+pub(crate) fn whole_number(value: f64) -> Option<i64> {
+    let whole = value as i64;
+    (value.abs() <= PLAIN_MAX && (whole as f64).to_bits() == value.to_bits()).then_some(whole)
+}
+
 /// Formats a double as Redis 7.2 does in both protocols. It uses the fewest digits that parse back
 /// to the same value, with an exponent (`1e+21`) if the plain form would be long. The special
 /// values are `inf`, `-inf` and `nan`.
@@ -41,8 +47,8 @@ pub fn format_double(value: f64) -> String {
         return if value > 0.0 { "inf".to_owned() } else { "-inf".to_owned() };
     }
     let sign = if value.is_sign_negative() { "-" } else { "" };
-    if value.abs() <= PLAIN_MAX && value.fract() == 0.0 {
-        return format!("{sign}{}", value.abs() as u64);
+    if let Some(whole) = whole_number(value.abs()) {
+        return format!("{sign}{whole}");
     }
     // `{:e}` always has the form d[.ddd]e[-]x.
     let scientific = format!("{:e}", value.abs());
