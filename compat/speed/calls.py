@@ -1,4 +1,4 @@
-"""Generates calls with small arguments for every data command, from the server's COMMAND and COMMAND DOCS."""
+"""Generates calls with small arguments for every data command, from COMMAND and COMMAND DOCS, and some large calls."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -15,6 +15,21 @@ OTHER_ENDINGS = (" HELP", "PFSELFTEST")
 LASTING = ("AK.FEED", "AK.IMPORT", "AK.UPGRADE", "FT.")
 # Calls that depend on the data, although the command table does not say so.
 FURTHER = [("INFO", "keyspace"), ("MEMORY", "STATS")]
+# Stands for thousands of existing elements, which is more than a short read may look up.
+MANY = "{many}"
+# Stands for a second key of the same size.
+TWIN = "{twin}"
+# Calls on many elements, by the group of their shapes.
+LARGE = {
+    KEYSPACE: [f"MGET {MANY}", f"EXISTS {MANY}"],
+    "hash": [f"HMGET {{key}} {MANY}", "HRANDFIELD {key} -6000"],
+    "set": [f"SMISMEMBER {{key}} {MANY}", "SRANDMEMBER {key} -6000", f"SINTER {{key}} {TWIN}",
+            f"SINTERCARD 2 {{key}} {TWIN}", f"SDIFF {{key}} {TWIN}", f"SINTERSTORE {{new}} {{key}} {TWIN}"],
+    "sorted-set": [f"ZMSCORE {{key}} {MANY}", "ZRANDMEMBER {key} -6000", f"ZINTERCARD 2 {{key}} {TWIN}",
+                   f"ZDIFF 2 {{key}} {TWIN}", f"ZINTERSTORE {{new}} 2 {{key}} {TWIN}"],
+    "geo": [f"GEOHASH {{key}} {MANY}"],
+}
+MANY_CALLS = "for n = 1, #ARGV do redis.call('HEXISTS', KEYS[1], ARGV[n]) end"
 
 # The values that are tried for an argument. `cliffs.py` fills in the placeholders: `n` is the number of an element, `m`
 # a slightly higher one, and `serial` grows with each call. An entry can name the command, the group or a token before
@@ -175,4 +190,7 @@ def generate(client: Client) -> tuple[list[Call], list[str]]:
         applies_to = KEYSPACE if not has_keys else group if group in groups else None
         for form in forms_of_sequence([fields(it) for it in document.get("arguments", [])]):
             calls += [Call(command, words, applies_to, writes) for words in fill_slots(command, group, form)]
+    for group, lines in LARGE.items():
+        calls += [Call(line.split()[0], tuple(line.split()), group, writes="{new}" in line) for line in lines]
+    calls.append(Call("EVAL_RO", ("EVAL_RO", MANY_CALLS, "1", "{key}", MANY), "hash", writes=False))
     return list(dict.fromkeys(calls)), left_out

@@ -1,4 +1,4 @@
-"""Searches for commands with small arguments that take far more processor time than in Redis."""
+"""Searches for commands that take far more processor time than in Redis."""
 
 import itertools
 import random
@@ -10,9 +10,9 @@ from typing import Any
 
 from lib.launcher import Node, Redis, Server
 from lib.pipelined import Command, Error
-from speed.calls import Call, fields, generate
+from speed.calls import MANY, TWIN, Call, fields, generate
 from speed.experiments import Setting, say
-from speed.shapes import CALLS_MAX, CONSUMERS, KEY, KEYSPACE, SHAPES, Shape
+from speed.shapes import CALLS_MAX, CONSUMERS, KEY, KEYSPACE, SHAPES, Shape, member
 from speed.threads import Stopwatch, wait_until_quiet
 
 FACTOR_MAX = 10
@@ -26,7 +26,9 @@ REPETITIONS = 2
 # If its simplest form takes Redis this long, a command reads the whole key. Its other forms are then tried only if they
 # have one of these words.
 WHOLE_KEY_MICROSECONDS = 3000
-LIMITING = {"COUNT", "LIMIT", "{small}"}
+LIMITING = {"COUNT", "LIMIT", "{small}", MANY, TWIN}
+# The most elements that `MANY` stands for.
+MANY_MAX = 6000
 # Every second call of these commands undoes the one before it, so that they can be pipelined on one large key.
 REVERSIBLE = {"RENAME", "RENAMENX"}
 # A large key is restored when its size has changed by this fraction.
@@ -112,8 +114,16 @@ class Data:
             keys = {"key": key, "new": f"new:{at}", "small": small_shape(shape).keys()[-1]}
             if case.call.command in REVERSIBLE and at % 2:
                 keys |= {"key": f"new:{at - 1}", "new": shape.keys()[(at - 1) % len(shape.keys())]}
-            words = (word.format(**values, **keys, elements=shape.elements, dump="{dump}") for word in case.call.words)
-            commands.append([self.dump if word == "{dump}" else word for word in words])
+            command: list[Any] = []
+            for word in case.call.words:
+                if word == MANY:
+                    chosen = self.choices.sample(range(1, shape.elements + 1), min(MANY_MAX, shape.elements))
+                    command += map(member, chosen)
+                elif word == "{dump}":
+                    command.append(self.dump)
+                else:
+                    command.append(word.format(**values, **keys, elements=shape.elements, twin=shape.original()))
+            commands.append(command)
         return commands
 
     def clean_up(self, case: Case, count: int) -> bool:

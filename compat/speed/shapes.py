@@ -39,7 +39,7 @@ class Shape:
         return [f"{self.name}:{number}" for number in range(1 if self.size else CALLS_MAX)]
 
     def original(self) -> str:
-        """Returns the key from which the others are copied. No call names it."""
+        """Returns the key from which the others are copied. No call changes it."""
         return f"original:{self.name}"
 
 
