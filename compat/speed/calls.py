@@ -23,10 +23,21 @@ TWIN = "{twin}"
 LARGE = {
     KEYSPACE: [f"MGET {MANY}", f"EXISTS {MANY}"],
     "hash": [f"HMGET {{key}} {MANY}", "HRANDFIELD {key} -6000"],
-    "set": [f"SMISMEMBER {{key}} {MANY}", "SRANDMEMBER {key} -6000", f"SINTER {{key}} {TWIN}",
-            f"SINTERCARD 2 {{key}} {TWIN}", f"SDIFF {{key}} {TWIN}", f"SINTERSTORE {{new}} {{key}} {TWIN}"],
-    "sorted-set": [f"ZMSCORE {{key}} {MANY}", "ZRANDMEMBER {key} -6000", f"ZINTERCARD 2 {{key}} {TWIN}",
-                   f"ZDIFF 2 {{key}} {TWIN}", f"ZINTERSTORE {{new}} 2 {{key}} {TWIN}"],
+    "set": [
+        f"SMISMEMBER {{key}} {MANY}",
+        "SRANDMEMBER {key} -6000",
+        f"SINTER {{key}} {TWIN}",
+        f"SINTERCARD 2 {{key}} {TWIN}",
+        f"SDIFF {{key}} {TWIN}",
+        f"SINTERSTORE {{new}} {{key}} {TWIN}",
+    ],
+    "sorted-set": [
+        f"ZMSCORE {{key}} {MANY}",
+        "ZRANDMEMBER {key} -6000",
+        f"ZINTERCARD 2 {{key}} {TWIN}",
+        f"ZDIFF 2 {{key}} {TWIN}",
+        f"ZINTERSTORE {{new}} 2 {{key}} {TWIN}",
+    ],
     "geo": [f"GEOHASH {{key}} {MANY}"],
 }
 MANY_CALLS = "for n = 1, #ARGV do redis.call('HEXISTS', KEYS[1], ARGV[n]) end"

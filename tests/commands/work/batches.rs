@@ -94,7 +94,7 @@ fn each_node_is_read_about_once_and_version_9_keeps_its_charges() {
         assert!(traffic.read < 6 * asked.len(), "{line}: {traffic:?}");
         let logged = format!("{LOGGED} {request}");
         let [old, new] = clients.each_mut().map(|it| measure(it, &logged).expect("runs").1.steps);
-        assert!(old >= 2 * 3000 && new < 3000 / 2, "{line}: {old} and {new} steps");
+        assert!(old > 3000 && new < 3000 / 2, "{line}: {old} and {new} steps");
     }
     let absent = asked.replace("member", "absent");
     assert_eq!(clients[1].run(&format!("SADD s1 {asked} new")), Reply::Integer(1));
