@@ -167,6 +167,31 @@ fn every_kind_of_file_is_imported_and_existing_data_needs_a_flag() {
 /// Redis 8.8 with RedisBloom has written the file. The filter `f` has the items 0 to 399 in four layers,
 /// and `large`, which has a deadline, has `a`, `b` and `c`.
 #[test]
+fn large_collections_are_imported_whole_in_sorted_runs() {
+    let (cluster, mut source) = (Cluster::single_node(), Source::start());
+    let script = "for i = 1, 20000 do redis.call('ZADD', 'z', i % 977 / 7, i); \
+        redis.call('SADD', 's', 'm' .. i) end \
+        for i = 1, 2500 do redis.call('HSET', 'h', i, string.rep(i, 1000)) end";
+    source
+        .run([&format!("EVAL \"{script}\" 0"), "ZADD z inf high -inf low 5e-324 tiny 1e300 huge"]);
+    source.run(["HSET small c 1 a 2 b 3"]);
+    import(&cluster, &source.save(), "").succeeds_with(&["4 keys"]);
+    source.assert_same(
+        &cluster,
+        &[
+            "ZRANGE z 0 -1",
+            "ZCOUNT z 5e-324 5e-324",
+            "ZCOUNT z (1e300 inf",
+            "ZRANGEBYSCORE z 0.14285714285714285 0.14285714285714285",
+            "SORT s ALPHA",
+            "HLEN h",
+            "HMGET h 1 1250 2500",
+            "HKEYS small",
+        ],
+    );
+}
+
+#[test]
 fn bloom_filters_of_redis_are_imported_and_exported() {
     let cluster = Cluster::single_node();
     let of_redis = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/bloom-filters.rdb");

@@ -333,7 +333,7 @@ fn large_values_are_split_or_skipped_in_bounded_memory() {
             "the limit is 524288",
             "0 DEL g",
         ];
-        expected.extend(["0 ZADD g +2048"; 256]);
+        expected.extend(["0 ZADD g +32768"; 16]);
         assert_lines(found, &expected);
 
         let argument = |size: u64| (format!("\r\n${size}\r\n").into_bytes(), size);

@@ -2,15 +2,18 @@
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 
 use super::input::STRING_BYTES_MAX;
 use super::{Command, DATABASES, Finding, Item, Reason};
+use crate::keyspace::tree::hash_order;
 use crate::rdb::{Bloom, Field, Value};
 
 /// A piece of a collection ends once it has this many bytes or elements.
 pub(super) const PIECE_BYTES: u64 = 256 << 10;
 pub(super) const PIECE_ELEMENTS: u64 = 1024;
+/// A command that adds elements by name may have this many, so that it changes each node of a tree only once.
+const NAMED_ELEMENTS_MAX: usize = 16 << 10;
 
 /// The limit for a command that rebuilds a key, counting [`ARGUMENT_OVERHEAD_BYTES`] more for each
 /// argument. It keeps a stream entry, or a key with an element, within one stored row.
@@ -142,18 +145,21 @@ impl Key {
     pub fn put_part(&mut self, out: &mut Output, part: Value) {
         match part {
             Value::String(value) => self.put_string(out, value),
-            Value::List(elements) => self.put_elements(out, "RPUSH", &elements),
-            Value::Set(members) => self.put_elements(out, "SADD", &members),
-            Value::SortedSet(members) => {
+            Value::List(elements) => {
                 self.start(out);
-                for piece in pieces(&members, |(name, _)| name.len()) {
-                    // The exponent form is the shortest text that parses to the same number.
-                    let pairs = piece.iter().map(|(name, score)| (name, format!("{score:e}")));
-                    let pairs = pairs.flat_map(|(name, score)| [score.into(), name.clone()]);
-                    self.put(out, &["ZADD"], pairs);
+                for piece in pieces(&elements, PIECE_ELEMENTS as usize, Bytes::len) {
+                    self.put(out, &["RPUSH"], piece.iter().cloned());
                 }
             }
-            Value::Hash(fields) => self.put_fields(out, &fields),
+            Value::Set(members) => {
+                self.start(out);
+                let members = in_tree_order(members, |name| name);
+                for piece in pieces(&members, NAMED_ELEMENTS_MAX, Bytes::len) {
+                    self.put(out, &["SADD"], piece.iter().cloned());
+                }
+            }
+            Value::SortedSet(members) => self.put_scored(out, &in_tree_order(members, |it| &it.0)),
+            Value::Hash(fields) => self.put_fields(out, &in_tree_order(fields, |it| &it.name)),
             Value::Json(text) => {
                 self.check_pair(&text);
                 self.start(out);
@@ -176,10 +182,16 @@ impl Key {
         }
     }
 
-    fn put_elements(&mut self, out: &mut Output, command: &'static str, elements: &[Bytes]) {
+    fn put_scored(&mut self, out: &mut Output, members: &[(Bytes, f64)]) {
         self.start(out);
-        for piece in pieces(elements, Bytes::len) {
-            self.put(out, &[command], piece.iter().cloned());
+        let (mut digits, mut texts) = (ryu::Buffer::new(), BytesMut::new());
+        for piece in pieces(members, NAMED_ELEMENTS_MAX, |(name, _)| name.len()) {
+            texts.reserve(8 * piece.len());
+            let pairs = piece.iter().flat_map(|(name, score)| {
+                texts.extend_from_slice(digits.format(*score).as_bytes());
+                [texts.split().freeze(), name.clone()]
+            });
+            self.put(out, &["ZADD"], pairs);
         }
     }
 
@@ -188,7 +200,7 @@ impl Key {
         let largest = fields.iter().map(bytes_of).max().unwrap_or(0) as u64;
         self.accept(Reason::check_bytes("a field with its value", largest, STRING_BYTES_MAX));
         self.start(out);
-        for piece in pieces(fields, bytes_of) {
+        for piece in pieces(fields, NAMED_ELEMENTS_MAX, bytes_of) {
             let pairs = piece.iter().flat_map(|field| [field.name.clone(), field.value.clone()]);
             self.put(out, &["HSET"], pairs);
             for same in piece.chunk_by(|one, next| one.deadline_ms == next.deadline_ms) {
@@ -219,16 +231,29 @@ impl Key {
     }
 }
 
+/// Sorts many elements as a node's tree orders their names, so that each command changes adjacent nodes. Few
+/// elements keep their order, which a small collection shows.
+fn in_tree_order<T: Clone>(all: Vec<T>, name: impl Fn(&T) -> &Bytes) -> Vec<T> {
+    if all.len() <= PIECE_ELEMENTS as usize {
+        return all;
+    }
+    hash_order(all.len(), |at| name(&all[at])).into_iter().map(|at| all[at].clone()).collect()
+}
+
 /// Splits `all` into pieces for one command each. An element above [`PIECE_BYTES`] is alone in its
 /// piece.
-fn pieces<T>(mut all: &[T], bytes_of: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
+fn pieces<T>(
+    mut all: &[T],
+    count_max: usize,
+    bytes_of: impl Fn(&T) -> usize,
+) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0;
         let fits = |element: &&T| {
             bytes += bytes_of(element) as u64;
             bytes <= PIECE_BYTES
         };
-        let count = all.iter().take(PIECE_ELEMENTS as usize).take_while(fits).count();
+        let count = all.iter().take(count_max).take_while(fits).count();
         all.split_off(..count.max(1))
     })
 }

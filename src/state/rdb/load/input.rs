@@ -180,6 +180,15 @@ impl<'a> Input<'a> {
 
     /// Reads and decodes a string. `what` names the string if it is too long.
     pub fn string(&mut self, what: &'static str) -> Result<Held, Cause> {
+        // Most strings are plain, and have less than 16 KiB.
+        if self.peek()?.is_some_and(|first| first < 0x80) {
+            self.held = None;
+            let length = self.length()?;
+            let mut text = Vec::with_capacity(length as usize);
+            self.pass(length, |part| text.extend_from_slice(part))?;
+            self.held_text_bytes = length;
+            return Ok(Ok(text.into()));
+        }
         self.hold();
         self.skip_string(what)?;
         match self.release() {

@@ -18,6 +18,14 @@ use crate::rdb::{DecodeError, Rules, types};
 /// into a listpack. Each one takes about 100 bytes of memory until its command is returned.
 pub(super) const PACKED_ELEMENTS_MAX: u64 = 1 << 19;
 
+/// A set, sorted set or hash is read in runs of so many bytes or elements, each of which is then sorted. A node
+/// writes a tree of names about once for each run.
+const SORTED_RUN_BYTES: u64 = 8 << 20;
+const SORTED_RUN_ELEMENTS: u64 = 1 << 18;
+
+/// The type, the earliest deadline and the number of elements that precede a run.
+const HEAD_BYTES_MAX: usize = 1 + 8 + 9;
+
 /// One part of an encoded element.
 #[derive(Clone, Copy)]
 enum Token {
@@ -179,14 +187,22 @@ impl Collection {
         out: &mut Output,
     ) -> Result<bool, Cause> {
         input.hold();
+        let (count_max, bytes_max) = match self.kind {
+            types::LIST | types::LIST_OF_ZIPLISTS | types::LIST_QUICKLIST => {
+                (PIECE_ELEMENTS, PIECE_BYTES)
+            }
+            // Each field with an expiry time may need a command of its own.
+            _ if self.layout.element.len() > 2 => (SORTED_RUN_ELEMENTS / 4, SORTED_RUN_BYTES),
+            _ => (SORTED_RUN_ELEMENTS, SORTED_RUN_BYTES),
+        };
         let mut count = 0;
-        while count < self.left.min(PIECE_ELEMENTS) && input.held_text_bytes() < PIECE_BYTES {
+        while count < self.left.min(count_max) && input.held_text_bytes() < bytes_max {
             self.layout.skip_element(input)?;
             count += 1;
         }
         self.left -= count;
         if let Some(elements) = key.accept(input.release()).filter(|_| !key.is_refused()) {
-            let mut body = BytesMut::new();
+            let mut body = BytesMut::with_capacity(elements.len() + HEAD_BYTES_MAX);
             body.put_u8(self.kind);
             body.extend(self.min_deadline.iter().flatten());
             if self.layout.is_counted {
