@@ -7,10 +7,10 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::BytesMut;
-use resp::{Reply, ReplyDecoder, encode_request};
-use test_support::{Cluster, WAIT_TIMEOUT, eventually};
+use resp::{Protocol, Reply, ReplyDecoder, encode_request};
+use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
-use super::{Importer, ask};
+use super::{Importer, Redis, ask};
 
 /// An RDB file of version 6 with the key `k`, and without a checksum.
 const SNAPSHOT: &[u8] = b"REDIS0006\xfe\x00\x00\x01k\x01v\xff\0\0\0\0\0\0\0\0";
@@ -154,4 +154,49 @@ fn a_bad_snapshot_or_command_stops_the_import() {
         importer.fails_with(&[cause, "still open"]);
         assert_eq!(ask(&cluster, "AK.IMPORT ABORT"), Reply::OK);
     }
+}
+
+/// Starts a source that passes the commands of the search module to `search`, and all others to `keys`.
+fn with_search_module(keys: String, search: String) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let address = listener.local_addr().expect("an address").to_string();
+    std::thread::spawn(move || {
+        for socket in listener.incoming().flatten() {
+            let connect = |address| Client::connect(address, WAIT_TIMEOUT).expect("connect");
+            let mut servers = [connect(&keys), connect(&search)];
+            let mut peer = Peer { socket, input: BytesMut::new() };
+            std::thread::spawn(move || {
+                while let Some(request) = peer.request() {
+                    let server = &mut servers[usize::from(request.starts_with("FT."))];
+                    server.set_timeout(WAIT_TIMEOUT);
+                    let Ok(reply) = server.call(&Vec::from_iter(request.split(' '))) else { break };
+                    let mut encoded = BytesMut::new();
+                    reply.encode(Protocol::Resp2, &mut encoded);
+                    peer.send(encoded);
+                }
+            });
+        }
+    });
+    address
+}
+
+#[test]
+fn a_scan_carries_aliases_or_stops() {
+    let (cluster, search, keys) =
+        (Cluster::single_node(), Cluster::single_node(), Redis::start(""));
+    keys.run("HSET k color red");
+    for line in ["FT.CREATE colors SCHEMA color TAG", "FT.ALIASADD all colors"] {
+        assert_eq!(ask(&search, line), Reply::OK, "{line}");
+    }
+    let source = with_search_module(keys.address(), search.address(0).to_owned());
+    let scan = |options: &str| Importer::start(&cluster, &source, options);
+    let found = Reply::Array(vec![Reply::Integer(1)]);
+    scan("--scan").succeeds_with(&[]);
+    assert_eq!(ask(&cluster, "FT.SEARCH all * LIMIT 0 0"), found);
+
+    assert_eq!(ask(&search, "ACL SETUSER default -ft.aliaslist"), Reply::OK);
+    scan("--scan --replace").fails_with(&["any alias of", "--skip-unsupported"]);
+    assert_eq!(ask(&cluster, "HGET k color"), Reply::bulk("red"));
+    scan("--scan --replace --skip-unsupported").succeeds_with(&["Skipped: any alias of"]);
+    assert_eq!(ask(&cluster, "FT.SEARCH colors * LIMIT 0 0"), found);
 }

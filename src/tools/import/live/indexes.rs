@@ -61,7 +61,8 @@ pub(super) fn copy_indexes(
     let mut databases = BTreeSet::from([0]);
     let info = shard.info()?;
     // Redis lists the indexes of database 0 in every database.
-    if info.text("valkey_version").is_some() {
+    let is_valkey = info.text("valkey_version").is_some();
+    if is_valkey {
         databases.extend(info.key_counts().into_keys());
     }
     for database in databases {
@@ -69,7 +70,7 @@ pub(super) fn copy_indexes(
         // A server without the search module does not know the command, whatever the user may do.
         if let Reply::Error(text) = &listed
             && wanted == Wanted::All
-            && !text.contains("unknown command")
+            && !is_unknown(&listed)
         {
             return output
                 .skip(&format_args!("the search indexes: the source does not list them ({text})"));
@@ -78,7 +79,7 @@ pub(super) fn copy_indexes(
             let is_done = output.has_seen_index(database, &name)
                 || (wanted == Wanted::Missing && output.has_index(database, &name)?);
             if !is_done {
-                copy_index(shard, output, database, &name)?;
+                copy_index(shard, output, (database, &name), is_valkey)?;
             }
         }
     }
@@ -88,8 +89,8 @@ pub(super) fn copy_indexes(
 fn copy_index(
     shard: &mut Shard,
     output: &mut Output,
-    database: u32,
-    name: &Bytes,
+    (database, name): (u32, &Bytes),
+    is_valkey: bool,
 ) -> anyhow::Result<()> {
     let mut ask = |command: &str| shard.server.call(database, &[command.as_bytes(), name]);
     let (info, aliases, synonyms) = (ask("FT.INFO")?, ask("FT.ALIASLIST")?, ask("FT.SYNDUMP")?);
@@ -99,16 +100,30 @@ fn copy_index(
             if let Reply::Error(text) = &info { text } else { "its reply lacks the definition" };
         return output.skip(&format_args!("{index}: FT.INFO does not describe it ({cause})"));
     };
-    if matches!(aliases, Reply::Error(_)) {
-        output.note(&format!(
-            "Note: the source does not list the aliases of {index}. Add any with FT.ALIASADD."
-        ));
+    if let Reply::Error(text) = &aliases {
+        // Valkey's own search module has no aliases. Without arguments, this command changes nothing.
+        let has_none = is_valkey && is_unknown(&shard.server.call(database, &["FT.ALIASADD"])?);
+        if !has_none {
+            output.skip(&format_args!(
+                "any alias of {index}, which you must then add with FT.ALIASADD: the source does not list \
+                 them ({text}), but its RDB file has them"
+            ))?;
+        }
+    }
+    if let (Reply::Error(text), false) = (&synonyms, is_unknown(&synonyms)) {
+        output.skip(&format_args!(
+            "any synonyms of {index}: the source does not list them ({text})"
+        ))?;
     }
     let aliases = words(&aliases).map(|alias| vec!["FT.ALIASADD".into(), alias, name.clone()]);
     let synonyms =
         (!items(&synonyms).is_empty()).then(|| vec!["FT.SYNUPDATE".into(), name.clone()]);
     let mut commands = [creation].into_iter().chain(aliases).chain(synonyms);
     commands.try_for_each(|args| output.add(shard, &name_of(&args), Incoming::new(database, args)))
+}
+
+fn is_unknown(reply: &Reply) -> bool {
+    matches!(reply, Reply::Error(text) if text.contains("unknown command"))
 }
 
 fn word(reply: &Reply) -> Option<Bytes> {
