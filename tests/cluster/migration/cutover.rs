@@ -81,12 +81,23 @@ fn a_cutover_needs_the_master_that_sentinel_announces() {
 
 #[test]
 fn an_incomplete_copy_is_not_read_except_in_a_merge() {
-    let cluster = Cluster::single_node();
+    let dir = tempfile::tempdir().expect("a directory");
+    let cluster = Cluster::start_in(dir, 1, "lease = \"5s\"\nenable_debug_command = \"local\"");
     write_log(&cluster, "log", &["RPUSH list a", "INCR list"]);
     import_file(&cluster, "log", "").fails_with(&["WRONGTYPE"]);
-    for line in
-        ["LLEN list", "GET missing", "DBSIZE", "SCAN 0", "EVAL_RO return(redis.call('GET','k')) 0"]
-    {
+    for line in [
+        "LLEN list",
+        "GET missing",
+        "DBSIZE",
+        "SCAN 0",
+        "RANDOMKEY",
+        "EVAL_RO return(redis.call('GET','k')) 0",
+        "CLUSTER COUNTKEYSINSLOT 1",
+        "CLUSTER GETKEYSINSLOT 1 10",
+        "DEBUG OBJECT list",
+        "MEMORY USAGE list",
+        "OBJECT ENCODING list",
+    ] {
         assert!(is_refused(&cluster, line, "LOADING"), "{line}: {:?}", ask(&cluster, line));
     }
     for line in

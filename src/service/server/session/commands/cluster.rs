@@ -7,6 +7,7 @@ use resp::Reply;
 use super::failover::cluster_failover;
 use super::help::help;
 use crate::command::admission::Admitted;
+use crate::command::arakoon::import::LOADING;
 use crate::command::connection::Connection;
 use crate::command::parse::{integer_argument, is};
 use crate::command::spec::Kind;
@@ -71,10 +72,15 @@ fn read_slot(
 ) -> Result<(usize, Vec<Reply>), Reply> {
     let (db, killed, backend) = (cx.client.db(), cx.client.kill_flag(), cx.backend);
     let mut found = Err(ReadError::Exceeded(Limit::Steps));
+    let mut is_loading = false;
     let mut read = |rows: &dyn Rows| {
         let (mut count, mut keys) = (0, Vec::new());
         let scanned = View::open(rows, db, 0, 0).map_err(ReadError::Store).and_then(|view| {
             let view = view.with_cancellation(killed).with_quota(LONG);
+            is_loading = view.is_loading()?;
+            if is_loading {
+                return Ok(());
+            }
             view.search_headers(&KeyRange::all(), false, &mut |key, _| {
                 if count < count_max && redis_keyslot(key) == slot {
                     count += 1;
@@ -93,6 +99,9 @@ fn read_slot(
         false => cx.check_view(index),
     });
     permitted.map_err(|refusal| cx.refuse_read(refusal, None))?;
+    if is_loading {
+        return Err(Reply::error(LOADING));
+    }
     found.map_err(|error| match error {
         ReadError::Exceeded(_) => {
             Reply::error("ERR the database has too many keys to scan for one slot")

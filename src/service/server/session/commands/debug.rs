@@ -7,6 +7,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::help::{self, help, subcommand_syntax};
+use crate::command::arakoon::import::LOADING;
 use crate::command::generic::object::encoding;
 use crate::command::parse::{integer, is, shown};
 use crate::keyspace::{ReadError, View};
@@ -58,9 +59,10 @@ pub fn run(
 /// Implements DEBUG OBJECT with the fields that Redis' tests read. Address and age are always 0.
 fn object(cx: Context, key: &[u8]) -> Result<Reply, Wait> {
     let (db, backend) = (cx.client.db(), cx.backend);
-    let mut found = Ok(None);
+    let (mut found, mut is_loading) = (Ok(None), false);
     let viewed = backend.with_rows(&mut |rows| {
         found = View::open(rows, db, 0, 0).and_then(|view| {
+            is_loading = view.is_loading()?;
             let found = view.find(key).and_then(|stored| match stored {
                 Some(stored) => Ok(Some((encoding(&view, &stored)?, stored.bytes()?))),
                 None => Ok(None),
@@ -72,6 +74,7 @@ fn object(cx: Context, key: &[u8]) -> Result<Reply, Wait> {
         return Ok(cx.refuse_read(refusal, Some(key)));
     }
     Ok(match found {
+        Ok(_) if is_loading => Reply::error(LOADING),
         Ok(None) => Reply::error("ERR no such key"),
         Ok(Some((encoding, bytes))) => Reply::Simple(
             format!(
