@@ -45,6 +45,21 @@ fn the_files_are_loaded_once_and_kept() {
 }
 
 #[test]
+fn a_save_needs_no_snapshot_and_refuses_the_part_of_an_import() {
+    let site = Site::new();
+    let _node = site.start("");
+    site.expect("SET k whole; SAVE", "+OK");
+    assert!(!site.read("output").contains("snapshot written"));
+    site.expect("BGREWRITEAOF", "started");
+    eventually("the log is shortened", || {
+        site.read("output").contains("snapshot written").then_some(())
+    });
+    site.expect("SAVE; AK.IMPORT BEGIN 1 file REPLACE LOADING", "+OK");
+    site.expect("SAVE", "has not completed its first copy");
+    assert!(site.read("dump.rdb").contains("whole"));
+}
+
+#[test]
 fn an_outdated_append_only_file_is_removed_until_the_next_save() {
     let site = Site::new();
     let node = site.start("--appendonly yes --save");

@@ -1,7 +1,9 @@
-//! Runs exports, each on a thread of its own that converts a snapshot file.
+//! Runs exports, each on a thread of its own that converts a view of the store.
 //!
 //! The thread hands the RDB file to the client's session in chunks, through a short queue. A slow
 //! client therefore slows only its own export, and costs little memory.
+
+mod source;
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,15 +13,16 @@ use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+pub(super) use self::source::{Source, check_imported};
 use super::clients::registry::Client;
 use super::dumps::{RedisFiles, Sending};
 use super::log_level::for_log;
 use crate::export::{self, Control, ExportError, Options, Summary, Target};
 use crate::keyspace::Meta;
-use crate::node::snapshot::SnapshotDirectory;
-use crate::store::Rows;
+use crate::store::{BulkRows, Rows};
 
 /// How many exports a node runs at once. Each keeps one processor busy.
 const EXPORTS_MAX: usize = 2;
@@ -27,6 +30,8 @@ const CHUNK_BYTES_MAX: usize = 512 << 10;
 const QUEUED_CHUNKS_MAX: usize = 4;
 /// An export ends if its client takes no chunk for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// How often an export that waits for its client looks at what it holds.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
 
 const DISPUTED_WARNING: &str =
     "whatever differs on another node, which disputes this node's data; see `arakoon status`";
@@ -92,6 +97,7 @@ pub(super) enum Part {
 
 /// Limits the number of a node's exports.
 pub(super) struct Exports {
+    source: OnceLock<Source>,
     permits: Arc<Semaphore>,
     prefers_valkey: AtomicBool,
     /// It is set only in the mode for Redis' arguments.
@@ -101,6 +107,7 @@ pub(super) struct Exports {
 impl Default for Exports {
     fn default() -> Exports {
         Exports {
+            source: OnceLock::new(),
             permits: Arc::new(Semaphore::new(EXPORTS_MAX)),
             prefers_valkey: AtomicBool::new(false),
             files: OnceLock::new(),
@@ -109,6 +116,15 @@ impl Default for Exports {
 }
 
 impl Exports {
+    /// Connects to the node. It must precede the first client.
+    pub fn attach(&self, source: Source) {
+        self.source.get_or_init(|| source);
+    }
+
+    pub fn source(&self) -> Result<&Source, String> {
+        self.source.get().ok_or_else(|| "this node has no data to export".to_owned())
+    }
+
     /// Records whether the node stands in for Valkey, which cannot load Redis' newer formats.
     pub fn set_prefers_valkey(&self, prefers_valkey: bool) {
         self.prefers_valkey.store(prefers_valkey, Ordering::Relaxed);
@@ -127,35 +143,23 @@ impl Exports {
         targets
     }
 
-    /// Fails if no further export could start now.
-    pub fn check_room(&self) -> Result<(), String> {
-        if self.permits.available_permits() > 0 { Ok(()) } else { Err(too_many()) }
-    }
-
-    /// Starts to export a snapshot that includes the log entry at `index`. `client` is woken for
-    /// each part.
+    /// Starts to export the present state. `client` is woken for each part.
     pub fn start(
         &self,
-        snapshots: SnapshotDirectory,
-        index: u64,
         order: Order,
         client: Option<Arc<Client>>,
     ) -> Result<RunningExport, String> {
+        let source = self.source()?.clone();
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| too_many())?;
         let (sending, targets) = (self.files.get().cloned().map(Sending::new), self.targets());
         spawn("export", client, move |queue, control| {
+            // It is released before the client sees the end, and may start another export.
+            let _permit = permit;
             queue.sending = sending;
-            let result = run(&snapshots, index, order, &targets, queue, control);
-            queue.sending = None;
-            // Release the permit before the client sees the end, so that it can start another
-            // export at once.
-            drop(permit);
-            match &result {
-                Ok(it) => tracing::info!(index = it.index, keys = it.keys, "export finished"),
-                Err(reason) => tracing::warn!(reason = for_log(reason), "export failed"),
-            }
-            // This fails only if the client is gone or stalled. The result is logged above.
-            let _ = queue.push(Part::End(result));
+            source
+                .read(|rows| run(&source, rows, order, &targets, queue, control))
+                .inspect(|it| tracing::info!(index = it.index, keys = it.keys, "export finished"))
+                .inspect_err(|reason| tracing::warn!(reason = for_log(reason), "export failed"))
         })
     }
 
@@ -165,19 +169,25 @@ impl Exports {
     }
 }
 
-/// Starts a thread whose output goes to `client`.
+/// Starts a thread whose output goes to `client`, followed by the result of `work`.
 pub(super) fn spawn(
     name: &str,
     client: Option<Arc<Client>>,
-    work: impl FnOnce(&mut Queue, &Control) + Send + 'static,
+    work: impl FnOnce(&mut Queue, &Control) -> Result<Summary, String> + Send + 'static,
 ) -> Result<RunningExport, String> {
     let (sender, parts) = mpsc::sync_channel(QUEUED_CHUNKS_MAX);
-    let control = Arc::new(Control::default());
-    let (mut queue, shared_control) = (Queue { sender, client, sending: None }, control.clone());
-    let spawned =
-        thread::Builder::new().name(name.into()).spawn(move || work(&mut queue, &shared_control));
+    let progress = Arc::new(Progress::default());
+    let shared = progress.clone();
+    let spawned = thread::Builder::new().name(name.into()).spawn(move || {
+        let mut queue = Queue { sender, client: client.clone(), sending: None };
+        let result = work(&mut queue, &shared.control);
+        queue.sending = None;
+        *shared.result.lock() = Some(result);
+        drop(queue);
+        client.iter().for_each(|client| client.notify());
+    });
     let spawned = spawned.map_err(|error| format!("cannot start the export: {error}"))?;
-    Ok(RunningExport { parts, control, thread: Unparker(spawned.thread().clone()) })
+    Ok(RunningExport { parts, progress, thread: Unparker(spawned.thread().clone()) })
 }
 
 fn too_many() -> String {
@@ -185,27 +195,22 @@ fn too_many() -> String {
 }
 
 fn run(
-    snapshots: &SnapshotDirectory,
-    index: u64,
+    source: &Source,
+    rows: &BulkRows,
     order: Order,
     targets: &[Target],
     queue: &mut Queue,
     control: &Control,
 ) -> Result<Summary, String> {
-    let unreadable = |cause: &dyn std::fmt::Display| {
-        format!("cannot read this node's snapshot: {cause}; run BGSAVE and export again")
-    };
-    let state = snapshots.open_state(index).map_err(|error| unreadable(&error))?;
-    let state = state.ok_or_else(|| unreadable(&"it was removed"))?;
-    let is_disputed = snapshots.disputant().map_err(|error| unreadable(&error))?.is_some();
-    let is_importing = Meta::read(&state).map_err(|error| unreadable(&error))?.is_importing;
+    let is_disputed = source.is_disputed()?;
+    let is_importing = Meta::read(rows).map_err(|error| error.to_string())?.is_importing;
     let write = |out: &mut dyn Write| {
         let written = match order {
             Order::Named(options) if is_disputed && !options.drops_unsupported => {
                 return Err(DISPUTED_ERROR.to_owned());
             }
             Order::Named(options) => {
-                export::write_whole(&state, options, out, control).map(|mut it| {
+                export::write_whole(rows, options, out, control).map(|mut it| {
                     it.dropped.extend(is_disputed.then(|| DISPUTED_WARNING.to_owned()));
                     it
                 })
@@ -213,24 +218,29 @@ fn run(
             Order::Sync { .. } if is_disputed => return Err(DISPUTED_ERROR.to_owned()),
             Order::Sync { .. } if is_importing => return Err(IMPORTING_ERROR.to_owned()),
             Order::Sync { only_functions, .. } => {
-                write_first_fit(&state, targets, only_functions, out, control)
+                write_first_fit(rows, targets, only_functions, out, control)
             }
         };
-        written.map_err(|error| match error {
-            ExportError::Read(error) => unreadable(&error),
-            error => error.to_string(),
-        })
+        written.map_err(|error| error.to_string())
     };
     if !matches!(order, Order::Sync { announces_length: true, .. }) {
-        return write(queue);
+        return write(&mut source.output(rows, queue));
     }
-    // A snapshot always gives the same file, so a first pass measures it without storing it.
+    // A view always gives the same file, so a first pass measures it without storing it.
     let measured = write(&mut io::sink())?;
     queue.push(Part::Length(measured.bytes)).map_err(|error| error.to_string())?;
-    match write(queue)?.bytes == measured.bytes {
+    match write(&mut source.output(rows, queue))?.bytes == measured.bytes {
         true => Ok(measured),
         false => Err("the file does not have the announced length".to_owned()),
     }
+}
+
+/// What an export's thread and its session share beside the queue.
+#[derive(Default)]
+struct Progress {
+    control: Control,
+    /// It is set before the queue closes. It takes no room there, so it also reaches a client that has stalled.
+    result: Mutex<Option<Result<Summary, String>>>,
 }
 
 /// A session's handle on its export. Dropping it ends the export.
@@ -239,7 +249,7 @@ pub(super) struct RunningExport {
     // closed when dropping `thread` wakes it.
     parts: Receiver<Part>,
     thread: Unparker,
-    control: Arc<Control>,
+    progress: Arc<Progress>,
 }
 
 impl RunningExport {
@@ -250,19 +260,23 @@ impl RunningExport {
         match part {
             Ok(part) => Some(part),
             Err(TryRecvError::Empty) => None,
-            Err(TryRecvError::Disconnected) => Some(Part::End(Err(stalled().to_string()))),
+            Err(TryRecvError::Disconnected) => {
+                let result = self.progress.result.lock().take();
+                let failed = || Err("the export has failed; see this node's log".to_owned());
+                Some(Part::End(result.unwrap_or_else(failed)))
+            }
         }
     }
 
     /// Returns the number of exported keys, and an upper bound on their total.
     pub fn keys(&self) -> (u64, u64) {
-        self.control.keys()
+        self.progress.control.keys()
     }
 }
 
 impl Drop for RunningExport {
     fn drop(&mut self) {
-        self.control.cancel();
+        self.progress.control.cancel();
     }
 }
 
@@ -284,7 +298,12 @@ pub(super) struct Queue {
 
 impl Queue {
     /// Queues a part, and waits while the queue is full.
-    pub fn push(&self, mut part: Part) -> io::Result<()> {
+    pub fn push(&self, part: Part) -> io::Result<()> {
+        self.push_checking(part, &mut |_| Ok(()))
+    }
+
+    /// Like [`Queue::push`]. `check` follows each short wait, and gets its length.
+    fn push_checking(&self, mut part: Part, check: &mut Check) -> io::Result<()> {
         let began = Instant::now();
         loop {
             part = match self.sender.try_send(part) {
@@ -294,18 +313,30 @@ impl Queue {
                     return Err(io::Error::other(ExportError::Cancelled));
                 }
             };
-            thread::park_timeout(STALL_TIMEOUT.checked_sub(began.elapsed()).ok_or_else(stalled)?);
+            let parked = Instant::now();
+            if parked >= began + STALL_TIMEOUT {
+                return Err(stalled());
+            }
+            thread::park_timeout(CHECK_EVERY);
+            check(parked.elapsed())?;
         }
         self.client.iter().for_each(|client| client.notify());
         Ok(())
     }
+
+    /// Queues the start of `bytes`, and returns its length.
+    fn write_checking(&mut self, bytes: &[u8], check: &mut Check) -> io::Result<usize> {
+        let chunk = &bytes[..bytes.len().min(CHUNK_BYTES_MAX)];
+        self.sending.iter_mut().for_each(|sending| sending.note(chunk));
+        self.push_checking(Part::Chunk(Bytes::copy_from_slice(chunk)), check).map(|()| chunk.len())
+    }
 }
+
+type Check<'a> = dyn FnMut(Duration) -> io::Result<()> + 'a;
 
 impl Write for Queue {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let chunk = &bytes[..bytes.len().min(CHUNK_BYTES_MAX)];
-        self.sending.iter_mut().for_each(|sending| sending.note(chunk));
-        self.push(Part::Chunk(Bytes::copy_from_slice(chunk))).map(|()| chunk.len())
+        self.write_checking(bytes, &mut |_| Ok(()))
     }
 
     fn flush(&mut self) -> io::Result<()> {

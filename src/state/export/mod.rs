@@ -1,6 +1,6 @@
 //! Converts the keyspace at one moment into an RDB file.
 //!
-//! The rows come from a node's snapshot or from a backup. They must not change during the export,
+//! The rows come from a view of a node's store or from a backup. They must not change during the export,
 //! because some collections are read twice. Keys and fields that had expired by the replicated clock
 //! of those rows are left out, and the other expiry times are converted to real time.
 //!
@@ -213,6 +213,18 @@ fn each_key(
     let mut visits = Visits::default();
     view.search(&KeyRange::all(), false, &mut |name, header, content| {
         visits.record(visit(name, header, content))
+    })?;
+    visits.failure.map_or(Ok(()), Err)
+}
+
+/// Like [`each_key`], but reads no large values.
+fn each_header(
+    view: &View,
+    mut visit: impl FnMut(&[u8], &Header) -> Result<(), ExportError>,
+) -> Result<(), ExportError> {
+    let mut visits = Visits::default();
+    view.search_headers(&KeyRange::all(), false, &mut |name, header| {
+        visits.record(visit(name, header))
     })?;
     visits.failure.map_or(Ok(()), Err)
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 
-use super::{ExportError, Options, each_key, streams, values};
+use super::{ExportError, Options, each_header, streams, values};
 use crate::command::scripting::functions::loads_in_redis;
 use crate::keyspace::{Index, Meta, Type, View};
 use crate::store::Rows;
@@ -25,7 +25,7 @@ pub(super) fn check<'v, 'a: 'v>(
     let target = options.target;
     let (mut hashes, mut functions) = (Names::default(), Names::default());
     for (number, view) in databases.filter(|_| !target.has_field_deadlines()) {
-        each_key(view, |name, header, _| {
+        each_header(view, |name, header| {
             if header.fields.first_ms != 0
                 && values::open(view, name)?.next_deadline_ms()?.is_some()
             {
@@ -66,7 +66,7 @@ pub(super) fn check_documents<'v, 'a: 'v>(
 ) -> Result<Option<String>, ExportError> {
     let [mut documents, mut filters, mut idempotent] = <[Names; 3]>::default();
     for (number, view) in databases.filter(|_| !options.target.has_producers()) {
-        each_key(view, |name, header, _| {
+        each_header(view, |name, header| {
             match header.kind {
                 Type::Stream
                     if streams::deduplication_of(&values::open(view, name)?)?.is_some() =>

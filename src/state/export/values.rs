@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::{ExportError, Target, Visits, streams};
 use crate::command::bloom::filter_of;
-use crate::keyspace::{BloomBlocks, Elements, Header, ReadError, Type, View};
+use crate::keyspace::{BloomBlocks, Elements, Header, ReadError, Stored, Type, View};
 use crate::rdb::save::{FileWriter, Key};
 use crate::store::StoreError;
 
@@ -86,20 +86,21 @@ impl FoundKey<'_, '_> {
     }
 
     fn write_value(&self, file: &mut FileWriter, key: Key) -> Result<(), ExportError> {
-        let FoundKey { view, name, header, content, .. } = *self;
+        let FoundKey { view, header, content, .. } = *self;
+        let elements = || view.elements(&Stored::of_collection(*header, content.clone()));
         match header.kind {
             Type::String => Ok(file.string(key, &view.value_in(header, content.clone())?)?),
             Type::Json => Ok(file.json(key, content)?),
             Type::Bloom => {
-                let blocks = open(view, name)?;
+                let blocks = elements()?;
                 file.bloom(key, &filter_of(&blocks)?, |offset, length| {
                     Ok(blocks.bits(offset, length)?)
                 })
             }
-            Type::List | Type::Set => list_or_set(file, key, &open(view, name)?),
-            Type::SortedSet => sorted_set(file, key, &open(view, name)?),
-            Type::Hash => self.hash(file, key, &open(view, name)?),
-            Type::Stream => streams::write(file, key, &open(view, name)?),
+            Type::List | Type::Set => list_or_set(file, key, &elements()?),
+            Type::SortedSet => sorted_set(file, key, &elements()?),
+            Type::Hash => self.hash(file, key, &elements()?),
+            Type::Stream => streams::write(file, key, &elements()?),
         }
     }
 

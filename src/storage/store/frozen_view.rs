@@ -1,6 +1,8 @@
 //! The long-lived ("frozen") view, which keeps showing the state at one log index while writes
 //! continue and are flushed.
 
+mod bulk;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -8,6 +10,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use bytes::Bytes;
 use parking_lot::RwLockWriteGuard;
 
+pub use self::bulk::BulkRows;
 use super::engine::EngineRows;
 use super::local_rows::{LOCAL_SPACE, RETIRED_END, RETIRED_FIRST, retired_space, space_range};
 use super::memtable::changes::HashedKey;

@@ -37,9 +37,8 @@ fn fetch(
 ) -> anyhow::Result<Option<Summary>> {
     let mut start = vec!["AK.EXPORT", "START", options.target.name()];
     start.extend(options.drops_unsupported.then_some("DROP"));
-    let mut progress = start_progress();
+    let progress = start_progress();
     call(master, &start)?;
-    progress.set_detail("(waiting for a snapshot)");
     loop {
         let items = match call(master, &["AK.EXPORT", "READ"])? {
             Reply::Null => return Ok(None),
@@ -48,14 +47,6 @@ fn fetch(
         };
         match &items[..] {
             [Reply::Bulk(tag), done, total, Reply::Bulk(bytes)] if tag == "part" => {
-                if bytes.is_empty() {
-                    continue;
-                }
-                if output.written_bytes() == 0 {
-                    // The wait for the snapshot must not count towards the rate.
-                    drop(progress);
-                    progress = start_progress();
-                }
                 output.append(bytes)?;
                 show_progress(&progress, (number(done)?, number(total)?), output);
             }

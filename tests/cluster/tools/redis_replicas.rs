@@ -154,12 +154,11 @@ fn each_server_is_copied_under_writes_and_follows_through_failovers() {
 fn a_replica_continues_after_a_break_and_is_copied_again_after_a_restart() {
     let mut cluster = Cluster::single_node();
     write(&cluster, 0);
-    // A snapshot of the present state is used as it is.
-    assert_eq!(ask(&cluster, 0, "SAVE"), "+OK");
     let redis = redis_7(&cluster, 0);
     assert_follows(&cluster, 0, &redis);
     let first_id = report(&cluster, 0).text("stream_id").to_owned();
     assert_eq!(redis.info("master_replid"), first_id);
+    assert!(!cluster.log(0).contains("snapshot written"));
     assert!(!ask(&cluster, 0, "INFO replication").contains(&first_id));
 
     redis.signal(Signal::STOP);
@@ -240,30 +239,36 @@ fn a_stalled_replica_delays_no_write_and_its_backlog_goes_to_disk_up_to_a_limit(
 }
 
 #[test]
-fn a_stalled_copy_gives_up_a_replaced_snapshot_when_the_disk_is_short() {
-    let Some(disk) = SmallDisk::mount(512) else { return };
+fn a_stalled_copy_gives_up_replaced_files_when_the_disk_is_short() {
+    let Some(disk) = SmallDisk::mount(768) else { return };
     let directory = tempfile::TempDir::new_in(disk.path()).expect("create a directory");
-    let cluster = Cluster::start_custom(directory, 1, "lease = \"5s\"", |_| "sled", "test");
-    let (mut client, mut random) =
-        (cluster.connect(0).expect("connect"), fastrand::Rng::with_seed(1));
-    client.set_timeout(WAIT_TIMEOUT);
-    for key in 0..40 {
-        let value = String::from_iter((0..1 << 20).map(|_| random.alphanumeric()));
-        assert_eq!(client.call(&["SET", &key.to_string(), &value]).expect("a reply"), Reply::OK);
-    }
+    let mut cluster = Cluster::start_custom(directory, 1, "lease = \"5s\"", |_| "sled", "test");
+    cluster.stop(0);
+    cluster.set_node_settings("memory = \"256MiB\"");
+    cluster.start_node(0);
+    cluster.wait_until_healthy();
+    let mut client = cluster.connect(0).expect("connect");
+    let mut fill = |letter: &str| {
+        for key in 0..40 {
+            client.set_timeout(WAIT_TIMEOUT);
+            let reply = client.call(&["SET", &key.to_string(), &letter.repeat(1 << 20)]);
+            assert_eq!(reply.expect("a reply"), Reply::OK);
+        }
+    };
+    fill("a");
     let mut socket = TcpStream::connect(cluster.address(0)).expect("connect");
     socket.set_read_timeout(Some(WAIT_TIMEOUT)).expect("set the timeout");
     socket.write_all(b"REPLCONF capa eof\r\nPSYNC ? -1\r\n").expect("send");
     let mut lines = BufReader::new(&socket).lines().map_while(Result::ok);
     assert!(lines.any(|line| line.starts_with("$EOF:")));
-    for command in [&["SET", "k", "v"][..], &["SAVE"]] {
-        assert_eq!(client.call(command).expect("a reply"), Reply::OK);
-    }
-    let reason = "its copy keeps disk space";
+    fill("b");
+    fill("c");
+    let reason = "MiB of disk space that this node needs";
     assert!(!cluster.log(0).contains(reason));
 
     disk.leave_free(40);
     cluster.wait_for_log(0, reason);
+    eventually("it is disconnected", || (!cluster.report(0)?.has("stream_replica0")).then_some(()));
     eventually("writes are accepted", || (ask(&cluster, 0, "SET k w") == "+OK").then_some(()));
 }
 

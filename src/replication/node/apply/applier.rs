@@ -208,7 +208,6 @@ impl Applier {
     pub fn freeze(&self, position: Position) -> Option<FrozenState> {
         let Applied { index, stamp_ms, changes, .. } = self.applied;
         assert_eq!(index, position.index, "the store is not at the entry to freeze");
-        self.counts.sink.get().inspect(|sink| sink.frozen(index.0));
         let frozen = || FrozenState { position, stamp_ms, changes, view: self.store.freeze() };
         self.applied.skipped.is_none().then(frozen)
     }

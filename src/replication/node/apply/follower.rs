@@ -13,9 +13,6 @@ pub trait CommandSink: Send + Sync {
     /// sent. After an error, no replica can follow without a new copy.
     fn accept(&self, index: u64, commands: Result<ReplicaCommands, Unreplicable>);
 
-    /// Reports that the present state, which is at `index`, has been frozen for a snapshot.
-    fn frozen(&self, index: u64);
-
     /// Reports that a snapshot of another node has replaced the state.
     fn replaced(&self);
 }

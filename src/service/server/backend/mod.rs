@@ -184,10 +184,6 @@ pub trait Backend: Send + Sync {
     /// earlier snapshot request is still in progress on this node.
     fn write_snapshot(&self) -> Result<(), ClientRefusal>;
 
-    /// Requests a snapshot that includes the log entry at `index`, from this node only. The request
-    /// may be ignored, so the caller repeats it until the snapshot exists.
-    fn write_own_snapshot(&self, _index: u64) {}
-
     /// Returns how long a write waits for its outcome before it fails.
     fn write_timeout_us(&self) -> u64 {
         crate::node::write_timeout_us(0)

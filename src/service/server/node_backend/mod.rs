@@ -29,7 +29,7 @@ use crate::node::{
     self, ChangeError, HandOverRequest, Handle, MemberRequest, PeerOutbox, ReadBarrier, ReadWaiter,
     ReplySlot, Role,
 };
-use crate::paxos::{FollowerStatus, Index, Member, MemberChange, MemberList, Membership};
+use crate::paxos::{FollowerStatus, Member, MemberChange, MemberList, Membership};
 use crate::server::backend::NodeSettings;
 use crate::server::blocking::queues::Respond;
 use crate::server::discovery::last_master::LastMaster;
@@ -429,10 +429,6 @@ impl Backend for NodeBackend {
         self.handle.serves(self.handle.store().applied())?;
         self.handle.write_snapshot();
         Ok(())
-    }
-
-    fn write_own_snapshot(&self, index: u64) {
-        self.handle.write_own_snapshot(Index(index));
     }
 
     fn backup_source(&self) -> Option<&Source> {

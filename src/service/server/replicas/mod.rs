@@ -2,7 +2,7 @@
 //!
 //! While a replica is there, the applier passes the commands of each entry to the `recorder`, which
 //! appends them to the `backlog` of the one `stream`. Each replica has a `sender` thread, which hands
-//! its session first an export of a snapshot, and then the backlog from the offset behind that snapshot.
+//! its session first an export of a view, and then the backlog from the offset behind that view.
 //! The apply thread never waits for any of them: `spill` moves what lagging replicas need to the disk,
 //! and a replica whose bytes are lost gets a new copy.
 
@@ -16,9 +16,8 @@ mod spill;
 mod stream;
 
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -30,12 +29,11 @@ use self::recorder::{Recorder, State};
 use self::sender::Sender;
 use self::stream::{BREAK_MAX, Phase, Replica, Stream};
 use super::clients::registry::Client;
-use super::exports::{self, Exports, Part, RunningExport};
+use super::exports::{self, Exports, Part, RunningExport, Source, check_imported};
 use super::parameters::{Parameters, REPLICA_DATABASES_SETTING, REPLICA_TARGET_SETTING};
 use crate::export::{self, Control, ExportError, Options, Target};
-use crate::keyspace::{ImportRecord, ImportState, Meta};
-use crate::node::snapshot::SnapshotDirectory;
-use crate::node::{Handle, Role};
+use crate::keyspace::Meta;
+use crate::node::Role;
 use crate::server::log_level::for_log;
 use crate::status::redis_replicas::ReplicaStream;
 use crate::store::Rows;
@@ -66,13 +64,6 @@ pub(super) struct Request {
     pub wants_data: bool,
 }
 
-/// Where copies come from.
-#[derive(Clone)]
-struct Source {
-    node: Handle,
-    snapshots: SnapshotDirectory,
-}
-
 impl Source {
     /// Fails if this node follows a master, and lacks writes that it has missed.
     fn check_caught_up(&self) -> Result<(), String> {
@@ -82,15 +73,6 @@ impl Source {
         });
         let cause = "this node has not caught up with the master yet; try again later";
         if is_fit { Ok(()) } else { Err(cause.to_owned()) }
-    }
-
-    /// Fails while clients get LOADING from an import. A copy would replace the replica's data by a part.
-    fn check_imported(&self) -> Result<(), String> {
-        let import =
-            ImportRecord::read(&self.node.store().read()).map_err(|error| error.to_string())?;
-        let is_loading = import.state == ImportState::Open && import.is_loading == Some(true);
-        let cause = "an import has not completed its first copy; let it go on, or end it";
-        if is_loading { Err(cause.to_owned()) } else { Ok(()) }
     }
 
     /// Fails if the cluster has more databases than a replica. After a SELECT that has failed, that replica
@@ -111,7 +93,6 @@ impl Source {
 /// The Redis replicas of a node.
 pub(super) struct Replicas {
     recorder: Arc<Recorder>,
-    source: OnceLock<Source>,
     seed: u64,
     isolated_at: Mutex<Option<Instant>>,
     copies: AtomicU64,
@@ -121,15 +102,14 @@ pub(super) struct Replicas {
 impl Replicas {
     /// `seed` must differ between nodes and between starts.
     pub fn new(seed: u64) -> Replicas {
-        let (recorder, source, isolated_at, copies, continuations) = Default::default();
-        Replicas { recorder, source, seed, isolated_at, copies, continuations }
+        let (recorder, isolated_at, copies, continuations) = Default::default();
+        Replicas { recorder, seed, isolated_at, copies, continuations }
     }
 
-    /// Connects to the applier of the node in `directory`. It must precede the first client.
-    pub fn attach(&self, node: &Handle, snapshots: SnapshotDirectory, directory: &Path) {
+    /// Connects to the applier of the node. It must precede the first client.
+    pub fn attach(&self, Source { node, scratch: (directory, _), .. }: &Source) {
         Reservation::new(directory).read().into_iter().for_each(|it| self.note_position(it));
         node.counts().send_commands_to(self.recorder.clone());
-        self.source.get_or_init(|| Source { node: node.clone(), snapshots });
     }
 
     /// Returns whether replicas are refused, and the caller should now [examine](Replicas::check) the data.
@@ -159,19 +139,18 @@ impl Replicas {
         }
     }
 
-    /// Begins to serve a replica. `scratch` is a directory, and the space that must stay free on its disk.
+    /// Begins to serve a replica.
     pub fn admit(
         &self,
         connection: &Arc<Client>,
         request: Request,
         (parameters, exports): (&Parameters, &Exports),
-        scratch: (PathBuf, u64),
     ) -> Result<Link, String> {
-        let source = self.source.get().ok_or("this node has no snapshots to copy")?.clone();
+        let source = exports.source()?.clone();
         let databases =
             if request.wants_data { parameters.replica_databases() } else { usize::MAX };
         source.check_caught_up()?;
-        source.check_imported()?;
+        check_imported(&source.node.store().read())?;
         source.check_databases(databases)?;
         let (applied, id) = (source.node.store().applied(), connection.id());
         let (mut state, target) = (self.recorder.state.lock(), parameters.replica_target());
@@ -201,7 +180,8 @@ impl Replicas {
         let member =
             StreamMember { recorder: self.recorder.clone(), id, server, joined_at: Instant::now() };
         if is_new {
-            let (recorder, files) = (self.recorder.clone(), spill::Files::new(scratch));
+            let (recorder, files) =
+                (self.recorder.clone(), spill::Files::new(source.scratch.clone()));
             let spill = move || spill::run(&recorder, &name, files);
             let spawned = thread::Builder::new().name("backlog".into()).spawn(spill);
             spawned.map_err(|error| format!("cannot start a thread: {error}"))?;
@@ -215,14 +195,13 @@ impl Replicas {
         let (recorder, permits) = (self.recorder.clone(), exports.permits());
         let sender = Sender { recorder, source, permits, id, request, databases, continues };
         let parts = exports::spawn("replica", Some(connection.clone()), move |queue, control| {
-            let Err(reason) = sender.run(queue, control) else { return };
+            let Err(reason) = sender.run(queue, control);
             tracing::info!(
                 reason = for_log(&reason),
                 "stopped serving the Redis replica {}",
                 sender.request.address
             );
-            // This fails only if the replica is gone or stalled.
-            let _ = queue.push(Part::End(Err(reason)));
+            Err(reason)
         })?;
         Ok(Link { member, parts })
     }
@@ -264,31 +243,6 @@ impl Replicas {
         stream.tick(now, parameters.output_limits.get().replica.hard_bytes);
         if stream.replicas.is_empty() {
             self.recorder.end(&mut state, "no replica is left");
-        }
-    }
-
-    /// Ends the copies that keep a replaced snapshot on the disk, if the node needs its space for the next one.
-    /// `scratch` returns the same as for [`Replicas::admit`].
-    pub fn free_snapshots(&self, scratch: impl FnOnce() -> (PathBuf, u64)) {
-        let Some(Source { node, snapshots }) = self.source.get() else { return };
-        let Some(newest) = snapshots.newest() else { return };
-        let holds_older = |it: &&Replica| {
-            it.phase == Phase::Copying && it.snapshot.is_some_and(|it| it < newest.name.index.0)
-        };
-        let has_holder = |stream: &Stream| stream.replicas.iter().any(|it| holds_older(&it));
-        if !self.recorder.state.lock().stream.as_ref().is_some_and(has_holder) {
-            return;
-        }
-        // The apply thread takes the recorder's lock, so that must not wait for the disk.
-        let (directory, reserve_bytes) = scratch();
-        let Ok(disk) = rustix::fs::statvfs(&directory) else { return };
-        let needed_bytes = reserve_bytes.saturating_add(newest.size.file_bytes);
-        if disk.f_bavail.saturating_mul(disk.f_frsize) < needed_bytes
-            || node.status().is_some_and(|status| status.disk.is_short())
-        {
-            let state = self.recorder.state.lock();
-            let holders = state.stream.iter().flat_map(|it| &it.replicas).filter(holds_older);
-            holders.for_each(|it| it.disconnect("its copy keeps disk space that this node needs"));
         }
     }
 
@@ -358,7 +312,7 @@ fn join(stream: &mut Stream, connection: &Arc<Client>, request: &Request) -> Res
         unmatched_since: Some(Instant::now()),
         heard_at: Instant::now(),
         failed_copies,
-        snapshot: None,
+        starts: Vec::new(),
         awaited: None,
         differs,
     });

@@ -120,12 +120,6 @@ impl CommandSink for Recorder {
         }
     }
 
-    fn frozen(&self, index: u64) {
-        if let Some(stream) = self.state.lock().stream.as_mut().filter(|it| it.index == index) {
-            stream.note_snapshot();
-        }
-    }
-
     fn replaced(&self) {
         self.end(&mut self.state.lock(), "this node has installed a snapshot of another node");
     }

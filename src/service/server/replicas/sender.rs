@@ -11,6 +11,7 @@
 //! The reply is held back until the file's first bytes exist. A refusal is then still the reply to the
 //! request, and the replica keeps its data.
 
+use std::convert::Infallible;
 use std::io::{self, Write};
 use std::sync::Arc;
 use std::thread;
@@ -20,16 +21,16 @@ use tokio::sync::Semaphore;
 
 use super::recorder::Recorder;
 use super::stream::{Phase, Replica, Stream};
-use super::{Request, Source, explained, obstacle_in};
+use super::{Request, explained, obstacle_in};
 use crate::export::{self, Control, ExportError, Options, Target};
-use crate::node::snapshot::SnapshotState;
-use crate::paxos::Index;
-use crate::server::exports::{DISPUTED_ERROR, Part, Queue};
+use crate::server::exports::{DISPUTED_ERROR, Part, Queue, Source, check_imported};
 use crate::server::log_level::for_log;
-use crate::store::Rows;
+use crate::store::{BulkRows, Rows};
 
 /// How often the thread looks at what does not wake it.
 const POLL: Duration = Duration::from_millis(100);
+/// The same, while a copy waits to begin.
+const POLL_FOR_COPY: Duration = Duration::from_millis(10);
 /// The thread pauses for this long when it has caught up, so that one write carries many entries.
 const GATHER: Duration = Duration::from_millis(1);
 
@@ -52,12 +53,16 @@ pub struct Sender {
 
 impl Sender {
     /// Runs until the replica has gone, or cannot be served.
-    pub fn run(&self, queue: &mut Queue, control: &Control) -> Result<(), Ended> {
+    pub fn run(&self, queue: &mut Queue, control: &Control) -> Result<Infallible, Ended> {
         let (id, target) = self.with_stream(|stream| (stream.id.clone(), stream.target))?;
         if self.continues {
             queue.write_all(format!("+CONTINUE {id}\r\n").as_bytes()).map_err(text)?;
+        } else if self.request.wants_data {
+            self.await_current_data()?;
+            let _permit = self.poll(|| Ok(self.permits.try_acquire().ok()))?;
+            self.with_view(|rows| self.send_copy((&id, target), Some(rows), queue, control))?;
         } else {
-            self.send_copy(&id, target, queue, control)?;
+            self.send_copy((&id, target), None, queue, control)?;
         }
         loop {
             let mut state = self.recorder.state.lock();
@@ -99,19 +104,13 @@ impl Sender {
 
     fn send_copy(
         &self,
-        id: &str,
-        target: Target,
+        (id, target): (&str, Target),
+        rows: Option<&BulkRows>,
         queue: &mut Queue,
         control: &Control,
     ) -> Result<(), Ended> {
-        let (mut rows, mut _permit) = (None, None);
-        if self.request.wants_data {
-            self.await_current_data()?;
-            _permit = Some(self.poll(|| Ok(self.permits.try_acquire().ok()))?);
-            rows = Some(self.open_snapshot()?);
-        }
         let options = Options { target, ..Options::default() };
-        let write = |out: &mut dyn Write| match &rows {
+        let write = |out: &mut dyn Write| match rows {
             None => export::write_empty(target, out).map_err(text),
             Some(rows) => match export::write(rows, options, out, control) {
                 Ok(summary) => {
@@ -134,10 +133,21 @@ impl Sender {
         };
         header += &match &self.request.mark {
             Some(mark) => format!("$EOF:{mark}\r\n"),
-            // A snapshot always gives the same file, so a first pass measures it without storing it.
+            // A view always gives the same file, so a first pass measures it without storing it.
             None => format!("${}\r\n", write(&mut io::sink())?),
         };
-        let bytes = write(&mut AfterHeader { header, queue })?;
+        let bytes = match rows {
+            Some(rows) => {
+                let mut out = AfterHeader { header, out: &mut self.source.output(rows, queue) };
+                let written = write(&mut out);
+                if let (Err(reason), true) = (&written, out.header.is_empty()) {
+                    // A replica that has stalled would not notice the end, and keep its backlog.
+                    let _ = self.with_replica(|replica| replica.disconnect(reason));
+                }
+                written?
+            }
+            None => write(&mut AfterHeader { header, out: queue })?,
+        };
         self.with_replica(|replica| {
             let confirms = replica.acknowledges || self.request.mark.is_some();
             replica.phase = if confirms { Phase::Loading } else { Phase::Online };
@@ -155,36 +165,24 @@ impl Sender {
             let barrier = node.read_barrier();
             self.poll(|| Ok(barrier.is_passed().then_some(())))?;
         }
-        self.with_stream(|stream| {
-            stream.current_from.get_or_insert(stream.index);
-        })
+        Ok(())
     }
 
-    /// Opens a snapshot that the backlog continues, and moves the replica to the offset behind it. A new
-    /// snapshot is written only if there is no such snapshot yet.
-    fn open_snapshot(&self) -> Result<SnapshotState, Ended> {
-        let Source { node, snapshots } = &self.source;
-        if snapshots.disputant().map_err(text)?.is_some() {
+    /// Calls `copy` with a view of the present state, after moving the replica to the offset behind it.
+    fn with_view(&self, copy: impl FnOnce(&BulkRows) -> Result<(), Ended>) -> Result<(), Ended> {
+        if self.source.is_disputed()? {
             return Err(DISPUTED_ERROR.to_owned());
         }
-        let (wanted, failures) = (self.with_stream(|stream| stream.index)?, snapshots.failures());
-        self.poll(|| {
-            let newest = snapshots.newest().map(|it| it.name.index.0);
-            let offset = self.with_stream(|stream| stream.offset_after(newest?))?;
-            let (Some(index), Some(offset)) = (newest, offset) else {
-                if snapshots.failures() > failures {
-                    let cause = snapshots.last_failure().unwrap_or_default();
-                    return Err(format!("this node cannot write a snapshot to copy: {cause}"));
-                }
-                node.write_own_snapshot(Index(wanted.max(newest.map_or(0, |index| index + 1))));
-                return Ok(None);
-            };
-            self.with_replica(|it| (it.kept, it.sent, it.snapshot) = (offset, offset, newest))?;
-            let rows = snapshots.open_state(index);
-            let rows =
-                rows.map_err(|error| format!("cannot read this node's snapshot: {error}"))?;
-            // A newer snapshot may have appeared meanwhile.
-            Ok(rows.filter(|rows| rows.index() == newest))
+        // A new stream can begin behind an entry that is still being applied.
+        let first = self.with_stream(|stream| stream.index)?;
+        self.poll(|| Ok((self.source.node.store().applied() >= first).then_some(())))?;
+        self.with_stream(|stream| stream.prepare_copy(self.id))?;
+        self.source.read(|rows| {
+            check_imported(rows)?;
+            // An entry reaches the stream just after it has become visible.
+            let index = rows.index().unwrap_or_default();
+            self.poll(|| self.with_replica(|replica| replica.begin_after(index)))?;
+            copy(rows)
         })
     }
 
@@ -194,7 +192,7 @@ impl Sender {
             self.with_replica(|_| ())?;
             match attempt()? {
                 Some(result) => return Ok(result),
-                None => thread::sleep(POLL),
+                None => thread::sleep(POLL_FOR_COPY),
             }
         }
     }
@@ -221,13 +219,13 @@ fn text(error: impl ToString) -> Ended {
 /// Sends a header just before the first bytes.
 struct AfterHeader<'a> {
     header: String,
-    queue: &'a mut Queue,
+    out: &'a mut dyn Write,
 }
 
 impl Write for AfterHeader<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.queue.write_all(std::mem::take(&mut self.header).as_bytes())?;
-        self.queue.write(bytes)
+        self.out.write_all(std::mem::take(&mut self.header).as_bytes())?;
+        self.out.write(bytes)
     }
 
     fn flush(&mut self) -> io::Result<()> {

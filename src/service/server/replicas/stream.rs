@@ -31,8 +31,6 @@ pub const PING: Bytes = Bytes::from_static(b"*1\r\n$4\r\nPING\r\n");
 /// The backlog takes at most one of this many parts of the node's `memory`, and one entry twice as much.
 const MEMORY_PARTS: u64 = 8;
 const MEMORY_BYTES_MAX: u64 = 256 << 20;
-/// How many snapshots' offsets are kept. One snapshot is on disk, one is being written, and one waits.
-const SNAPSHOTS_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
@@ -63,8 +61,8 @@ pub struct Replica {
     pub heard_at: Instant,
     /// How many copies in a row it has not loaded.
     pub failed_copies: u32,
-    /// The index of the snapshot that its copy reads.
-    pub snapshot: Option<u64>,
+    /// While its copy takes a view: the index and the offset of each state that the view may show.
+    pub starts: Vec<(u64, u64)>,
     /// The offset with which it must answer the second request of a probe.
     pub awaited: Option<u64>,
     /// Whether it has skipped a write.
@@ -72,6 +70,13 @@ pub struct Replica {
 }
 
 impl Replica {
+    /// Moves to the offset behind the entry at `index`. Returns `None` if the stream lacks that entry yet.
+    pub fn begin_after(&mut self, index: u64) -> Option<u64> {
+        let &(_, offset) = self.starts.iter().find(|it| it.0 == index)?;
+        (self.kept, self.sent, self.starts) = (offset, offset, Vec::new());
+        Some(offset)
+    }
+
     pub fn disconnect(&self, reason: &str) {
         if let Some(connection) = &self.connection {
             tracing::warn!("disconnected the Redis replica {}: {}", self.address, for_log(reason));
@@ -94,8 +99,6 @@ pub struct Stream {
     pub replicas: Vec<Replica>,
     /// The index of the last entry that the stream includes.
     pub index: u64,
-    /// The first index at which the node was known to have caught up. No older state is copied.
-    pub current_from: Option<u64>,
     pub probes: Probes,
     /// The most that the commands of one entry may take.
     pub entry_bytes_max: usize,
@@ -106,8 +109,6 @@ pub struct Stream {
     written: Progress,
     /// Earlier values of `written`, each with its time.
     samples: VecDeque<(Instant, Progress)>,
-    /// The index and the offset of each recent state from which a snapshot may exist.
-    snapshots: VecDeque<(u64, u64)>,
     /// The end of the backlog at the last tick, and since when it has been there.
     idle: (u64, Instant),
 }
@@ -126,14 +127,12 @@ impl Stream {
             backlog: Backlog::new(offset),
             replicas: Vec::new(),
             index,
-            current_from: None,
             probes: Probes::default(),
             entry_bytes_max: (memory_bytes / MEMORY_PARTS * 2).try_into().unwrap_or(usize::MAX),
             memory_bytes_max: MEMORY_BYTES_MAX.min(memory_bytes / MEMORY_PARTS),
             largest_bytes: 0,
             written: Progress { offset, index },
             samples: VecDeque::new(),
-            snapshots: VecDeque::from([(index, offset)]),
             idle: (offset, Instant::now()),
         }
     }
@@ -153,6 +152,16 @@ impl Stream {
 
     /// Appends the next entry. It never waits: if the memory is used up, the oldest bytes are lost.
     pub fn append(&mut self, commands: ReplicaCommands) {
+        self.append_commands(commands);
+        for at in 0..self.replicas.len() {
+            let Replica { starts, connection, .. } = &self.replicas[at];
+            if !starts.is_empty() && connection.is_some() {
+                self.note_start(at);
+            }
+        }
+    }
+
+    fn append_commands(&mut self, commands: ReplicaCommands) {
         self.index += 1;
         if !commands.awaits_deletions {
             self.written.index = self.index;
@@ -185,20 +194,16 @@ impl Stream {
         self.backlog.oldest_in_memory().filter(|_| self.needs_spill())
     }
 
-    /// Records that a snapshot of the present state may be written.
-    pub fn note_snapshot(&mut self) {
-        if self.snapshots.len() == SNAPSHOTS_MAX {
-            self.snapshots.pop_front();
+    /// Lets the copy of a replica begin at the present state, or at any later one until [`Replica::begin_after`].
+    pub fn prepare_copy(&mut self, id: u64) {
+        if let Some(at) = self.replicas.iter().position(|it| it.id == id) {
+            self.note_start(at);
         }
-        self.snapshots.push_back((self.index, self.backlog.end()));
-        self.probes.renew(self.backlog.start());
     }
 
-    /// Returns the offset that follows the snapshot at `index`, if the backlog reaches back to it.
-    pub fn offset_after(&self, index: u64) -> Option<u64> {
-        let noted = self.snapshots.iter().rfind(|it| it.0 == index).map(|it| it.1);
-        let offset = (index == self.index).then(|| self.backlog.end()).or(noted);
-        offset.filter(|offset| *offset >= self.backlog.start() && Some(index) >= self.current_from)
+    fn note_start(&mut self, replica: usize) {
+        self.replicas[replica].starts.push((self.index, self.backlog.end()));
+        self.probes.renew(self.backlog.start());
     }
 
     /// Does the periodic work. A replica may lag by `lag_bytes_max`, unless that is 0.
@@ -304,15 +309,13 @@ mod tests {
     fn the_memory_is_bounded_but_one_large_entry_fits() {
         let mut stream = Stream::new(String::new(), Target::default(), (7, 1), 32 * MIB);
         write(&mut stream, 10 * MIB);
-        stream.note_snapshot();
         write(&mut stream, 100);
-        assert_eq!([7, 8].map(|it| stream.offset_after(it)), [Some(1), Some(1 + 10 * MIB)]);
+        assert_eq!(stream.backlog.start(), 1);
         for _ in 0..100 {
             write(&mut stream, MIB);
             assert!(stream.backlog.memory_bytes() <= 25 * MIB);
         }
-        assert_eq!([7, 8].map(|it| stream.offset_after(it)), [None, None]);
-        assert_eq!(stream.offset_after(stream.index), Some(stream.backlog.end()));
+        assert!(stream.backlog.start() > 1 + 10 * MIB);
     }
 
     #[test]
@@ -330,7 +333,7 @@ mod tests {
             unmatched_since: None,
             heard_at: now,
             failed_copies: 0,
-            snapshot: None,
+            starts: Vec::new(),
             awaited: None,
             differs: false,
         });

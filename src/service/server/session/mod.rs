@@ -69,7 +69,6 @@ use self::attachment::Phase;
 use self::audit::Reporter;
 use self::context::Context;
 pub use self::order::{Log, QueuedSubmission};
-pub(super) use self::parked::save::{SaveStep, Saving};
 use self::respond::Responder;
 use self::rights::Rights;
 use self::state::SessionState;

@@ -1,19 +1,18 @@
-//! The thread that converts snapshots into the RDB file of the mode for Redis' arguments.
+//! The thread that writes the RDB file of the mode for Redis' arguments.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, bail};
+use anyhow::Context;
 
 use crate::export::{Control, Target};
-use crate::node::clock;
 use crate::server::blocking::waiters::Awaited;
 use crate::server::dumps::{Dumps, RedisFiles};
-use crate::server::exports::write_first_fit;
+use crate::server::exports::{check_imported, write_first_fit};
 use crate::server::log_level::for_log;
 use crate::server::node_backend::NodeBackend;
-use crate::server::session::{SaveStep, Saving};
 use crate::server::{Backend, Shared};
+use crate::store::Rows;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// How often the directive `save` and the files are checked. If a job moves a file away, and a kill follows within
@@ -105,16 +104,13 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
         }
         let attempt = |index| {
             let (began, files) = (Instant::now(), dumps.files());
-            let written = write(&files, backend, targets, index);
+            let written = write(&files, shared, targets);
             (ended, took) = (Instant::now(), began.elapsed());
-            if written.is_ok() {
-                snapshots = count_snapshots();
-            }
             if written.is_ok() && files.is_append_only {
                 renewed = Some(ended);
             }
             written
-                .map_err(|error| format!("cannot write {}: {error:#}", files.dump))
+                .map_err(|error| format!("cannot write {}: {error}", files.dump))
                 .inspect(|()| tracing::info!(file = files.dump, index, "DB saved on disk"))
                 .inspect_err(|text| tracing::error!("{}", for_log(text)))
         };
@@ -124,26 +120,14 @@ fn run(shared: &Shared, backend: &NodeBackend, targets: &[Target]) {
     }
 }
 
-fn write(
-    files: &RedisFiles,
-    backend: &NodeBackend,
-    targets: &[Target],
-    index: u64,
-) -> anyhow::Result<()> {
-    let mut saving = Saving::new(index, &backend.info(), clock::uptime_us());
-    backend.write_own_snapshot(index);
-    loop {
-        match saving.check(&backend.info(), clock::uptime_us()) {
-            SaveStep::Wait => std::thread::sleep(POLL_INTERVAL),
-            SaveStep::Ask => backend.write_own_snapshot(index),
-            SaveStep::GiveUp => bail!("the snapshot failed; check the log and the free disk space"),
-            SaveStep::Done => break,
-        }
-    }
-    let snapshots = backend.snapshots().context("this node has no snapshots")?;
-    let state = snapshots.open_state(index)?.context("the snapshot was removed; save again")?;
-    files.replace(index, |file| {
-        Ok(write_first_fit(&state, targets, false, file, &Control::default()).map(drop)?)
+/// Writes the present state.
+fn write(files: &RedisFiles, shared: &Shared, targets: &[Target]) -> Result<(), String> {
+    shared.exports.source()?.read(|rows| {
+        check_imported(rows)?;
+        let replaced = files.replace(rows.index().unwrap_or_default(), |file| {
+            Ok(write_first_fit(rows, targets, false, file, &Control::default()).map(drop)?)
+        });
+        replaced.map_err(|error| format!("{error:#}"))
     })
 }
 

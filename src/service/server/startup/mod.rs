@@ -206,7 +206,7 @@ impl Server {
         let backend = Arc::new(backend.replaying(replayed.clone()));
         shared.replayed.get_or_init(|| replayed);
         tasks::spawn(health_log::replay_progress(backend.clone()));
-        attach_to_log(&options, &shared, node.handle());
+        attach_to_log(&options, &shared, node.handle(), &backend);
         master_events.attach(backend.clone(), shared.clone());
         ports.during(&loaded.mode, loaded.mode.apply(&shared, &backend)).await??;
         let (mut sockets, mut config_file) = (ports.finish().await, None);
@@ -384,13 +384,20 @@ fn own_profile(options: &ServerOptions) -> Arc<Profile> {
 }
 
 /// Lets blocked clients and subscribers see the entries that the node applies.
-fn attach_to_log(options: &ServerOptions, shared: &Arc<Shared>, node: &Handle) {
+fn attach_to_log(
+    options: &ServerOptions,
+    shared: &Arc<Shared>,
+    node: &Handle,
+    backend: &NodeBackend,
+) {
     if !options.membership.own().is_witness() {
         super::events::attach_blocked_clients(shared, node);
-        shared
-            .snapshots
-            .get()
-            .inspect(|it| shared.replicas.attach(node, (*it).clone(), &options.node().dir));
+        if let Some(snapshots) = backend.snapshots() {
+            let scratch = backend.scratch_space();
+            let source = super::exports::Source { node: node.clone(), snapshots, scratch };
+            shared.replicas.attach(&source);
+            shared.exports.attach(source);
+        }
         let times = super::events::BrokerTimes::for_lease(options.config.cluster.lease);
         super::events::attach_broker(shared, node, options.membership.own_id(), times);
     }
@@ -444,7 +451,6 @@ fn start_ticker(links: &PeerLinks, backend: &Arc<NodeBackend>, master_events: Ar
     tasks::spawn(ticker::run(links.shared.clone(), move || {
         master_events.poll();
         counted.replicas.tick(&counted.parameters, || ticked.follows().is_ok());
-        counted.replicas.free_snapshots(|| ticked.scratch_space());
         if let Some(status) = own_node.status() {
             counted.pubsub.tick(&status, counted.clock.now_us());
             report_key_use(&own_node, &status, &peers);

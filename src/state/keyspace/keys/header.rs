@@ -324,6 +324,11 @@ impl Stored {
         Ok(Stored { header, content: row, is_detached })
     }
 
+    /// Returns a collection that a scan has found, which saves looking it up.
+    pub(crate) fn of_collection(header: Header, content: Bytes) -> Stored {
+        Stored { header, content, is_detached: false }
+    }
+
     /// Returns the size in bytes of a string or document, or of all elements of a collection.
     pub fn bytes(&self) -> Result<u64, StoreError> {
         match self.header.kind.is_collection() {

@@ -66,6 +66,20 @@ pub trait EngineRows: Send + Sync {
     /// Promises that nothing below `row` will be read from this snapshot, so that files which only
     /// it still needs can be removed.
     fn release_below(&self, _row: &[u8]) {}
+
+    /// Returns what the engine keeps for this snapshot, and has no other use for.
+    fn held(&self) -> Held {
+        Held::default()
+    }
+}
+
+/// What a snapshot of an engine costs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Held {
+    /// The size of the replaced files.
+    pub files_bytes: u64,
+    /// The memory of the replaced rows.
+    pub memory_bytes: u64,
 }
 
 /// The disk space of an engine.

@@ -4,6 +4,7 @@
 
 mod content;
 mod failures;
+mod views;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

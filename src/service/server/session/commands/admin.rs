@@ -98,8 +98,16 @@ pub fn bgsave(cx: Context, options: &[Bytes]) -> Result<Reply, Reply> {
     start_snapshot(cx, "Background saving started")
 }
 
+/// Implements BGREWRITEAOF. It requests a snapshot in every mode, because that shortens the log.
+pub fn rewrite_log(cx: Context) -> Result<Reply, Reply> {
+    if cx.shared.dumps.get().is_some() {
+        cx.backend.write_snapshot().map_err(|refusal| cx.refuse(&refusal, None))?;
+    }
+    start_snapshot(cx, "Background append only file rewriting started")
+}
+
 /// Requests a snapshot or an RDB file without waiting for it, and replies with `status`.
-pub fn start_snapshot(cx: Context, status: &'static str) -> Result<Reply, Reply> {
+fn start_snapshot(cx: Context, status: &'static str) -> Result<Reply, Reply> {
     match cx.shared.dumps.get() {
         Some(dumps) => _ = dumps.request(),
         None => cx.backend.write_snapshot().map_err(|refusal| cx.refuse(&refusal, None))?,

@@ -164,9 +164,7 @@ pub fn reply(cx: Context, tracking: &mut ClientTracking, place: DeniedIn, call: 
 fn server_command(cx: Context, command: Server, args: &[Bytes]) -> Result<Reply, Reply> {
     match command {
         Server::Acl => acl::acl(cx, args),
-        Server::BgRewriteAof => {
-            admin::start_snapshot(cx, "Background append only file rewriting started")
-        }
+        Server::BgRewriteAof => admin::rewrite_log(cx),
         Server::BgSave => admin::bgsave(cx, &args[1..]),
         Server::LastSave => Ok(admin::last_save(cx)),
         Server::HotKeys => causes::hot_keys(cx, args),

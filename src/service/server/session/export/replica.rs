@@ -99,7 +99,7 @@ pub fn begin(
         wants_data: !options.omits_data,
     };
     let services = (&shared.parameters, &shared.exports);
-    match shared.replicas.admit(connection, request, services, cx.backend.scratch_space()) {
+    match shared.replicas.admit(connection, request, services) {
         Ok(link) => {
             cx.client.set_replica();
             *state = Some(Replica { link, keepalive_us: Some(cx.now_us()), refusal_code });

@@ -23,7 +23,7 @@ const SAVE_PATIENCE_US: u64 = 60_000_000;
 const SAVE_FAILURES_MAX: u64 = 3;
 
 /// The error after [`SaveStep::GiveUp`].
-pub const NOT_WRITTEN: Reply = Reply::Error(Cow::Borrowed(
+const NOT_WRITTEN: Reply = Reply::Error(Cow::Borrowed(
     "ERR the snapshot could not be written; check this node's log and its free disk space",
 ));
 
@@ -88,7 +88,7 @@ fn await_dump(dumps: &Dumps, parking: &mut Parking) -> Result<Result<(), String>
     dumps.outcome(request).ok_or(Reason::Snapshot.wait())
 }
 
-/// The progress of a SAVE, or of an export that waits for its snapshot.
+/// The progress of a SAVE.
 #[derive(Debug)]
 pub struct Saving {
     /// The log index that a snapshot must include for SAVE to complete.
@@ -105,7 +105,7 @@ pub struct Saving {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub enum SaveStep {
+enum SaveStep {
     Wait,
     Ask,
     Done,
@@ -113,7 +113,7 @@ pub enum SaveStep {
 }
 
 impl Saving {
-    pub fn new(wanted: u64, info: &NodeInfo, now_us: u64) -> Saving {
+    fn new(wanted: u64, info: &NodeInfo, now_us: u64) -> Saving {
         Saving {
             wanted,
             newest: info.snapshot_index,
@@ -124,7 +124,7 @@ impl Saving {
         }
     }
 
-    pub fn check(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
+    fn check(&mut self, info: &NodeInfo, now_us: u64) -> SaveStep {
         if info.snapshot_index >= self.wanted {
             return SaveStep::Done;
         }

@@ -9,9 +9,9 @@ use parking_lot::{Mutex, RwLock};
 
 use super::cursor::Cursor;
 use super::run::{Run, tables_of};
-use crate::store::engine::EngineRows;
 use crate::store::engine::span::Span;
 use crate::store::engine::table::Probe;
+use crate::store::engine::{EngineRows, Held};
 use crate::store::portion::{Part, Portion};
 use crate::store::rows::StoreError;
 
@@ -33,6 +33,8 @@ pub(super) struct Readers {
 /// The rows of the engine, or of a snapshot of it.
 pub struct Version {
     runs: Arc<RunList>,
+    /// The engine's own runs, which differ from `runs` only in a snapshot.
+    current: Weak<RunList>,
     /// How often `runs` has been replaced.
     replacements: AtomicU64,
     pub(super) readers: Arc<Readers>,
@@ -41,7 +43,8 @@ pub struct Version {
 impl Version {
     pub(super) fn new(runs: Arc<[Run]>) -> Version {
         let (replacements, readers) = Default::default();
-        Version { runs: Arc::new(RwLock::new(runs)), replacements, readers }
+        let runs = Arc::new(RwLock::new(runs));
+        Version { current: Arc::downgrade(&runs), runs, replacements, readers }
     }
 
     pub(super) fn runs(&self) -> Arc<[Run]> {
@@ -54,7 +57,8 @@ impl Version {
     }
 
     pub fn snapshot(&self) -> Version {
-        let snapshot = Version { readers: self.readers.clone(), ..Version::new(self.runs()) };
+        let (readers, current) = (self.readers.clone(), self.current.clone());
+        let snapshot = Version { readers, current, ..Version::new(self.runs()) };
         let mut snapshots = self.readers.snapshots.lock();
         snapshots.retain(|runs| runs.strong_count() > 0);
         snapshots.push(Arc::downgrade(&snapshot.runs));
@@ -133,6 +137,14 @@ impl EngineRows for Version {
             }
         }
         Ok(())
+    }
+
+    fn held(&self) -> Held {
+        let (runs, current) = (self.runs(), self.current.upgrade().map(|it| it.read().clone()));
+        let listed: BTreeSet<u64> =
+            current.iter().flat_map(|it| tables_of(it)).map(|table| table.info.number).collect();
+        let replaced = tables_of(&runs).filter(|table| !listed.contains(&table.info.number));
+        Held { files_bytes: replaced.map(|table| table.file_bytes()).sum(), memory_bytes: 0 }
     }
 
     fn release_below(&self, row: &[u8]) {

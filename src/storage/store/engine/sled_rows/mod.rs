@@ -115,9 +115,7 @@ impl SledRows {
         let open: Vec<_> = self.snapshots.lock().iter().filter_map(Weak::upgrade).collect();
         if !open.is_empty() {
             let old = database.get(row)?;
-            for old_values in open {
-                old_values.lock().entry(row.clone()).or_insert_with(|| old.clone());
-            }
+            open.iter().for_each(|old_values| old_values.keep(row, &old));
         }
         Ok(())
     }

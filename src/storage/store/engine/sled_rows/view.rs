@@ -6,23 +6,43 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use bytes::Bytes;
 use parking_lot::{MappedRwLockReadGuard, Mutex, RwLock, RwLockReadGuard};
 
 use super::database::Database;
 use crate::store::change::Change;
-use crate::store::engine::EngineRows;
 use crate::store::engine::span::Span;
+use crate::store::engine::{EngineRows, Held};
 use crate::store::rows::StoreError;
 
 /// Most scans want few rows. Each further read of a scan takes twice as many, up to the limit.
 const READ_ROWS_FIRST: usize = 4;
 const READ_ROWS_MAX: usize = 512;
 
-/// The values that changed rows had when a snapshot was taken.
-pub(super) type OldValues = Mutex<Changes>;
+/// The memory of an old value beside its bytes and those of its row.
+const OLD_VALUE_OVERHEAD_BYTES: usize = 160;
+
 type Changes = BTreeMap<Bytes, Option<Bytes>>;
+
+/// The values that changed rows had when a snapshot was taken.
+#[derive(Default)]
+pub(super) struct OldValues {
+    values: Mutex<Changes>,
+    memory_bytes: AtomicUsize,
+}
+
+impl OldValues {
+    /// Keeps the value that `row` has before a change, unless it has changed before.
+    pub fn keep(&self, row: &Bytes, value: &Option<Bytes>) {
+        self.values.lock().entry(row.clone()).or_insert_with(|| {
+            let bytes = row.len() + value.as_ref().map_or(0, Bytes::len);
+            self.memory_bytes.fetch_add(OLD_VALUE_OVERHEAD_BYTES + bytes, Relaxed);
+            value.clone()
+        });
+    }
+}
 
 pub(super) struct View {
     /// It is `None` after closing. No visitor runs under this lock.
@@ -41,7 +61,7 @@ impl View {
     fn read(&self, span: &Span, rows_max: usize) -> Result<(Changes, Option<Bytes>), StoreError> {
         let (current, has_more) = self.database()?.read(span, rows_max)?;
         let old: Vec<Change> = {
-            let old_values = self.old_values.lock();
+            let old_values = self.old_values.values.lock();
             let mut range = old_values.range::<[u8], _>(span.bounds());
             let next = || if span.reverse { range.next_back() } else { range.next() };
             let first = std::iter::from_fn(next).take(rows_max);
@@ -60,9 +80,13 @@ impl View {
 }
 
 impl EngineRows for View {
+    fn held(&self) -> Held {
+        Held { files_bytes: 0, memory_bytes: self.old_values.memory_bytes.load(Relaxed) as u64 }
+    }
+
     fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let current = self.database()?.get(row)?;
-        Ok(self.old_values.lock().get(row).cloned().unwrap_or(current))
+        Ok(self.old_values.values.lock().get(row).cloned().unwrap_or(current))
     }
 
     fn scan(

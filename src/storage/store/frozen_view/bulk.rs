@@ -1,0 +1,111 @@
+//! Reads all rows of a frozen view, as an export does, without disturbing the clients.
+
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+
+use super::FrozenView;
+use crate::store::engine::Held;
+use crate::store::engine::checksum::verify_portion;
+use crate::store::memtable::MemtableRef;
+use crate::store::memtable::changes::{ChangeRef, HashedKey};
+use crate::store::merge::{Range, values_only};
+use crate::store::portion::{Part, Portion, VisitPortion};
+use crate::store::rows::{Rows, StoreError};
+
+/// The reader may work for half of the time, however busy the log is.
+const URGENCY: f64 = 0.5;
+/// The reader works for this long between two pauses.
+const SLICE: Duration = Duration::from_millis(2);
+/// The clock is read once for so many bytes.
+const BYTES_PER_CHECK: usize = 32 << 10;
+
+/// The rows of a frozen view. Their reads leave the row cache and the memtables as they are, and share the
+/// [disk budget](crate::store::DiskBudget).
+pub struct BulkRows<'a> {
+    view: &'a FrozenView,
+    /// Sorting a memtable itself would make later ones sort on insertion.
+    sorted: Vec<Vec<ChangeRef<'a>>>,
+    slice_began: Cell<Instant>,
+    unchecked_bytes: Cell<usize>,
+}
+
+impl FrozenView {
+    /// Returns the rows for a reader that needs most of them.
+    pub fn in_bulk(&self) -> BulkRows<'_> {
+        let sorted = self.memtables.iter().map(|memtable| memtable.changes.sorted()).collect();
+        let (slice_began, unchecked_bytes) = (Cell::new(Instant::now()), Cell::new(0));
+        BulkRows { view: self, sorted, slice_began, unchecked_bytes }
+    }
+}
+
+impl BulkRows<'_> {
+    /// Returns what the engine keeps only for the view. It grows with the writes after the view.
+    pub fn held(&self) -> Held {
+        self.view.engine().held()
+    }
+
+    /// Records that the reader has been waiting, which is not charged to the disk budget.
+    pub fn note_idle(&self) {
+        self.slice_began.set(Instant::now());
+    }
+
+    fn pace(&self, row: &[u8], value: Option<&Portion>) {
+        let bytes = self.unchecked_bytes.get() + row.len() + value.map_or(0, |it| it.length);
+        self.unchecked_bytes.set(bytes % BYTES_PER_CHECK);
+        if bytes >= BYTES_PER_CHECK
+            && let worked = self.slice_began.get().elapsed()
+            && worked >= SLICE
+        {
+            self.view.shared.budget.pause(worked, URGENCY);
+            self.note_idle();
+        }
+    }
+}
+
+impl Rows for BulkRows<'_> {
+    fn index(&self) -> Option<u64> {
+        Some(self.view.applied)
+    }
+
+    fn get(&self, row: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        let (view, key) = (self.view, HashedKey::new(row));
+        if let Some(value) = view.memtables.iter().find_map(|memtable| memtable.changes.get(key)) {
+            return Ok(value.clone());
+        }
+        // These reads must not count among those by which the store judges its clients' caches.
+        let stored = view.engine().get_part(row, Part::Whole);
+        let value = stored.and_then(|it| it.map(|it| verify_portion(row, &it)).transpose());
+        view.check()?;
+        let value = view.shared.record_corruption(value)?;
+        self.pace(row, value.as_ref());
+        Ok(value.map(|value| value.bytes))
+    }
+
+    fn scan(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        visit: &mut dyn FnMut(&[u8], &Bytes) -> bool,
+    ) -> Result<(), StoreError> {
+        self.scan_part(first, end, reverse, Part::Whole, &mut values_only(visit))
+    }
+
+    fn scan_part(
+        &self,
+        first: &[u8],
+        end: Option<&[u8]>,
+        reverse: bool,
+        part: Part,
+        visit: &mut VisitPortion,
+    ) -> Result<(), StoreError> {
+        let memtables = self.sorted.iter().map(|changes| MemtableRef::Sorted(changes));
+        let visit = &mut |row: &[u8], value: Option<&Portion>| {
+            self.pace(row, value);
+            value.is_none() || visit(row, value)
+        };
+        self.view.scan_memtables(memtables, Range::of(first, end, reverse), part, visit)
+    }
+}
