@@ -56,6 +56,7 @@ mod standby;
 mod status;
 mod tls;
 mod top;
+mod usage;
 
 /// The data directory of a node without a config.
 const DIR_DEFAULT: &str = "arakoon-data";
@@ -157,6 +158,8 @@ enum Command {
     Status(status::StatusArgs),
     /// Show the commands, scripts, clients and keys that cost the most.
     Top(top::TopArgs),
+    /// Show the prefixes and keys that take the most space. Exits with 0 only if it has measured all keys.
+    Usage(usage::UsageArgs),
     /// Write a file about all nodes for a bug report, without passwords, keys or values.
     Report(report::ReportArgs),
     /// List, add, remove, promote or replace the members of a running cluster.
@@ -335,6 +338,7 @@ fn run(program: Program) -> anyhow::Result<ExitCode> {
         Command::Standby(action) => standby::run(&action),
         Command::Status(args) => status::run(&args),
         Command::Top(args) => top::run(&args),
+        Command::Usage(args) => usage::run(&args),
         Command::Report(args) => report::run(&args),
         Command::Member(command) => member::run(&command),
         Command::Failover(args) => failover::run(&args),

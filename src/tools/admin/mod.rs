@@ -16,3 +16,4 @@ pub mod report;
 pub mod standby;
 pub mod status;
 pub mod top;
+pub mod usage;

@@ -16,6 +16,7 @@ mod restore;
 mod securing;
 mod setting_up;
 pub mod standby;
+mod usage;
 mod warnings;
 
 use std::process::Command;

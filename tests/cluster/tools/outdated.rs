@@ -42,6 +42,7 @@ fn an_outdated_node_is_shown_but_gets_no_other_request() {
     for line in [
         "status --strict",
         "top",
+        "usage",
         "failover",
         "member list",
         "member remove n1 --yes",
