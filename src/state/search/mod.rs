@@ -17,6 +17,7 @@ mod postings;
 pub mod query;
 mod schema;
 pub(crate) mod scoring;
+mod sketch;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -38,6 +39,7 @@ pub use schema::{
     Algorithm, DIMENSIONS_MAX, Element, FIELDS_MAX, Field, FieldKind, Language, Metric, Schema,
     SchemaError, Source, VectorField,
 };
+pub(crate) use sketch::{SketchQuery, Sketches};
 pub use terms::{TermRange, Terms};
 pub use text::{is_separator, lower_case, tags, words};
 pub use tree::{Leaf, Node, Tree, Wanted};

@@ -114,9 +114,9 @@ pub struct VectorField {
     pub dimensions: u32,
     /// The measure of distance.
     pub metric: Metric,
-    /// The algorithm that the user named. Every search is exact.
+    /// The algorithm that the user named. All but `Flat` allow an approximate search.
     pub algorithm: Algorithm,
-    /// Further options that FT.INFO reports and that change no result, such as `M`.
+    /// Further options that FT.INFO reports, such as `M`.
     pub options: Vec<(String, String)>,
 }
 

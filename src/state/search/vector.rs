@@ -56,6 +56,11 @@ fn product<T: Float>(one: &[T], other: &[T]) -> f64 {
     sum::<T, false>(one, other)
 }
 
+/// Returns the inner product of two vectors.
+pub(super) fn dot(one: &[f32], other: &[f32]) -> f32 {
+    product(one, other) as f32
+}
+
 /// `squares` is the product of the squared lengths of the vectors.
 fn distance<T: Float>(metric: Metric, one: &[T], other: &[T], squares: f64) -> f64 {
     match metric {
@@ -180,6 +185,17 @@ impl Vectors {
         0..self.squares.len()
     }
 
+    /// Returns the elements of one vector as `f32`. For [`Metric::Cosine`], its length becomes 1.
+    pub(super) fn narrowed(&self, at: usize, metric: Metric) -> Vec<f32> {
+        let is_scaled = metric == Metric::Cosine && self.squares[at] > 0.0;
+        let scale = if is_scaled { self.squares[at].sqrt().recip() } else { 1.0 };
+        let span = at * self.dimensions..(at + 1) * self.dimensions;
+        match &self.elements {
+            Elements::Single(all) => all[span].iter().map(|it| it * scale as f32).collect(),
+            Elements::Double(all) => all[span].iter().map(|it| (it * scale) as f32).collect(),
+        }
+    }
+
     /// Returns the least distance between `query` and the vectors at `positions`. It is never NaN.
     pub fn distance(&self, positions: Range<usize>, Vector { metric, only }: &Vector) -> f64 {
         let distances = positions.map(|at| {
@@ -203,8 +219,8 @@ impl Vectors {
 /// The vector of a query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Vector {
-    metric: Metric,
-    only: Vectors,
+    pub(super) metric: Metric,
+    pub(super) only: Vectors,
 }
 
 impl Vector {

@@ -6,4 +6,5 @@ mod limits;
 mod model;
 mod ranking;
 mod results;
+mod vectors;
 mod words;

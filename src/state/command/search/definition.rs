@@ -30,7 +30,7 @@ pub(super) const ELEMENTS: [(&str, Element); 6] = [
 ];
 
 /// Returns the options that tune an algorithm, as FT.INFO spells them, each with its default if
-/// FT.INFO reports it. Every search is exact, so they change no result.
+/// FT.INFO reports it. Only `ef_runtime` and `search_window_size` have an effect.
 pub(super) fn tuning_options(
     algorithm: Algorithm,
 ) -> &'static [(&'static str, Option<&'static str>)] {

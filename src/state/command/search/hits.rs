@@ -93,7 +93,12 @@ impl Search<'_, '_> {
         let (index, filter) = (&self.index, &self.query.filter);
         if let Some((count, at)) = self.query.nearest {
             let Distance { field, vector, .. } = &self.query.distances[at];
-            let nearest = self.view.nearest_values(index, (*field, vector), count, filter)?;
+            let nearest = self.view.nearest_values(
+                index,
+                (*field, vector),
+                (count, self.query.breadth),
+                filter,
+            )?;
             return nearest.iter().try_for_each(|(found, distance)| {
                 visit(&Hit { found, distance: Some(*distance), score: None })
             });

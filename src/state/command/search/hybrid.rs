@@ -48,6 +48,8 @@ struct Hybrid<'a> {
     /// The parameter with the vector, including its `$`.
     vector: &'a Bytes,
     nearest: usize,
+    /// `EF_RUNTIME`
+    breadth: Option<usize>,
     radius: f64,
     filter: &'a [u8],
     fusion: Fusion,
@@ -99,6 +101,7 @@ fn parse(mut args: Arguments<'_>) -> Result<Hybrid<'_>, Failure> {
         field: field.ok_or_else(|| invalid("Missing @ prefix for vector field name"))?,
         vector: args.value("VSIM")?,
         nearest: NEAREST,
+        breadth: None,
         radius: f64::INFINITY,
         filter: b"*",
         fusion: Fusion::Ranks(RANK_CONSTANT),
@@ -156,7 +159,10 @@ impl<'a> Hybrid<'a> {
         let mut has_required = false;
         while let Some(option) = list.take() {
             if let Some(option) = tuning.iter().find(|it| is(option, it)) {
-                finite(&mut list, option)?;
+                let value = finite(&mut list, option)?;
+                if *option == "EF_RUNTIME" {
+                    self.breadth = Some(value as usize);
+                }
             } else if !is(option, required) {
                 return Err(unknown_in(option, clause));
             } else if std::mem::replace(&mut has_required, true) {
@@ -165,6 +171,8 @@ impl<'a> Hybrid<'a> {
                 self.nearest = positive(&mut list, "K")?;
             } else {
                 (self.nearest, self.radius) = (usize::MAX, list.number("RADIUS")?);
+                // A range is exact.
+                self.breadth = Some(usize::MAX);
             }
         }
         match () {
@@ -305,7 +313,8 @@ fn run(context: &ReadContext, args: &[Bytes], call: &Hybrid, budget: &mut Budget
             budget,
         )
     };
-    let (text, vectors) = (open(call.text.clone())?, open(call.vector_query())?);
+    let (text, mut vectors) = (open(call.text.clone())?, open(call.vector_query())?);
+    vectors.query.breadth = call.breadth;
     if !text.query.distances.is_empty() {
         return Err(invalid("Vector expressions are not allowed in FT.HYBRID SEARCH"));
     }

@@ -13,7 +13,7 @@ use super::layout::{Bucket, Counts, Layout, bucket_of, row_bytes};
 use super::lists::{BLOCK_BYTES, set_posting};
 use super::record::{Footprint, ROW_OVERHEAD_BYTES, Record, Summary, has_parts, is_large};
 use super::texts::FormerTexts;
-use super::vector_cache::{self, Change, Shelf};
+use super::vector_cache::{self, Change};
 use super::words::replace_words;
 use super::{Index, Indexer, damaged};
 use crate::keyspace::debts::Account;
@@ -310,10 +310,9 @@ impl Indexer<'_, '_> {
             let mut bucket = bucket.unwrap_or_default();
             let before = bucket.digest;
             bucket.change(key, &old, &new);
-            let change = || Change::new(key, [(before, old), (bucket.digest, new.clone())]);
+            let change = || Change::new(key, [(before, old.clone()), (bucket.digest, new.clone())]);
             if !self.rows.unmetered.is_speculative() {
-                let shelf = Shelf::new(index.space, field, definition);
-                vector_cache::note(shelf, bucket_of(key), change);
+                vector_cache::note((index.space, field, definition), bucket_of(key), change);
             }
             self.rows.meter.spend(new.len() as u64 >> 10);
             match bucket.vector_bytes {

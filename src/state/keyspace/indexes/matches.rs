@@ -29,7 +29,7 @@ const FIRST_PAGE_ROWS: usize = 16;
 /// A filter on an index.
 pub struct Evaluation<'e> {
     pub(super) documents: Documents<'e>,
-    filter: &'e Filter,
+    pub(super) filter: &'e Filter,
     pub(super) tree: Tree<'e>,
     /// The totals of the serving rows.
     pub(super) counts: Counts,

@@ -13,11 +13,13 @@
 //!   combines them as `merge.rs` says. `candidate.rs` examines one document,
 //!   `documents.rs` loads it, and `statistics.rs` counts for its score.
 //! - `ordered.rs` finds the first matches in the order of a field.
-//! - `nearest.rs` searches vectors, which `vector_cache.rs` keeps in memory.
+//! - `nearest.rs` searches vectors, and `approximate.rs` their sketches. `vector_cache.rs` keeps both
+//!   in memory, as the lists of `vector_list.rs`.
 //!
 //! An index describes the rows of keys as they are stored, so it includes keys and hash fields that
 //! have expired or that a range deletion hides. A query leaves those out.
 
+mod approximate;
 mod candidate;
 mod definitions;
 mod deleted;
@@ -39,6 +41,7 @@ mod sources;
 mod statistics;
 mod texts;
 mod vector_cache;
+mod vector_list;
 mod verify;
 mod words;
 

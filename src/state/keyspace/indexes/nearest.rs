@@ -1,16 +1,19 @@
-//! The exact search for the nearest vectors.
+//! The search for the nearest vectors.
 //!
 //! If the index finds few documents for the filter, their distances are computed one by one.
 //! Otherwise all vectors are scanned, and only a document that is near enough is tested.
+//! Where the field and the view allow it, `approximate.rs` scans their sketches instead.
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
+use super::approximate::Approximation;
 use super::documents::worth_testing;
 use super::layout::Bucket;
 use super::matches::Evaluation;
-use super::vector_cache::{self, Loaded, Shelf};
+use super::vector_cache::{self, Shelf};
+use super::vector_list::Loaded;
 use super::{Index, Match, damaged};
 use crate::keyspace::limits::meter::STEP_BYTES;
 use crate::keyspace::{Metering, ReadError, View, after_prefix};
@@ -58,7 +61,7 @@ impl Eq for Neighbour {}
 /// The nearest documents so far. The view is charged for their memory.
 pub(super) struct Nearest<'v, 'a> {
     view: &'v View<'a>,
-    count: usize,
+    pub count: usize,
     heap: BinaryHeap<Neighbour>,
 }
 
@@ -77,11 +80,37 @@ impl Nearest<'_, '_> {
         }
         Ok(())
     }
+
+    /// Adds the document at `key` if it is near enough and matches. Exceptions are left to the caller.
+    #[inline]
+    pub fn offer(
+        &mut self,
+        evaluation: &Evaluation,
+        key: &[u8],
+        distance: f64,
+    ) -> Result<(), ReadError> {
+        if self.admits(distance, key)
+            && !evaluation.is_exception(key)
+            && let Some(found) = evaluation.test(key)?
+        {
+            self.add(found, distance)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the distance above which nothing is admitted, once there are enough documents.
+    pub fn limit(&self) -> Option<f64> {
+        self.heap.peek().filter(|_| self.heap.len() == self.count).map(|farthest| farthest.1)
+    }
+
+    pub fn clear(&mut self) {
+        self.view.refund(self.heap.drain().map(|neighbour| neighbour.bytes()).sum());
+    }
 }
 
 impl View<'_> {
     /// Returns the `count` matching documents whose vectors in a field are nearest to `vector`, by
-    /// distance and then by key. The view is charged for their memory.
+    /// distance and then by key. An approximate search may miss some. The view is charged for their memory.
     pub fn nearest(
         &self,
         index: &Index,
@@ -90,7 +119,7 @@ impl View<'_> {
         count: usize,
         filter: &Filter,
     ) -> Result<Vec<(Match, f64)>, ReadError> {
-        let mut nearest = self.nearest_values(index, (field, vector), count, filter)?;
+        let mut nearest = self.nearest_values(index, (field, vector), (count, None), filter)?;
         for (found, _) in &mut nearest {
             let bytes = found.document.bytes();
             self.load_texts(index, found)?;
@@ -100,11 +129,12 @@ impl View<'_> {
     }
 
     /// Like [`View::nearest`], but the documents may lack their texts; see [`View::field_values`].
+    /// `breadth` is the query's `EF_RUNTIME`.
     pub(crate) fn nearest_values(
         &self,
         index: &Index,
         (field, vector): (usize, &Vector),
-        count: usize,
+        (count, breadth): (usize, Option<usize>),
         filter: &Filter,
     ) -> Result<Vec<(Match, f64)>, ReadError> {
         if count == 0 || index.schema.fields.get(field).is_none_or(|field| !field.is_indexed) {
@@ -112,7 +142,7 @@ impl View<'_> {
         }
         let mut nearest = Nearest { view: self, count, heap: BinaryHeap::new() };
         match self.rules().has_posting_lists {
-            true => self.find_nearest(index, (field, vector), filter, &mut nearest)?,
+            true => self.find_nearest(index, (field, vector), filter, breadth, &mut nearest)?,
             false => self.nearest_in_version_3(index, (field, vector), filter, &mut nearest)?,
         }
         let sorted = nearest.heap.into_sorted_vec().into_iter();
@@ -124,6 +154,7 @@ impl View<'_> {
         index: &Index,
         (field, vector): (usize, &Vector),
         filter: &Filter,
+        breadth: Option<usize>,
         nearest: &mut Nearest,
     ) -> Result<(), ReadError> {
         let (evaluation, rows) = (Evaluation::new(self, index, filter, None)?, index.serving());
@@ -132,18 +163,20 @@ impl View<'_> {
         let mut matches = match exceptions {
             None => evaluation.matches(true)?,
             Some(exceptions) => {
-                match evaluation.few_matches(worth_testing(evaluation.counts.documents))? {
+                let approximation =
+                    Approximation::of(&evaluation, (field, vector), nearest.count, breadth);
+                let few = match &approximation {
+                    Some(approximation) => approximation.worth_testing(),
+                    None => worth_testing(evaluation.counts.documents),
+                };
+                match evaluation.few_matches(few)? {
                     Some(matches) => matches,
                     None => {
-                        self.scan_vectors(rows, field, vector, &mut |key, distance| {
-                            if nearest.admits(distance, key)
-                                && !evaluation.is_exception(key)
-                                && let Some(found) = evaluation.test(key)?
-                            {
-                                nearest.add(found, distance)?;
-                            }
-                            Ok(true)
-                        })?;
+                        if !approximation.map_or(Ok(false), |it| it.search(nearest))? {
+                            self.scan_vectors(rows, field, vector, &mut |key, distance| {
+                                nearest.offer(&evaluation, key, distance).map(|()| true)
+                            })?;
+                        }
                         evaluation.matches_among(exceptions.clone())?
                     }
                 }
@@ -219,7 +252,7 @@ impl View<'_> {
     }
 
     /// Reads the vectors whose rows start with `prefix`.
-    fn load_bucket(
+    pub(super) fn load_bucket(
         &self,
         prefix: &[u8],
         definition: &VectorField,

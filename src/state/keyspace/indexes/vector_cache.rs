@@ -1,121 +1,27 @@
-//! A bounded cache of vectors, in which those of one bucket are contiguous.
+//! A bounded cache of vectors and of their sketches, in which those of one bucket are contiguous.
 //!
 //! An entry is used only if it has the digest that the reader finds in the bucket's row. The cache
-//! therefore needs no invalidation and cannot affect a result, and all threads and stores of a
-//! process share it.
+//! therefore needs no invalidation and cannot affect an exact result, and all threads and stores of
+//! a process share it.
 //!
 //! A write notes its change beside the cached bucket. A search then applies or undoes those changes
 //! until the bucket has the digest of its own view, and reads no row.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::layout::{Bucket, IndexSpace};
-use crate::search::{Vector, VectorField, Vectors};
+use super::layout::IndexSpace;
+use super::vector_list::{Loaded, State};
+use crate::search::{Metric, VectorField};
 
 /// The size of the cache until [`limit_vector_cache`] is called.
 const DEFAULT_BYTES: usize = 64 << 20;
-/// The memory that a vector, and a bucket, take in addition to their elements and keys.
-const VECTOR_OVERHEAD_BYTES: usize = 40;
-const BUCKET_OVERHEAD_BYTES: usize = 256;
 /// The most changes that a bucket keeps. A search whose view is older than those reads the rows.
 const CHANGES_MAX: usize = 16;
 
 static CACHE: Mutex<Cache> = Mutex::new(Cache::new(DEFAULT_BYTES));
-
-/// The vectors of one bucket.
-#[derive(Clone)]
-pub(super) struct Loaded {
-    digest: [u8; 32],
-    /// The size of a stored vector.
-    stored_bytes: usize,
-    /// The place of each document's key in `keys`, and of its vectors in `vectors`. The documents are in
-    /// the order of their keys whatever the history, because a query's charges depend on it.
-    places: Vec<(Range<usize>, Range<usize>)>,
-    keys: Vec<u8>,
-    vectors: Vectors,
-    /// The number of vectors that no document has any more.
-    unused: usize,
-}
-
-impl Loaded {
-    /// Returns an empty list with room for the vectors of a bucket.
-    pub fn new(field: &VectorField, bucket: &Bucket) -> Loaded {
-        let count = bucket.vector_bytes as usize / field.stored_bytes();
-        Loaded {
-            digest: bucket.digest,
-            stored_bytes: field.stored_bytes(),
-            places: Vec::with_capacity(count),
-            keys: Vec::with_capacity(bucket.key_bytes as usize),
-            vectors: Vectors::with_capacity(field, count),
-            unused: 0,
-        }
-    }
-
-    fn bytes(&self) -> usize {
-        let vector_bytes = self.vectors.capacity() * (self.stored_bytes + VECTOR_OVERHEAD_BYTES);
-        BUCKET_OVERHEAD_BYTES + self.keys.capacity() + vector_bytes
-    }
-
-    /// Adds a key that is above all others.
-    pub fn push(&mut self, key: &[u8], stored: &[u8]) {
-        self.insert(self.places.len(), key, stored);
-    }
-
-    fn insert(&mut self, at: usize, key: &[u8], stored: &[u8]) {
-        let (first_byte, first_vector) = (self.keys.len(), self.vectors.positions().end);
-        self.keys.extend_from_slice(key);
-        self.vectors.reserve(stored.len() / self.stored_bytes);
-        let end = self.vectors.extend(stored);
-        self.places.insert(at, (first_byte..self.keys.len(), first_vector..end));
-    }
-
-    /// Gives a key these vectors, which may be none, and the bucket the resulting digest.
-    fn set(&mut self, key: &[u8], (digest, stored): &State) {
-        self.digest = *digest;
-        let found = self.places.binary_search_by(|(other, _)| self.keys[other.clone()].cmp(key));
-        if let Ok(at) = found {
-            let positions = self.places[at].1.clone();
-            if positions.len() * self.stored_bytes == stored.len() {
-                return self.vectors.overwrite(positions.start, stored);
-            }
-            self.places.remove(at);
-            self.unused += positions.len();
-        }
-        if !stored.is_empty() {
-            self.insert(found.unwrap_or_else(|at| at), key, stored);
-        }
-        if 8 * self.unused > self.vectors.positions().len() {
-            self.compact();
-        }
-    }
-
-    fn compact(&mut self) {
-        let (mut keys, mut count) = (Vec::new(), 0);
-        self.vectors = self.vectors.select(self.places.iter().map(|place| place.1.clone()));
-        for (key, positions) in &mut self.places {
-            keys.extend_from_slice(&self.keys[key.clone()]);
-            (*key, *positions) =
-                (keys.len() - key.len()..keys.len(), count..count + positions.len());
-            count = positions.end;
-        }
-        (self.keys, self.unused) = (keys, 0);
-    }
-
-    /// Returns each key with the least distance between its vectors and `query`.
-    pub fn distances<'l>(&'l self, query: &'l Vector) -> impl Iterator<Item = (&'l [u8], f64)> {
-        self.places.iter().map(move |(key, positions)| {
-            (&self.keys[key.clone()], self.vectors.distance(positions.clone(), query))
-        })
-    }
-}
-
-/// The digest of a bucket, and the stored vectors that one key has in it.
-type State = ([u8; 32], Bytes);
 
 /// A write to one key of a bucket.
 pub(super) struct Change {
@@ -199,12 +105,19 @@ pub(super) struct Shelf {
     field: usize,
     dimensions: u32,
     stored_bytes: usize,
+    /// The metric of the sketches, unless the shelf has whole vectors.
+    sketched: Option<u8>,
 }
 
 impl Shelf {
     pub fn new(space: IndexSpace, field: usize, vectors: &VectorField) -> Shelf {
         let (dimensions, stored_bytes) = (vectors.dimensions, vectors.stored_bytes());
-        Shelf { space: space.0, field, dimensions, stored_bytes }
+        Shelf { space: space.0, field, dimensions, stored_bytes, sketched: None }
+    }
+
+    /// Returns the shelf with the sketches of the same vectors.
+    pub fn sketched(self, metric: Metric) -> Shelf {
+        Shelf { sketched: Some(metric as u8), ..self }
     }
 }
 
@@ -213,6 +126,12 @@ struct Buckets {
     /// The value of [`Cache::uses`] at the latest use.
     used: u64,
     by_number: BTreeMap<u8, Cached>,
+}
+
+impl Buckets {
+    fn bytes(&self) -> usize {
+        self.by_number.values().map(Cached::bytes).sum()
+    }
 }
 
 struct Cache {
@@ -237,41 +156,72 @@ impl Cache {
         is_found.then(|| cached.loaded.clone())
     }
 
-    /// A full cache keeps no changes, and drops a bucket that outgrows it.
+    /// A full cache keeps no changes, and drops a bucket that outgrows it. Only sketches make room.
     fn note(&mut self, shelf: Shelf, number: u8, change: impl FnOnce() -> Change) {
-        let Some(buckets) = self.shelves.get_mut(&shelf) else { return };
-        let Some(cached) = buckets.by_number.get_mut(&number) else { return };
-        let (change, others) = (change(), self.bytes - cached.bytes());
-        let has_room = self.bytes + change.bytes() <= self.bytes_max;
+        let Some(mut cached) = self.take(shelf, number) else { return };
+        let change = change();
+        let fits = |cache: &mut Cache, bytes: usize| match shelf.sketched {
+            Some(_) => cache.make_room(shelf, bytes),
+            None => cache.bytes + bytes <= cache.bytes_max,
+        };
+        let has_room = fits(self, cached.bytes() + change.bytes());
         cached.note(change, if has_room { CHANGES_MAX } else { 0 });
-        self.bytes = others + cached.bytes();
-        if self.bytes > self.bytes_max {
-            buckets.by_number.remove(&number);
-            self.bytes = others;
+        if fits(self, cached.bytes()) {
+            self.insert(shelf, number, cached);
         }
     }
 
-    /// Makes room by dropping the least recently used other fields. A field that is larger than the
-    /// cache keeps its first buckets, because each search would otherwise replace all of them.
-    fn put(&mut self, shelf: Shelf, number: u8, loaded: &Arc<Loaded>) {
-        let old = self.shelves.get_mut(&shelf).and_then(|it| it.by_number.remove(&number));
-        self.bytes -= old.as_ref().map_or(0, Cached::bytes);
-        let changes = old.map(|old| old.changes).unwrap_or_default();
+    /// Returns whether there was room. A field that is larger than the cache keeps its first buckets,
+    /// because each search would otherwise replace all of them.
+    fn put(&mut self, shelf: Shelf, number: u8, loaded: &Arc<Loaded>) -> bool {
+        let changes = self.take(shelf, number).map(|old| old.changes).unwrap_or_default();
         let cached = Cached { loaded: loaded.clone(), changes };
-        while self.bytes + cached.bytes() > self.bytes_max {
-            let others = self.shelves.iter().filter(|(other, _)| **other != shelf);
-            let Some((&oldest, _)) = others.min_by_key(|(_, buckets)| buckets.used) else { return };
-            self.remove(oldest);
+        let has_room = self.make_room(shelf, cached.bytes());
+        if has_room {
+            self.uses += 1;
+            self.insert(shelf, number, cached).used = self.uses;
         }
+        has_room
+    }
+
+    fn take(&mut self, shelf: Shelf, number: u8) -> Option<Cached> {
+        let cached = self.shelves.get_mut(&shelf)?.by_number.remove(&number)?;
+        self.bytes -= cached.bytes();
+        Some(cached)
+    }
+
+    fn insert(&mut self, shelf: Shelf, number: u8, cached: Cached) -> &mut Buckets {
+        self.bytes += cached.bytes();
         let buckets = self.shelves.entry(shelf).or_default();
-        (self.uses, self.bytes) = (self.uses + 1, self.bytes + cached.bytes());
         buckets.by_number.insert(number, cached);
-        buckets.used = self.uses;
+        buckets
+    }
+
+    /// Drops buckets of the least recently used other shelves until `bytes` fit, and returns whether they
+    /// do. Sketches save more time for their size, so they go last, and keep half of the cache against
+    /// whole vectors.
+    fn make_room(&mut self, shelf: Shelf, bytes: usize) -> bool {
+        while self.bytes + bytes > self.bytes_max {
+            let others = self.shelves.iter().filter(|(other, _)| **other != shelf);
+            let oldest = others.min_by_key(|(other, it)| (other.sketched.is_some(), it.used));
+            let Some((&oldest, buckets)) = oldest else { return false };
+            let sketches = self.shelves.iter().filter(|(other, _)| other.sketched.is_some());
+            if shelf.sketched.is_none()
+                && oldest.sketched.is_some()
+                && sketches.map(|(_, it)| it.bytes()).sum::<usize>() <= self.bytes_max / 2
+            {
+                return false;
+            }
+            match buckets.by_number.keys().next_back().copied() {
+                Some(last) => drop(self.take(oldest, last)),
+                None => self.remove(oldest),
+            }
+        }
+        true
     }
 
     fn remove(&mut self, shelf: Shelf) {
-        let buckets = self.shelves.remove(&shelf).unwrap_or_default();
-        self.bytes -= buckets.by_number.values().map(Cached::bytes).sum::<usize>();
+        self.bytes -= self.shelves.remove(&shelf).map_or(0, |buckets| buckets.bytes());
     }
 }
 
@@ -285,13 +235,20 @@ pub(super) fn get(shelf: Shelf, number: u8, digest: &[u8; 32]) -> Option<Arc<Loa
     CACHE.lock().get(shelf, number, digest)
 }
 
-pub(super) fn put(shelf: Shelf, number: u8, loaded: &Arc<Loaded>) {
-    CACHE.lock().put(shelf, number, loaded);
+/// Keeps a bucket if there is room, and returns whether there was.
+pub(super) fn put(shelf: Shelf, number: u8, loaded: &Arc<Loaded>) -> bool {
+    CACHE.lock().put(shelf, number, loaded)
 }
 
-/// Notes a write to a bucket, if the cache has that bucket.
-pub(super) fn note(shelf: Shelf, number: u8, change: impl FnOnce() -> Change) {
-    CACHE.lock().note(shelf, number, change);
+/// Notes a write to a bucket of a field, for each form in which the cache has that bucket.
+pub(super) fn note(
+    (space, field, vectors): (IndexSpace, usize, &VectorField),
+    number: u8,
+    change: impl Fn() -> Change,
+) {
+    let (shelf, mut cache) = (Shelf::new(space, field, vectors), CACHE.lock());
+    cache.note(shelf, number, &change);
+    cache.note(shelf.sketched(vectors.metric), number, &change);
 }
 
 /// Frees the vectors of a dropped index.
@@ -304,24 +261,35 @@ pub(super) fn forget(space: IndexSpace) {
 
 #[test]
 fn a_full_cache_drops_other_fields_and_keeps_a_part_of_a_large_one() {
-    use crate::search::{Algorithm, Element, Metric};
+    use super::layout::Bucket;
+    use crate::search::{Algorithm, Element};
     let (element, metric, algorithm) = (Element::Float32, Metric::L2, Algorithm::Flat);
     let field = VectorField { element, dimensions: 4, metric, algorithm, options: Vec::new() };
     let loaded = Arc::new(Loaded::new(&field, &Bucket { digest: [1; 32], ..Bucket::default() }));
     let mut cache = Cache::new(3 * loaded.bytes());
     let [old, used, large] = [1, 2, 3].map(|space| Shelf::new(IndexSpace(space), 0, &field));
-    [used, old, large, large].into_iter().for_each(|shelf| cache.put(shelf, 0, &loaded));
+    [used, old, large, large].into_iter().for_each(|shelf| _ = cache.put(shelf, 0, &loaded));
     assert!(cache.get(used, 0, &[2; 32]).is_none(), "the digest differs");
     cache.put(large, 1, &loaded);
     assert!(cache.get(old, 0, &[1; 32]).is_none() && cache.get(used, 0, &[1; 32]).is_some());
-    (2..5).for_each(|number| cache.put(large, number, &loaded));
+    (2..5).for_each(|number| _ = cache.put(large, number, &loaded));
     let kept: Vec<u8> = (0..5).filter(|it| cache.get(large, *it, &[1; 32]).is_some()).collect();
     assert_eq!((kept, cache.bytes), (vec![0, 1, 2], 3 * loaded.bytes()));
+
+    let sketches = large.sketched(metric);
+    assert!(cache.put(sketches, 0, &loaded) && cache.put(sketches, 1, &loaded));
+    assert!(cache.get(large, 0, &[1; 32]).is_some(), "only as much is dropped as is needed");
+    assert!(cache.put(large, 1, &loaded), "the sketches have more than half of the cache");
+    assert!(!cache.put(large, 2, &loaded) && cache.get(sketches, 0, &[1; 32]).is_some());
+    assert_eq!(cache.bytes, 3 * loaded.bytes());
 }
 
 #[test]
 fn a_cached_bucket_follows_writes_and_rollbacks_and_serves_older_views() {
-    use crate::search::{Algorithm, Element, Metric};
+    use bytes::Bytes;
+
+    use super::layout::Bucket;
+    use crate::search::{Algorithm, Element, Vector};
     let (element, metric, algorithm) = (Element::Float32, Metric::L2, Algorithm::Flat);
     let field = VectorField { element, dimensions: 1, metric, algorithm, options: Vec::new() };
     let (shelf, origin) =

@@ -10,15 +10,13 @@ use super::{DEPTH_MAX, Proximity, QueryError, shown};
 use crate::search::Filter;
 use crate::search::aggregate::parse_number;
 
-/// Options that tune an approximate search, and so change nothing in an exact one.
-const TUNING_OPTIONS: [&str; 9] = [
+/// Options that tune Redis' graphs, and have no effect here.
+const TUNING_OPTIONS: [&str; 7] = [
     "BATCH_SIZE",
-    "EF_RUNTIME",
     "EPSILON",
     "HYBRID_POLICY",
     "RERANK",
     "SEARCH_BUFFER_CAPACITY",
-    "SEARCH_WINDOW_SIZE",
     "SHARD_K_RATIO",
     "USE_SEARCH_HISTORY",
 ];
@@ -98,12 +96,17 @@ impl<'a> Parser<'a> {
     }
 
     pub(super) fn vector_option(
-        &self,
+        &mut self,
         name: &[u8],
         value: &[u8],
         alias: &mut Option<Bytes>,
     ) -> Parsed<()> {
         let is = |option: &str| name.eq_ignore_ascii_case(option.as_bytes());
+        if is("EF_RUNTIME") || is("SEARCH_WINDOW_SIZE") {
+            // Any value is accepted, because the query may be in a log entry of an earlier release.
+            self.breadth = parse_number(value).map(|number| number as usize);
+            return Ok(());
+        }
         if TUNING_OPTIONS.into_iter().any(is) {
             return Ok(());
         }

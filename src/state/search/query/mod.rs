@@ -130,6 +130,8 @@ pub struct Query {
     /// The `KNN` clause: how many documents to keep, and the position in `distances` of the distance
     /// that selects them.
     pub nearest: Option<(usize, usize)>,
+    /// `EF_RUNTIME` of that clause: how many further candidates an approximate search examines.
+    pub breadth: Option<usize>,
     /// The distances that the results have as properties.
     pub distances: Vec<Distance>,
     /// The words that raise a document's score. Only [`parse_version_3`] lists them.

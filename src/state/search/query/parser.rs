@@ -57,6 +57,8 @@ pub(super) struct Parser<'a> {
     depth: usize,
     bytes: usize,
     pub(super) distances: Vec<Distance>,
+    /// The latest `EF_RUNTIME`.
+    pub(super) breadth: Option<usize>,
     pub(super) terms: Vec<ScoredTerm>,
     /// See [`super::parse_version_3`].
     pub(super) is_version_3: bool,
@@ -81,6 +83,7 @@ impl<'a> Parser<'a> {
             depth: 0,
             bytes: 0,
             distances: Vec::new(),
+            breadth: None,
             terms: Vec::new(),
             is_version_3: false,
         }
@@ -108,7 +111,8 @@ impl<'a> Parser<'a> {
             parts.push(circle.filter(field(name, FieldKind::Geo)?));
         }
         let filter = join(parts, Filter::And).unwrap_or(Filter::None);
-        Ok((Query { filter, nearest, distances: self.distances, terms: self.terms }, self.bytes))
+        let Parser { breadth, distances, terms, bytes, .. } = self;
+        Ok((Query { filter, nearest, breadth, distances, terms }, bytes))
     }
 
     pub(super) fn token(&self) -> Token<'a> {

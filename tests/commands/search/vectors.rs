@@ -1,0 +1,202 @@
+//! Compares the approximate search of vectors with a plain scan, on data that is hard for it.
+
+use std::collections::BTreeMap;
+
+use fastrand::Rng;
+use resp::Reply;
+
+use crate::support::client::Client;
+
+/// Enough for an approximate search.
+const DOCUMENTS: usize = 4500;
+const DIMENSIONS: usize = 256;
+const NEAREST: usize = 10;
+const QUERIES: usize = 12;
+const METRICS: [&str; 3] = ["L2", "IP", "COSINE"];
+
+/// Returns about normally distributed elements.
+fn noise(rng: &mut Rng, scale: f32) -> Vec<f32> {
+    (0..DIMENSIONS).map(|_| (rng.f32() + rng.f32() + rng.f32() - 1.5) * 2.0 * scale).collect()
+}
+
+/// Returns a vector in one of `count` clusters, whose numbers begin at `first`.
+fn clustered(rng: &mut Rng, first: u64, count: u64, spread: f32) -> Vec<f32> {
+    let centre = noise(&mut Rng::with_seed(rng.u64(first..first + count)), 1.0);
+    centre.iter().zip(noise(rng, spread)).map(|(centre, noise)| centre + noise).collect()
+}
+
+fn blob(vector: &[f32]) -> Vec<u8> {
+    vector.iter().flat_map(|it| it.to_le_bytes()).collect()
+}
+
+fn distance(metric: &str, one: &[f32], other: &[f32]) -> f64 {
+    let sum = |term: fn(f64, f64) -> f64| -> f64 {
+        one.iter().zip(other).map(|(one, other)| term((*one).into(), (*other).into())).sum()
+    };
+    match metric {
+        "L2" => sum(|one, other| (one - other) * (one - other)),
+        "IP" => 1.0 - sum(|one, other| one * other),
+        _ => {
+            1.0 - sum(|one, other| one * other)
+                / (sum(|it, _| it * it) * sum(|_, it| it * it)).sqrt()
+        }
+    }
+}
+
+fn keys(reply: &Reply) -> Vec<usize> {
+    let Reply::Array(parts) = reply else { panic!("{reply:?}") };
+    let number = |part: &Reply| match part {
+        Reply::Bulk(key) => str::from_utf8(key).unwrap().parse().unwrap(),
+        other => panic!("{other:?}"),
+    };
+    parts[1..].iter().map(number).collect()
+}
+
+/// An index with a field for each metric, and a copy of its vectors.
+struct Indexed {
+    client: Client,
+    vectors: BTreeMap<usize, Vec<f32>>,
+}
+
+impl Indexed {
+    fn new(algorithm: &str, mut vector: impl FnMut() -> Vec<f32>) -> Indexed {
+        let mut indexed = Indexed { client: Client::new(), vectors: BTreeMap::new() };
+        let fields = METRICS.map(|it| {
+            format!(
+                "v AS {it} VECTOR {algorithm} 6 TYPE FLOAT32 DIM {DIMENSIONS} DISTANCE_METRIC {it}"
+            )
+        });
+        let create = format!("FT.CREATE i SCHEMA n NUMERIC {}", fields.join(" "));
+        assert_eq!(indexed.client.run(&create), Reply::OK);
+        (0..DOCUMENTS).for_each(|key| indexed.set(key, vector()));
+        indexed
+    }
+
+    fn set(&mut self, key: usize, vector: Vec<f32>) {
+        self.client.run_with(&format!("HSET {key} n {} v", key % 4), &[blob(&vector)]);
+        self.vectors.insert(key, vector);
+    }
+
+    fn search(&mut self, prefix: &str, query: &str, vector: &[f32]) -> Vec<usize> {
+        let mut words: Vec<&[u8]> = prefix.split('|').map(str::as_bytes).collect();
+        let blob = blob(vector);
+        words.extend([
+            b"i",
+            query.as_bytes(),
+            b"NOCONTENT",
+            b"DIALECT",
+            b"2",
+            b"PARAMS",
+            b"2",
+            b"q",
+            &blob,
+        ]);
+        keys(&self.client.ask(&words))
+    }
+
+    /// Returns how many of the nearest documents a search misses. With a filter, a quarter of them match.
+    fn misses(
+        &mut self,
+        prefix: &str,
+        metric: &str,
+        options: &str,
+        has_filter: bool,
+        vector: &[f32],
+    ) -> usize {
+        let filter = if has_filter { "@n:[1 1]" } else { "*" };
+        let mut found = self.search(
+            prefix,
+            &format!("{filter}=>[KNN {NEAREST} @{metric} $q {options}]"),
+            vector,
+        );
+        let matching = self.vectors.iter().filter(|(key, _)| !has_filter || *key % 4 == 1);
+        let all: BTreeMap<usize, f64> =
+            matching.map(|(key, it)| (*key, distance(metric, it, vector))).collect();
+        let mut sorted: Vec<f64> = all.values().copied().collect();
+        sorted.sort_by(f64::total_cmp);
+        found.sort();
+        found.dedup();
+        assert_eq!(found.len(), NEAREST);
+        let limit = sorted[NEAREST - 1] + 2e-7 * sorted[NEAREST - 1].abs().max(1.0);
+        found.iter().filter(|key| all[*key] > limit).count()
+    }
+
+    fn assert_recall(&mut self, name: &str, mut vector: impl FnMut() -> Vec<f32>) {
+        for metric in METRICS {
+            let misses =
+                (0..QUERIES).map(|at| self.misses("FT.SEARCH", metric, "", at % 3 == 0, &vector()));
+            let misses: usize = misses.sum();
+            assert!(misses <= QUERIES * NEAREST / 20, "{name}, {metric}: {misses} are missed");
+        }
+    }
+}
+
+#[test]
+fn the_recall_is_high_on_any_data() {
+    type Shape = fn(&mut Rng) -> Vec<f32>;
+    let shapes: [(&str, Shape); 7] = [
+        ("noise", |rng| noise(rng, 1.0)),
+        ("small clusters", |rng| clustered(rng, 0, 100, 0.1)),
+        ("large clusters", |rng| clustered(rng, 0, 3, 0.03)),
+        ("positive", |rng| clustered(rng, 0, 300, 0.7).iter().map(|it| it + 5.0).collect()),
+        ("lengths", |rng| {
+            let length = (8.0 * rng.f32() - 4.0).exp();
+            clustered(rng, 0, 300, 0.7).iter().map(|it| it * length).collect()
+        }),
+        ("sparse", |rng| {
+            let mut vector = vec![0.0; DIMENSIONS];
+            (0..6).for_each(|_| vector[rng.usize(..DIMENSIONS)] = 0.1 + rng.f32());
+            vector
+        }),
+        ("few dimensions", |rng| [&noise(rng, 1.0)[..4], &[0.0; DIMENSIONS - 4]].concat()),
+    ];
+    let rng = &mut Rng::with_seed(1);
+    for ((name, shape), algorithm) in
+        shapes.into_iter().zip(["HNSW", "SVS-VAMANA"].into_iter().cycle())
+    {
+        Indexed::new(algorithm, || shape(rng)).assert_recall(name, || shape(rng));
+    }
+}
+
+#[test]
+fn a_search_sees_every_write_while_the_data_drifts() {
+    let rng = &mut Rng::with_seed(2);
+    let vector = |rng: &mut Rng, age: usize| -> Vec<f32> {
+        let shift = (age / 1000) as f32;
+        clustered(rng, age as u64 / 30, 20, 0.5).iter().map(|it| it + shift).collect()
+    };
+    let mut indexed = Indexed::new("HNSW", || vector(rng, 0));
+    for age in 0..3 * DOCUMENTS {
+        let (old, new) = (age, if age % 3 == 0 { age + 1 } else { DOCUMENTS + age });
+        let written = vector(rng, age);
+        if new != age + 1 {
+            indexed.client.run(&format!("DEL {old}"));
+            indexed.vectors.remove(&old);
+        }
+        indexed.set(new, written.clone());
+        if age % 50 == 0 {
+            let query = format!("*=>[KNN 1 @{} $q]", ["L2", "COSINE"][age / 50 % 2]);
+            assert_eq!(indexed.search("FT.SEARCH", &query, &written), [new]);
+        }
+    }
+    indexed.assert_recall("drift", || vector(rng, 3 * DOCUMENTS));
+}
+
+#[test]
+fn only_reads_of_a_graph_field_are_approximate() {
+    const WRITING: &str =
+        "EVAL|redis.call('INCR', 'runs') return redis.call('FT.SEARCH', unpack(ARGV))|0";
+    for algorithm in ["HNSW", "FLAT"] {
+        let rng = &mut Rng::with_seed(3);
+        let mut indexed = Indexed::new(algorithm, || noise(rng, 1.0));
+        // The bounds are too high for a few of these queries.
+        let missed = (0..300)
+            .map(|_| noise(rng, 1.0))
+            .find(|it| indexed.misses("FT.SEARCH", "L2", "", false, it) > 0);
+        assert_eq!(missed.is_some(), algorithm == "HNSW");
+        if let Some(vector) = missed {
+            assert_eq!(indexed.misses("FT.SEARCH", "L2", "EF_RUNTIME 1000", false, &vector), 0);
+            assert_eq!(indexed.misses(WRITING, "L2", "", false, &vector), 0);
+        }
+    }
+}
