@@ -186,17 +186,19 @@ fn a_search_sees_every_write_while_the_data_drifts() {
 fn only_reads_of_a_graph_field_are_approximate() {
     const WRITING: &str =
         "EVAL|redis.call('INCR', 'runs') return redis.call('FT.SEARCH', unpack(ARGV))|0";
-    for algorithm in ["HNSW", "FLAT"] {
+    // The long vectors are few enough to be candidates, and their bounds are too high for a few queries.
+    let indexed = |algorithm| {
         let rng = &mut Rng::with_seed(3);
-        let mut indexed = Indexed::new(algorithm, || noise(rng, 1.0));
-        // The bounds are too high for a few of these queries.
-        let missed = (0..300)
-            .map(|_| noise(rng, 1.0))
-            .find(|it| indexed.misses("FT.SEARCH", "L2", "", false, it) > 0);
-        assert_eq!(missed.is_some(), algorithm == "HNSW");
-        if let Some(vector) = missed {
-            assert_eq!(indexed.misses("FT.SEARCH", "L2", "EF_RUNTIME 1000", false, &vector), 0);
-            assert_eq!(indexed.misses(WRITING, "L2", "", false, &vector), 0);
-        }
-    }
+        Indexed::new(algorithm, || {
+            let scale = if rng.usize(..8) == 0 { 1.0 } else { 0.01 };
+            noise(rng, scale)
+        })
+    };
+    let (mut graph, rng) = (indexed("HNSW"), &mut Rng::with_seed(4));
+    let mut queries = (0..500).map(|_| noise(rng, 1.0));
+    let vector = queries.find(|it| graph.misses("FT.SEARCH", "IP", "", false, it) > 0);
+    let vector = vector.expect("the search is approximate");
+    assert_eq!(graph.misses("FT.SEARCH", "IP", "EF_RUNTIME 200", false, &vector), 0);
+    assert_eq!(graph.misses(WRITING, "IP", "", false, &vector), 0);
+    assert_eq!(indexed("FLAT").misses("FT.SEARCH", "IP", "", false, &vector), 0);
 }
