@@ -33,7 +33,7 @@ use crate::client::{Master, has_code};
 use crate::command::arakoon::import::IMPORTING;
 use crate::export::{ExportError, FoundKey};
 use crate::import::scratch::Scratch;
-use crate::keyspace::{Type, View};
+use crate::keyspace::{Meta, Type, View};
 use crate::node::clock::wall_ms;
 use crate::rdb::load::describe_key;
 use crate::terminal::progress::{Progress, Unit};
@@ -189,6 +189,12 @@ impl KeyRestore {
             progress.suspend(|| show(&changes))
         };
         let rows = self.state.replayed.store.freeze();
+        // An import writes a large key in pieces.
+        anyhow::ensure!(
+            !Meta::read(&rows)?.is_importing,
+            "an import was open at that moment, so keys may be missing or incomplete; choose a moment \
+             before it began or after it ended"
+        );
         let feeds = match self.options.replaces {
             true => definitions::feed_streams(master, &rows)?,
             false => definitions::Names::new(),

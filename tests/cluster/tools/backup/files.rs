@@ -3,7 +3,7 @@
 use arakoon_tools::backup::Until;
 use test_support::Cluster;
 
-use super::{BACK_UP, arakoon, ask};
+use super::{BACK_UP, arakoon, ask, last_index};
 
 #[test]
 fn times_are_read_as_people_write_them() {
@@ -48,4 +48,20 @@ fn an_export_refuses_an_open_import_and_a_restore_keeps_it_open() {
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     arakoon(&cluster, "restore --from backup --dir restored")
         .succeeds_with(&["WARNING: an import was open"]);
+}
+
+#[test]
+fn keys_are_not_copied_from_a_moment_of_an_open_import() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, &["SET", "k", "v"]);
+    let before = last_index(&cluster);
+    ask(&cluster, &["AK.IMPORT", "BEGIN", "1", "source", "MERGE"]);
+    let during = last_index(&cluster);
+    ask(&cluster, &["AK.IMPORT", "FINISH"]);
+    ask(&cluster, &["DEL", "k"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    let copy = "restore-keys --from backup --config cluster.toml --db 0 --yes --until";
+    arakoon(&cluster, &format!("{copy} {during}"))
+        .fails_with(&["an import was open", "Nothing was changed"]);
+    arakoon(&cluster, &format!("{copy} {before}")).succeeds_with(&["Restored 1 key."]);
 }
