@@ -27,7 +27,7 @@ const MOVES_KEYS: [&str; 5] = ["SWAPDB", "RENAME", "RENAMENX", "MOVE", "COPY"];
 
 /// Reads the data that an import has been given so far.
 pub(super) trait Imported {
-    /// Returns the reply to ZRANGE or XRANGE, as a client gets it in RESP2.
+    /// Returns the reply to ZRANGE, as a client gets it in RESP2.
     fn read(&mut self, database: u32, args: &[&[u8]]) -> anyhow::Result<Reply>;
 
     fn feed_streams(&mut self) -> anyhow::Result<Vec<Key>>;
@@ -82,7 +82,7 @@ impl Doubts {
         let is_undetermined = match lexicographic_input(args) {
             Some(key) if self.keys.contains(&(database, key.clone())) => true,
             Some(key) => !self.scores.are_equal((database, key), unsent, sender)?,
-            None => may_have_ties(args) || releases_deleted_entry((database, args), sender)?,
+            None => may_have_ties(args),
         };
         self.scores.observe(database, args);
         let moves_keys = MOVES_KEYS.iter().any(|name| is(&args[0], name));
@@ -154,25 +154,6 @@ fn may_have_ties(args: &[Bytes]) -> bool {
             && has(args, "ALPHA")
             && has(args, "BY")
             && reads_by_pattern("SORT", args))
-}
-
-/// Returns whether a command is the translation of an XNACK, and names an entry that the cluster's
-/// stream lacks. The source keeps that entry pending, but XCLAIM drops it.
-fn releases_deleted_entry(
-    (database, args): (u32, &[Bytes]),
-    sender: &mut dyn Imported,
-) -> anyhow::Result<bool> {
-    let [name, key, _, consumer, _, rest @ ..] = args else { return Ok(false) };
-    if !is(name, "XCLAIM") || !consumer.is_empty() {
-        return Ok(false);
-    }
-    for id in rest.iter().take_while(|it| !is(it, "TIME")) {
-        let entries = sender.read(database, &[b"XRANGE", key, id, id, b"COUNT", b"1"])?;
-        if entries == Reply::Array(Vec::new()) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 fn has(args: &[Bytes], option: &str) -> bool {

@@ -161,3 +161,16 @@ fn a_released_entry_stays_pending_after_it_was_trimmed() {
     importer.cut_over(&["1 of 1 keys"]);
     assert_ne!(ask(&cluster, "XPENDING s g - + 1"), Reply::Array(Vec::new()));
 }
+
+#[test]
+fn a_silent_release_takes_its_delivery_back() {
+    let cluster = Cluster::single_node();
+    let claim = "XCLAIM s g one 0 1-0 TIME 5 RETRYCOUNT 3 FORCE JUSTID LASTID 1-0";
+    let lines = ["XADD s 1-0 f v", "XGROUP CREATE s g 0", claim, "XNACK s g SILENT IDS 1 1-0"];
+    write_log(&cluster, "log", &lines);
+    import_file(&cluster, "log", "").succeeds_with(&[]);
+    let pending = test_support::text::of(&ask(&cluster, "XPENDING s g - + 1"));
+    assert!(pending.ends_with(", :2]]"), "{pending}");
+    let consumers = ask(&cluster, "XINFO CONSUMERS s g");
+    assert!(matches!(&consumers, Reply::Array(all) if all.len() == 1), "{consumers:?}");
+}

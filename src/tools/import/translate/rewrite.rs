@@ -54,11 +54,6 @@ pub(super) fn rewrite(name: &str, args: &mut Vec<Bytes>, arrival_ms: Option<u64>
             args[0] = "AK.XPRODUCERS".into();
             args.insert(2, "ADD".into());
         }
-        ("XNACK", _) => {
-            if let Some(claim) = release_as_claim(args) {
-                *args = claim;
-            }
-        }
         // The library may exist already: every shard of a Redis Cluster loads its own copy, and
         // --merge keeps the cluster's functions.
         ("FUNCTION", [_, load, _]) if is(load, "LOAD") => args.insert(2, "REPLACE".into()),
@@ -116,21 +111,4 @@ fn remove_stream_options(args: &mut Vec<Bytes>) -> Option<(usize, Vec<Bytes>)> {
         }
     }
     None
-}
-
-/// Converts `XNACK key group mode IDS count id... [RETRYCOUNT count] [FORCE]`. As in RESTORE, the
-/// released entries become pending for a consumer with an empty name, and can be claimed at once.
-fn release_as_claim(args: &[Bytes]) -> Option<Vec<Bytes>> {
-    let [_, key, group, mode, rest @ ..] = args else { return None };
-    let at = rest.iter().position(|it| is(it, "IDS"))?;
-    let count = usize::try_from(integer(rest.get(at + 1)?)?).ok()?;
-    let (ids, after) = rest[at + 2..].split_at_checked(count)?;
-    let mut claim = vec!["XCLAIM".into(), key.clone(), group.clone(), Bytes::new(), "0".into()];
-    claim.extend_from_slice(ids);
-    claim.extend(["TIME", "0", "JUSTID"].map(Bytes::from));
-    if is(mode, "FATAL") {
-        claim.extend(["RETRYCOUNT".into(), i64::MAX.to_string().into()]);
-    }
-    claim.extend(rest[..at].iter().chain(after).cloned());
-    Some(claim)
 }
