@@ -22,6 +22,14 @@ fn with_append_only_file(commands: &str) -> Site {
 }
 
 #[test]
+fn a_backup_of_the_append_only_files_fails_at_its_first_step() {
+    let site = with_append_only_file("INCR n");
+    let _node = site.start("--auto-aof-rewrite-percentage 0");
+    assert!(site.ask("CONFIG SET auto-aof-rewrite-percentage 0").contains("copy dump.rdb"));
+    site.expect("CONFIG SET auto-aof-rewrite-percentage 100", "+OK");
+}
+
+#[test]
 fn the_files_are_loaded_once_and_kept() {
     let site = with_append_only_file("INCR n; INCR n; MULTI; INCR n; INCR n");
     let original = site.read(PART);

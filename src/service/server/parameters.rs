@@ -628,7 +628,7 @@ impl Parameters {
             let Some(setting) = SETTINGS.iter().find(|setting| is(&pair[0], setting.name)) else {
                 let name = String::from_utf8_lossy(&pair[0]).to_ascii_lowercase();
                 if let Some(class) = Class::of(&name, &pair[1]) {
-                    let reason = class.ignore_at_run_time(&name).err();
+                    let reason = self.ignore_at_run_time(class, &name, &pair[1]).err();
                     refused = refused.or(reason.map(|reason| failed(&pair[0], &reason)));
                     continue;
                 }

@@ -184,18 +184,6 @@ impl Class {
         };
         CLASSES.iter().find(|(words, _)| words.split(' ').any(matches)).map(|(_, class)| *class)
     }
-
-    /// Logs a harmless CONFIG SET, or returns the reason to refuse it.
-    pub(super) fn ignore_at_run_time(self, name: &str) -> Result<(), String> {
-        match self {
-            Class::Harmless(reason) => {
-                tracing::info!("CONFIG SET {name} has no effect: {reason}");
-                Ok(())
-            }
-            Class::Refused(advice) => Err(format!("{IMMUTABLE}: {advice}")),
-            Class::Parameter | Class::Stored | Class::AtStart => Err(IMMUTABLE.to_owned()),
-        }
-    }
 }
 
 /// Parses `yes` or `no`.
@@ -240,6 +228,32 @@ pub fn stored_form(name: &str, value: &str) -> Result<Vec<Bytes>, String> {
 }
 
 impl Parameters {
+    /// Logs a harmless CONFIG SET, or returns the reason to refuse it.
+    pub(super) fn ignore_at_run_time(
+        &self,
+        class: Class,
+        name: &str,
+        value: &[u8],
+    ) -> Result<(), String> {
+        // This is the first step of Redis' procedure to back up its append-only files.
+        let begins_backup = name == "auto-aof-rewrite-percentage"
+            && value == b"0"
+            && self.directive("appendonly").is_some_and(|it| it == "yes");
+        match class {
+            Class::Harmless(_) if begins_backup => {
+                Err("this server keeps no data in appendonlydir; to back it up, \
+                run SAVE and copy dump.rdb"
+                    .to_owned())
+            }
+            Class::Harmless(reason) => {
+                tracing::info!("CONFIG SET {name} has no effect: {reason}");
+                Ok(())
+            }
+            Class::Refused(advice) => Err(format!("{IMMUTABLE}: {advice}")),
+            Class::Parameter | Class::Stored | Class::AtStart => Err(IMMUTABLE.to_owned()),
+        }
+    }
+
     /// Changes a [`Class::Parameter`] without a client. As at Redis' start, a `maxclients` beyond the limit
     /// on open files is lowered.
     pub(in crate::server) fn configure(
@@ -341,7 +355,7 @@ impl Parameters {
             return Ok(Validated::Directive(name, text));
         }
         if value != current.as_bytes() {
-            Class::of(name, value).unwrap_or(Class::AtStart).ignore_at_run_time(name)?;
+            self.ignore_at_run_time(Class::of(name, value).unwrap_or(Class::AtStart), name, value)?;
         }
         Ok(Validated::Same)
     }
