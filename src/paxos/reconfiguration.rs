@@ -281,6 +281,11 @@ impl Replica {
             joining.for_each(|it| it.state = MemberState::Active);
         }
         let is_ready = self.is_admitted(progress) && self.keeps_up(leading, progress);
-        (is_ready && !progress.is_catching_up).then_some(next)
+        // In an idle cluster, a standby that has just died would seem to keep up. It must have stored the list
+        // that has begun the switch.
+        let listed_at = self.log.member_lists().last().map_or(Index(0), |(index, _)| *index);
+        let is_alive =
+            progress.matched >= listed_at || !next.members.iter().any(Member::is_yielding);
+        (is_ready && is_alive && !progress.is_catching_up).then_some(next)
     }
 }

@@ -153,7 +153,7 @@ fn clients_are_not_sent_to_a_standby_and_its_silence_is_noticed() {
     }
     http::wait_for(&cluster, 0, "/metrics", 200, "arakoon_standby_lag_seconds{peer=\"n2\"} 0");
     cluster.stall(1);
-    assert_eq!(call(0, "SET key value"), "OK");
+    assert_eq!(call(0, "SET key value"), "+OK");
     eventually("the silence is a risk", || {
         arakoon(&cluster, STRICT).has(&["Risk: the standby n2 has been silent"]).then_some(())
     });

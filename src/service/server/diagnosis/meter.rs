@@ -182,8 +182,9 @@ impl Meter {
 fn measure_peers(backend: &NodeBackend, figures: &mut Figures) {
     let (members, known) = (backend.membership(), std::mem::take(&mut figures.peers));
     figures.node.clone_from(&members.own().name);
-    // No write waits for a standby.
-    for (id, member) in members.iter().filter(|(_, member)| !member.is_standby()) {
+    // No write waits for the link between the regions.
+    let is_standby = members.own().is_standby();
+    for (id, member) in members.iter().filter(|(_, it)| it.is_standby() == is_standby) {
         let Some(timings) = backend.timings().peer(id) else { continue };
         let (heartbeat, entry) = (timings.heartbeat.recent(), timings.entry.recent());
         let farthest_us = if member.zone == members.own().zone { 0 } else { DISTANCE_US_MAX };
