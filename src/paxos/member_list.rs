@@ -207,7 +207,10 @@ impl MemberList {
 
     /// Returns whether a voter has yet to get its vote. No member yields its own before that.
     pub(super) fn awaits_voter(&self) -> bool {
-        !plants(Bug::VoterYieldsEarly) && self.members.iter().any(Member::awaits_vote)
+        if plants(Bug::VoterYieldsEarly) {
+            return false;
+        }
+        self.members.iter().any(Member::awaits_vote)
     }
 
     /// Returns the sorted names of the zones that have a voter with data, suspended or not.
