@@ -16,6 +16,7 @@ const MODES: &[(&str, &[&str])] = &[
     ("member replace", &["o n --client h:1 --peer h:2"]),
     ("member update", &["n --zone z"]),
     ("member sync", &["f"]),
+    ("standby switch", &["--to n"]),
     ("recover", &["--config c --node n"]),
     ("import", &["--file f", "--from h:1"]),
     ("backup", &["--to b", "--verify b", "--list b"]),
