@@ -15,12 +15,15 @@
 //!
 //! Temporary files, syncing, renaming, scheduling and transfer are left to `src/replication/node/snapshot/`.
 
+mod block;
+mod blocks;
 mod format;
 mod incoming;
 mod lookup;
 mod reader;
 #[cfg(test)]
 mod tests;
+mod unpacked;
 mod verified;
 mod writer;
 
@@ -30,6 +33,7 @@ pub use format::VERSION;
 pub use incoming::IncomingSnapshot;
 pub use lookup::SnapshotLookup;
 pub use reader::{ReadAt, SnapshotReader, SnapshotRows};
+pub use unpacked::{Unpacking, UnpackingError};
 pub(crate) use verified::VerifiedFile;
 pub use writer::{SnapshotSummary, SnapshotWriter};
 

@@ -134,7 +134,7 @@ impl<F: ReadAt> SnapshotReader<F> {
         Ok(found)
     }
 
-    pub(super) fn rows_at(&self, offset: u64, left: u64) -> SnapshotRows<'_, F> {
+    fn rows_at(&self, offset: u64, left: u64) -> SnapshotRows<'_, F> {
         SnapshotRows {
             snapshot: self,
             offset,

@@ -1,6 +1,9 @@
 //! Tests that snapshots are read back as written, and that all damage is detected.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::time::Duration;
 
 use proptest::prelude::*;
 
@@ -100,6 +103,85 @@ fn lookups_and_scans_agree_with_the_rows() {
             expected.reverse();
         }
     }
+}
+
+/// A file that counts the bytes that are read from it.
+struct Counted(Vec<u8>, Arc<AtomicUsize>);
+
+impl ReadAt for Counted {
+    fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.1.fetch_add(buffer.len(), Relaxed);
+        self.0.read_at(buffer, offset)
+    }
+
+    fn length(&self) -> io::Result<u64> {
+        self.0.length()
+    }
+}
+
+/// Opens a file for lookups, with a cache that holds no block.
+fn unpacking<F: ReadAt>(file: F, patience: Duration) -> Result<SnapshotLookup<F>, SnapshotError> {
+    let unpacking = Unpacking { file: tempfile::tempfile().expect("a file"), patience };
+    SnapshotLookup::unpacking(SnapshotReader::open(file)?, 1, unpacking)
+}
+
+#[test]
+fn unpacked_blocks_agree_with_the_rows_that_are_not_hidden() {
+    for (patience, passes_max) in [(Duration::MAX, 2), (Duration::ZERO, 1)] {
+        let (mut rows, mut random) = (sample(), fastrand::Rng::with_seed(1));
+        let (file, read) = (write(&rows).0, Arc::<AtomicUsize>::default());
+        let lookup = unpacking(Counted(file.clone(), read.clone()), patience).expect("opens");
+        for step in 0..2000 {
+            let number = random.u32(..3100);
+            let [row, end] =
+                [number, number + random.u32(..40)].map(|it| it.to_be_bytes().to_vec());
+            let (row, end) = if step == 1900 { (vec![0], b"c".to_vec()) } else { (row, end) };
+            assert_eq!(
+                lookup.get(&row).expect("reads").as_deref(),
+                rows.get(&row).map(|it| &it[..])
+            );
+            if step % 100 == 0 {
+                lookup.hide_range(&row, Some(&end)).expect("reads");
+                rows.retain(|it, _| !(&row..&end).contains(&it));
+            } else if step % 3 == 0 {
+                lookup.hide(&row).expect("reads");
+                rows.remove(&row);
+            } else if step % 10 == 1 {
+                let mut expected = rows.range(row.clone()..end.clone());
+                let visit = &mut |row: &[u8], value: &bytes::Bytes| {
+                    assert_eq!(expected.next_back(), Some((&row.to_vec(), &value.to_vec())));
+                    true
+                };
+                lookup.scan(&row, Some(&end), true, visit).expect("reads");
+                assert_eq!(expected.next(), None);
+            }
+        }
+        assert!(read.load(Relaxed) <= passes_max * file.len());
+    }
+}
+
+#[test]
+fn a_lookup_in_a_damaged_or_misplaced_block_fails() {
+    let rows: BTreeMap<_, _> = (0..3_u8).map(|it| (vec![it], vec![it + 7; 70_000])).collect();
+    let file = write(&rows).0;
+    let fails = |file: Vec<u8>| {
+        let Ok(lookup) = unpacking(file, Duration::MAX) else { return true };
+        let failures = rows.iter().filter(|(row, value)| {
+            lookup.get(row).map(|found| assert_eq!(found.as_deref(), Some(&value[..]))).is_err()
+        });
+        failures.count() > 0
+    };
+    assert!(!fails(file.clone()));
+    for offset in (0..file.len()).step_by(7) {
+        let mut flipped = file.clone();
+        flipped[offset] ^= 0x10;
+        assert!(fails(flipped), "at byte {offset}");
+    }
+    // The blocks have the same size, and each keeps a valid checksum.
+    let end = SnapshotReader::open(file.clone()).expect("opens").footer().index_offset as usize;
+    let mut rotated = file;
+    rotated[format::HEADER_BYTES..end].rotate_left((end - format::HEADER_BYTES) / 3);
+    assert!(fails(rotated));
 }
 
 #[test]

@@ -68,6 +68,7 @@ pub use disk_budget::DiskBudget;
 pub use engine::choice::EngineChoice;
 pub use engine::choice::holds_sled_rows;
 pub use engine::guard::engine_panic_is_caught;
+pub use engine::layered::Base;
 pub use engine::memory::MemoryEngine;
 pub use engine::runs::Runs;
 pub use engine::table::OPEN_FILES_MAX;

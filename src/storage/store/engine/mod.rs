@@ -11,6 +11,7 @@
 pub(super) mod checksum;
 pub(super) mod choice;
 pub(super) mod guard;
+pub(super) mod layered;
 pub(super) mod memory;
 pub(super) mod runs;
 pub(super) mod sled_rows;

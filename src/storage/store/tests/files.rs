@@ -2,6 +2,7 @@
 
 mod cold_reads;
 mod damage;
+mod layered;
 mod power_failure;
 mod reclaim;
 
