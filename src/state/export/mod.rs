@@ -6,6 +6,7 @@
 //!
 //! Memory does not depend on the number of keys or on the size of a collection.
 
+mod excerpts;
 mod replica;
 mod streams;
 mod unsupported;

@@ -116,7 +116,7 @@ impl FoundKey<'_, '_> {
     }
 
     /// Converts an expiry time on the replicated clock to real time. In both, 0 means none.
-    fn real_ms(&self, deadline_ms: u64) -> u64 {
+    pub fn real_ms(&self, deadline_ms: u64) -> u64 {
         if deadline_ms == 0 {
             return 0;
         }

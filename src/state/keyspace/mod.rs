@@ -129,6 +129,7 @@ pub use collections::editing::Collection;
 pub use collections::layouts::score_of;
 pub use collections::reading::Elements;
 pub use debts::{Debts, JobStatus, OWED_ENTRIES_MAX};
+pub use effects::definitions::{ChangedDefinition, Definition};
 pub(crate) use effects::difference::{Baseline, TracedRows};
 pub use effects::difference::{ChangedKey, Difference};
 pub use effects::key_accesses::{Changed, KeyAccess, ReadBytes};

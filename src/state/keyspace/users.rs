@@ -106,7 +106,10 @@ fn split(mut value: Bytes) -> Result<(u64, Bytes), StoreError> {
     Ok((value.try_get_u64().map_err(truncated)?, value))
 }
 
-fn read_user(rows: &(impl Rows + ?Sized), name: &[u8]) -> Result<Option<(u64, Bytes)>, StoreError> {
+pub(super) fn read_user(
+    rows: &(impl Rows + ?Sized),
+    name: &[u8],
+) -> Result<Option<(u64, Bytes)>, StoreError> {
     rows.get(&row(name))?.map(split).transpose()
 }
 

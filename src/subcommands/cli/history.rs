@@ -8,14 +8,17 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use super::backup::{KeyArgs, location_parser};
 use super::import::spool_dir;
 use super::path_parser;
 use crate::backup::restore_keys::Pattern;
 use crate::backup::restore_keys::undo::Writes;
-use crate::backup::{self, Backup, Filter, Location, LoggedWrite, Moment, Until, listing};
+use crate::backup::{
+    self, Backup, Detail, Filter, HistoryReplay, Location, LoggedWrite, Moment, Replay, Until,
+    ValueLimits, listing,
+};
 use crate::directory::open::usable_bytes;
 use crate::terminal::progress::{Progress, Unit, print_line};
 use crate::terminal::shell_word;
@@ -26,7 +29,11 @@ Examples:
     arakoon history --from /backups/demo --command flushall,flushdb
 
   Which writes may have changed these keys in the last hour?
-    arakoon history --from s3://bucket/demo --since '1h ago' --key 'order:*'";
+    arakoon history --from s3://bucket/demo --since '1h ago' --key 'order:*'
+
+  What did this key hold after each of its writes, and what at 10:02?
+    arakoon history --from /backups/demo --key order:7 --values
+    arakoon history --from /backups/demo --key order:7 --at 2031-05-17T10:02+02:00";
 
 /// The most keys that a line shows, unless `--all-keys` is given.
 const KEYS_MAX: usize = 10;
@@ -37,6 +44,7 @@ const PRINT_EVERY: Duration = Duration::from_millis(200);
 /// Arguments of `arakoon history`.
 #[derive(Args, Debug)]
 #[command(after_help = EXAMPLES)]
+#[command(group = ArgGroup::new("shows_values").args(["values", "at"]))]
 pub struct HistoryArgs {
     /// The directory or the s3://BUCKET/PREFIX that `arakoon backup` wrote.
     #[arg(long, value_name = "BACKUP", value_parser = location_parser())]
@@ -66,12 +74,25 @@ pub struct HistoryArgs {
     /// takes that to undo exactly one write.
     #[arg(long)]
     positions: bool,
-    /// With --key, trust the keys that scripts declare. Otherwise the backup is replayed to find the
-    /// others, which takes as long as a restore.
+    /// Below each write, show the values that the keys of --key have after it.
+    #[arg(long, requires = "key", conflicts_with = "no_replay")]
+    values: bool,
+    /// Instead of the writes, show the values that the keys of --key had at this moment.
+    #[arg(
+        long,
+        value_name = "TIME|INDEX",
+        requires = "key",
+        conflicts_with_all = ["since", "until", "command", "user", "all_keys", "positions", "no_replay"]
+    )]
+    at: Option<Until>,
+    /// Show about this many bytes of each value, and say how much is left out.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1000, requires = "shows_values")]
+    value_bytes: usize,
+    /// With --key, trust the keys that scripts declare. Otherwise the log is replayed to find the
+    /// others.
     #[arg(long, requires = "key")]
     no_replay: bool,
-    /// The directory for that replay, which needs the space of a node's store. Defaults to TMPDIR, or
-    /// else /var/tmp.
+    /// The directory for the changes that a replay makes. Defaults to TMPDIR, or else /var/tmp.
     #[arg(long, value_name = "DIR", value_parser = path_parser())]
     spool_dir: Option<PathBuf>,
 }
@@ -88,6 +109,9 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
     backup::explain_time("--since", args.since);
     backup::explain_time("--until", args.until);
     let backup = backup::open_with(&args.from.read()?, &args.private_key.read()?)?;
+    if let Some((at, pattern)) = args.at.zip(filter.key.clone()) {
+        return show_moment(args, backup, at, Pattern(pattern));
+    }
     let progress = Progress::start("reading the log", Unit::Items("entries"), None);
     let keys_max = if args.all_keys { usize::MAX } else { KEYS_MAX };
     let (mut text, mut printed_at, mut printed) = (String::new(), Instant::now(), Ok(()));
@@ -96,17 +120,20 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         progress.suspend(|| io::stdout().write_all(std::mem::take(text).as_bytes()))
     };
     let (mut shares_index, mut has_deletion, mut has_flush) = (false, false, false);
-    let mut visit = |moment: Moment, writes: &[LoggedWrite], positions: &[usize]| {
-        shares_index |= positions.first() != positions.last();
+    let mut has_keys = false;
+    let mut visit = |moment: Moment, writes: &[LoggedWrite], details: &[Detail]| {
+        shares_index |= details.iter().any(|it| it.position != details[0].position);
         progress.add(1);
         undo.add(moment, writes);
         if first.is_none() && !writes.is_empty() {
             first = Some(moment);
             listing::push_headings(&mut text);
         }
-        for (write, position) in writes.iter().zip(positions) {
-            let position = args.positions.then_some(*position);
+        for (write, detail) in writes.iter().zip(details) {
+            let position = args.positions.then_some(detail.position);
             listing::push_write_at(&mut text, moment, position, write, &filter, keys_max);
+            text += &detail.values;
+            has_keys |= !write.keys.is_empty() || write.prefix.is_some();
             has_deletion |= is_bulk_deletion(write);
             has_flush |= matches!(write.command, "flushdb" | "flushall");
             count += 1;
@@ -117,8 +144,12 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         if printed.is_ok() { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
     };
     let spool = spool_dir(args.spool_dir.clone());
-    let replay = (!args.no_replay).then(|| (spool.as_path(), usable_bytes()));
-    let read = backup.history_with_positions(&filter, replay, &mut visit);
+    let replay = (!args.no_replay).then(|| HistoryReplay {
+        spool_dir: &spool,
+        memory_bytes: usable_bytes(),
+        values: args.values.then_some(ValueLimits { keys_max, bytes_max: args.value_bytes }),
+    });
+    let read = backup.history(&filter, replay, &mut visit);
     match printed.and_then(|()| print(&mut text)) {
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => return Ok(ExitCode::SUCCESS),
         printed => printed.context("cannot write the output")?,
@@ -134,7 +165,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
             first.index.0 - 1
         ),
     });
-    if !undo.ranges().is_empty() {
+    if has_keys {
         if shares_index {
             print_line(
                 "Some of them share an index. To undo only one, give --undo its INDEX.POSITION, which \
@@ -166,12 +197,45 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         print_line(&command);
     }
     if let Some(error) = replay_failure {
+        anyhow::ensure!(
+            !args.values,
+            "the list is incomplete, because the replay has failed: {error:#}"
+        );
         anyhow::bail!(
             "the list may lack scripts that have changed undeclared keys, because the replay has failed: \
              {error:#}. With --no-replay, only the declared keys count"
         );
     }
     backup.check_history(&filter)?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Prints the values of the keys that match `pattern` at the moment `at`.
+fn show_moment(
+    args: &HistoryArgs,
+    mut backup: Backup,
+    at: Until,
+    pattern: Pattern,
+) -> anyhow::Result<ExitCode> {
+    backup::explain_time("--at", Some(at));
+    backup.prepare_replay(Some(at))?;
+    let replay =
+        Replay { until: Some(at), skips_failed_commands: false, memory_bytes: usable_bytes() };
+    let spool = spool_dir(args.spool_dir.clone());
+    let mut print =
+        |text: &str| io::stdout().write_all(text.as_bytes()).context("cannot write the output");
+    let is_closed = |error: &io::Error| error.kind() == io::ErrorKind::BrokenPipe;
+    let (moment, keys) =
+        match backup.values_at(pattern, replay, &spool, args.value_bytes, &mut print) {
+            Err(error) if error.downcast_ref().is_some_and(is_closed) => {
+                return Ok(ExitCode::SUCCESS);
+            }
+            shown => shown?,
+        };
+    print_line(&match keys {
+        0 => format!("No matching key existed as of {moment}."),
+        _ => format!("Listed {} as of {moment}.", Unit::Items("keys").amount(keys)),
+    });
     Ok(ExitCode::SUCCESS)
 }
 

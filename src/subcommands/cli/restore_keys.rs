@@ -92,8 +92,8 @@ pub struct RestoreKeysArgs {
     /// Do not ask for confirmation.
     #[arg(long, short = 'y')]
     yes: bool,
-    /// The directory in which the backup is unpacked, which needs the space of a node's store.
-    /// Defaults to TMPDIR, or else /var/tmp.
+    /// The directory for the changes since the backup's snapshot. Defaults to TMPDIR, or else
+    /// /var/tmp.
     #[arg(long, value_name = "DIR", value_parser = path_parser())]
     spool_dir: Option<PathBuf>,
     /// The memory that the command may use, such as 4GiB. Defaults to that of the machine or control

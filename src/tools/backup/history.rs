@@ -1,5 +1,6 @@
 //! Lists the writes in a backup's log, to find the moment of a mistake.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
@@ -9,8 +10,10 @@ use super::manifest::Chain;
 use super::moment::{Moment, Until};
 use super::reader::Backup;
 use super::replay::{Marks, snapshot_for, undecodable};
+use super::restore_keys::Pattern;
 use crate::command::logged_writes::{LoggedWrite, WritePosition, positioned_writes_of};
 use crate::command::{glob, table};
+use crate::keyspace::KeyRange;
 use crate::node::backup::protocol::real_ms;
 use crate::paxos::{Entry, Value};
 
@@ -39,6 +42,11 @@ impl Filter {
     /// Returns whether `key` matches the pattern, or there is none.
     pub(crate) fn matches_key(&self, key: &[u8]) -> bool {
         self.key.as_ref().is_none_or(|pattern| glob::matches(pattern, key))
+    }
+
+    /// Returns a range that has all keys which match the pattern.
+    pub(super) fn key_range(&self) -> KeyRange {
+        self.key.clone().map_or_else(KeyRange::all, |pattern| Pattern(pattern).range())
     }
 
     pub(super) fn matches(&self, write: &LoggedWrite) -> bool {
@@ -77,15 +85,25 @@ impl Filter {
     }
 }
 
-/// Is called for each entry that is read, with those of its writes that match, and with the position of each
-/// write's command or transaction in the entry.
-pub(super) type VisitPositions<'a> =
-    &'a mut dyn FnMut(Moment, &[LoggedWrite], &[usize]) -> ControlFlow<()>;
+/// What a list has about a write besides its request.
+pub struct Detail {
+    /// The position of its command or transaction in the entry.
+    pub position: usize,
+    /// The lines that show the values after it, if those are wanted.
+    pub values: String,
+}
+
+/// Is called for each entry that is read, with those of its writes that match, and with their details.
+pub(super) type VisitListed<'a> =
+    &'a mut dyn FnMut(Moment, &[LoggedWrite], &[Detail]) -> ControlFlow<()>;
 
 pub(super) type PositionedWrite = (WritePosition, LoggedWrite);
 
+/// [`Detail::values`] for the writes of one entry.
+pub(super) type Values = BTreeMap<WritePosition, String>;
+
 /// Is called for each entry that is read, and may add keys to its writes before they are filtered.
-type Amend<'a> = &'a mut dyn FnMut(&Entry, &mut [PositionedWrite]);
+type Amend<'a> = &'a mut dyn FnMut(&Entry, &mut [PositionedWrite]) -> Values;
 
 impl Backup {
     /// Fails if writes between the times of `filter` may be missing after the backup's first moment.
@@ -110,7 +128,7 @@ impl Backup {
         &self,
         filter: &Filter,
         amend: Amend,
-        visit: VisitPositions,
+        visit: VisitListed,
     ) -> Result<(), BackupError> {
         for chain in &self.manifest.chains {
             if self.history_of(chain, filter, amend, visit)?.is_break() {
@@ -125,7 +143,7 @@ impl Backup {
         chain: &Chain,
         filter: &Filter,
         amend: Amend,
-        visit: VisitPositions,
+        visit: VisitListed,
     ) -> Result<ControlFlow<()>, BackupError> {
         let Some(range) = chain.coverage() else { return Ok(ControlFlow::Continue(())) };
         // A correction of the clock can make a time occur anywhere in the chain.
@@ -139,7 +157,7 @@ impl Backup {
         // The offset of the clock is in the snapshot, unless the chain has only one offset.
         let mut ahead_ms = match chain.corrections.is_empty() {
             true => chain.ahead_ms.unwrap_or(0),
-            false => self.open_snapshot(start)?.ahead_ms(&self.path(&start.name()))?,
+            false => self.open_snapshot_for_lookups(start)?.ahead_ms(&self.path(&start.name()))?,
         };
         let (mut stamp_ms, mut flow) =
             (start.time_ms.saturating_add_signed(ahead_ms), ControlFlow::Continue(()));
@@ -157,11 +175,15 @@ impl Backup {
                 }
                 _ => Vec::new(),
             };
-            amend(&entry, &mut writes);
+            let mut values = amend(&entry, &mut writes);
             writes.retain(|(_, it)| filter.matches(it));
-            let (positions, writes): (Vec<_>, Vec<_>) =
-                writes.into_iter().map(|(at, it)| (at.item, it)).unzip();
-            flow = visit(moment, &writes, &positions);
+            let mut detail = |at: WritePosition| Detail {
+                position: at.item,
+                values: values.remove(&at).unwrap_or_default(),
+            };
+            let (details, writes): (Vec<_>, Vec<_>) =
+                writes.into_iter().map(|(at, it)| (detail(at), it)).unzip();
+            flow = visit(moment, &writes, &details);
             Ok(flow)
         })?;
         Ok(flow)

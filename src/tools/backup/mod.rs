@@ -8,6 +8,7 @@
 //! | `encryption` | Encrypts and decrypts the files. |
 //! | `files`, `tail` | Name, write and remove the archiver's files. |
 //! | `history`, `listing` | Find the writes in the log, and describe them. |
+//! | `in_place` | Reads a snapshot where it is, below a store of the later changes. |
 //! | `losses` | Finds lost files, and the moments that remain. |
 //! | `manifest`, `manifest_file` | List the files and the moments that they cover, and store that. |
 //! | `periods` | Finds a time of day in a log whose clock was corrected. |
@@ -16,16 +17,19 @@
 //! | `replay` | Rebuilds the state at a moment. |
 //! | `salvage` | Rebuilds a lost manifest from the other files. |
 //!
-//! Those modules open no connection and read no clock, so the simulator runs them too. They reach
-//! the files through [`storage`]. [`mod@write`], [`restore`], [`restore_keys`] and [`export`] drive them
+//! Those modules open no connection and, except for `in_place`, read no clock, so the simulator runs
+//! them too. They reach the files through [`storage`]. [`mod@write`], [`restore`], [`restore_keys`] and [`export`] drive them
 //! for the subcommands.
 
 mod archiver;
+mod changed_keys;
 mod encryption;
 mod error;
 pub mod export;
 mod files;
 mod history;
+mod history_replay;
+mod in_place;
 pub mod listing;
 mod losses;
 mod manifest;
@@ -43,6 +47,7 @@ mod snapshot_file;
 mod state;
 pub mod storage;
 mod tail;
+mod values;
 pub mod write;
 
 use std::sync::Arc;
@@ -52,7 +57,8 @@ use anyhow::bail;
 pub use self::archiver::{Archiver, ArchiverOptions, Call, Findings, Step};
 pub use self::encryption::{PrivateKeys, Recipients};
 pub use self::error::BackupError;
-pub use self::history::Filter;
+pub use self::history::{Detail, Filter};
+pub use self::history_replay::HistoryReplay;
 pub use self::manifest::Coverage;
 pub use self::moment::{Moment, Until, format_time};
 pub use self::reader::Backup;
@@ -60,6 +66,7 @@ pub use self::replay::{ReplayProgress, Replayed};
 pub use self::state::{BackupState, Replay};
 pub use self::storage::Location;
 use self::storage::Storage;
+pub use self::values::ValueLimits;
 pub use crate::command::logged_writes::LoggedWrite;
 use crate::terminal::progress::{Progress, Unit, print_line};
 

@@ -7,6 +7,8 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
+
 use super::encryption::{self, PrivateKeys, Recipients};
 use super::error::{BackupError, at, damaged};
 use super::losses::Listing;
@@ -30,6 +32,7 @@ const NO_MANIFEST: &str = "it has no file `manifest`";
 type Visit<'a, T> = &'a mut dyn FnMut(T) -> Result<ControlFlow<()>, BackupError>;
 
 /// A backup as its manifest described it when it was opened.
+#[derive(Clone)]
 pub struct Backup {
     pub(super) storage: Arc<dyn Storage>,
     /// The moments that can be restored.
@@ -45,6 +48,8 @@ pub struct Backup {
     pub(super) keys: PrivateKeys,
     /// See [`Backup::accept_wrong_snapshot`].
     pub(super) accepts_wrong_snapshot: bool,
+    /// Why a lookup in a snapshot has failed. The store passes on only the text.
+    pub(super) failed_lookup: Arc<Mutex<Option<BackupError>>>,
 }
 
 impl Backup {
@@ -91,6 +96,7 @@ impl Backup {
             held: HashMap::new(),
             keys: PrivateKeys::default(),
             accepts_wrong_snapshot: false,
+            failed_lookup: Arc::default(),
         }
     }
 
@@ -282,9 +288,32 @@ impl Backup {
 
     /// Opens a snapshot, and checks only its footer.
     pub(super) fn open_snapshot(&self, listed: &SnapshotFile) -> Result<OpenSnapshot, BackupError> {
+        self.snapshot_in(self.open_file(&listed.name())?, listed)
+    }
+
+    /// Like [`Backup::open_snapshot`], for a caller that reads only some of its blocks.
+    pub(super) fn open_snapshot_for_lookups(
+        &self,
+        listed: &SnapshotFile,
+    ) -> Result<OpenSnapshot, BackupError> {
+        let name = listed.name();
+        let file = match self.held.get(&name) {
+            Some(file) => file.clone(),
+            None => (self.storage.open_for_lookups(&name)).map_err(|error| {
+                self.unless_expired(&name, not_opened(&self.path(&name), error))
+            })?,
+        };
+        self.snapshot_in(file, listed)
+    }
+
+    fn snapshot_in(
+        &self,
+        file: StoredFile,
+        listed: &SnapshotFile,
+    ) -> Result<OpenSnapshot, BackupError> {
         let name = listed.name();
         let path = self.path(&name);
-        open_snapshot(self.open_file(&name)?, &path, listed.index, &listed.hash)
+        open_snapshot(file, &path, listed.index, &listed.hash)
             .and_then(|snapshot| snapshot.decrypt(&self.keys).map_err(in_snapshot(&path)))
             .map_err(|error| self.unless_expired(&name, error))
     }
@@ -447,11 +476,14 @@ fn buffered(file: StoredFile) -> BufReader<FileReader> {
 }
 
 pub(super) fn open(storage: &dyn Storage, name: &str) -> Result<StoredFile, BackupError> {
-    let path = storage.location().join(name);
-    storage.open(name).map_err(|error| match error.kind() {
-        io::ErrorKind::NotFound => damaged(&path, "the file is missing"),
-        _ => at(&path)(error),
-    })
+    storage.open(name).map_err(|error| not_opened(&storage.location().join(name), error))
+}
+
+fn not_opened(path: &Path, error: io::Error) -> BackupError {
+    match error.kind() {
+        io::ErrorKind::NotFound => damaged(path, "the file is missing"),
+        _ => at(path)(error),
+    }
 }
 
 /// Reads a file from `offset` on.

@@ -123,7 +123,20 @@ impl Backup {
         progress: &mut dyn FnMut(ReplayProgress),
     ) -> Result<Replayed, BackupError> {
         let (chain, until) = self.locate(until)?;
-        let mut position = self.load_snapshot(chain, until, &store, progress)?;
+        let position = self.load_snapshot(chain, until, &store, progress)?;
+        self.replay_log(chain, until, store, position, skips_failed_commands, progress)
+    }
+
+    /// Applies the entries up to `until` to `store`, which has the state at `position`.
+    pub(super) fn replay_log(
+        &self,
+        chain: &Chain,
+        until: Until,
+        store: Store,
+        mut position: Position,
+        skips_failed_commands: bool,
+        progress: &mut dyn FnMut(ReplayProgress),
+    ) -> Result<Replayed, BackupError> {
         let first = position.index.0;
         NewerVersion::check(ClusterRecord::read_version(&store.read())?, CLUSTER_VERSION)?;
         let users = UserTable::read(&store.read())?;
@@ -216,7 +229,7 @@ impl Backup {
         self.check_trusted(&chain.snapshots[snapshot_for(chain, until)])
     }
 
-    fn check_trusted(&self, snapshot: &SnapshotFile) -> Result<(), BackupError> {
+    pub(super) fn check_trusted(&self, snapshot: &SnapshotFile) -> Result<(), BackupError> {
         if !snapshot.wrong || self.accepts_wrong_snapshot {
             return Ok(());
         }

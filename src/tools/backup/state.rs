@@ -1,5 +1,5 @@
-//! The state at a moment of a backup, in a temporary store. `restore`, `restore-keys` and `export`
-//! read it.
+//! The state at a moment of a backup, in a temporary store. The tools that read a backup's
+//! data begin with it.
 
 use std::path::Path;
 
@@ -7,6 +7,7 @@ use anyhow::Context;
 
 use crate::backup::{Backup, BackupError, Location, PrivateKeys, ReplayProgress, Replayed, Until};
 use crate::directory::open;
+use crate::store::Store;
 use crate::terminal::progress::{Progress, Unit, print_line};
 use crate::terminal::temporary::Temporary;
 
@@ -54,48 +55,125 @@ impl BackupState {
         replay: Replay,
         scratch: &Path,
     ) -> anyhow::Result<BackupState> {
-        let mut attempts = 1;
-        loop {
-            let replayed = Self::replay_once(backup, replay, scratch);
-            let cause = replayed.as_ref().err().and_then(|error| error.downcast_ref());
-            if attempts == ATTEMPTS_MAX || !matches!(cause, Some(BackupError::Expired(_))) {
-                return replayed;
-            }
-            attempts += 1;
-            print_line("A running backup has removed old files, so the replay starts again.");
-            let accepts = backup.accepts_wrong_snapshot;
-            *backup = super::open_with(&backup.storage, &backup.keys)?;
-            backup.accept_wrong_snapshot(accepts);
-            backup.prepare_replay(replay.until)?;
-        }
+        with_retries(backup, replay, |backup| {
+            BackupState::create(scratch, |directory| {
+                let store = open::temporary_store(directory, replay.memory_bytes)?;
+                Ok(replay_showing_progress(backup, replay, store)?.0)
+            })
+        })
     }
 
-    pub(super) fn replay_once(
+    /// Like [`BackupState::replay`], but the store goes on reading the backup's snapshot, and holds only
+    /// what has changed since. Any later read can thus fail, so callers use [`Backup::with_fallbacks`].
+    pub(super) fn in_place(
         backup: &Backup,
         replay: Replay,
         scratch: &Path,
     ) -> anyhow::Result<BackupState> {
-        let Replay { until, skips_failed_commands, memory_bytes } = replay;
+        BackupState::create(scratch, |directory| {
+            let mut shown = Shown::default();
+            backup.replay_in_place(replay, directory, &mut |step| shown.update(step))
+        })
+    }
+
+    fn create(
+        scratch: &Path,
+        replay: impl FnOnce(&Path) -> anyhow::Result<Replayed>,
+    ) -> anyhow::Result<BackupState> {
         let scratch = Temporary::directory(scratch)
             .with_context(|| format!("cannot create {}", scratch.display()))?;
-        let store = open::temporary_store(scratch.path(), memory_bytes)?;
-        let mut shown: Option<(&str, Progress)> = None;
-        let replayed = backup.replay(until, store, skips_failed_commands, &mut |step| {
-            let (label, unit, done, total) = match step {
-                ReplayProgress::Loaded { rows, of } => ("loading the snapshot", "rows", rows, of),
-                ReplayProgress::Applied { entries, of } => {
-                    ("replaying the log", "entries", entries, of)
-                }
-                ReplayProgress::SnapshotSkipped(error) => {
-                    return print_line(&format!(
-                        "WARNING: starting from an older snapshot, because {error}"
-                    ));
-                }
+        Ok(BackupState { replayed: replay(scratch.path())?, _scratch: scratch })
+    }
+}
+
+/// Runs `attempt`, which carries out `replay`, with [`Backup::with_fallbacks`].
+pub(super) fn with_retries<T>(
+    backup: &mut Backup,
+    replay: Replay,
+    attempt: impl Fn(&Backup) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    backup.with_fallbacks(replay.until, attempt)
+}
+
+/// Replays `backup` into `store`. Also returns whether an older snapshot had to stand in for a damaged one.
+pub(super) fn replay_showing_progress(
+    backup: &Backup,
+    replay: Replay,
+    store: Store,
+) -> Result<(Replayed, bool), BackupError> {
+    let (mut shown, skips) = (Shown::default(), replay.skips_failed_commands);
+    let replayed = backup.replay(replay.until, store, skips, &mut |step| shown.update(step))?;
+    Ok((replayed, shown.has_skipped))
+}
+
+/// The display of a replay's progress.
+#[derive(Default)]
+struct Shown {
+    phase: Option<(&'static str, Progress)>,
+    has_skipped: bool,
+}
+
+impl Shown {
+    fn update(&mut self, step: ReplayProgress) {
+        let (label, unit, done, total) = match step {
+            ReplayProgress::Loaded { rows, of } => ("loading the snapshot", "rows", rows, of),
+            ReplayProgress::Applied { entries, of } => {
+                ("replaying the log", "entries", entries, of)
+            }
+            ReplayProgress::SnapshotSkipped(error) => {
+                *self = Shown { phase: None, has_skipped: true };
+                return warn_of_skip(error);
+            }
+        };
+        self.phase.take_if(|(phase, _)| *phase != label);
+        let start = || (label, Progress::start(label, Unit::Items(unit), Some(total)));
+        self.phase.get_or_insert_with(start).1.set(done);
+    }
+}
+
+fn warn_of_skip(error: &BackupError) {
+    print_line(&format!("WARNING: starting from an older snapshot, because {error}"));
+}
+
+impl Backup {
+    /// Runs `attempt`, which replays the backup to `until`. It runs again on the present manifest if retention
+    /// has removed one of its files, and from an older snapshot if its own is damaged.
+    pub(super) fn with_fallbacks<T>(
+        &mut self,
+        until: Option<Until>,
+        mut attempt: impl FnMut(&Backup) -> anyhow::Result<T>,
+    ) -> anyhow::Result<T> {
+        let mut attempts = 1;
+        loop {
+            let result = attempt(self);
+            let error = match (self.failed_lookup.lock().take(), result) {
+                (Some(cause), _) => anyhow::Error::new(cause),
+                (None, Err(error)) => error,
+                (None, Ok(done)) => return Ok(done),
             };
-            shown.take_if(|(phase, _)| *phase != label);
-            let start = || (label, Progress::start(label, Unit::Items(unit), Some(total)));
-            shown.get_or_insert_with(start).1.set(done);
-        })?;
-        Ok(BackupState { replayed, _scratch: scratch })
+            match error.downcast_ref() {
+                Some(BackupError::Expired(_)) if attempts < ATTEMPTS_MAX => {
+                    attempts += 1;
+                    print_line(
+                        "A running backup has removed old files, so the replay starts again.",
+                    );
+                    let accepts = self.accepts_wrong_snapshot;
+                    *self = super::open_with(&self.storage, &self.keys)?;
+                    self.accept_wrong_snapshot(accepts);
+                    self.prepare_replay(until)?;
+                }
+                Some(cause) if self.skip_snapshot(cause) => warn_of_skip(cause),
+                _ => return Err(error),
+            }
+        }
+    }
+
+    /// Forgets the snapshot that `error` shows to be unusable, if its chain has an older one.
+    fn skip_snapshot(&mut self, error: &BackupError) -> bool {
+        let name = error.file_name().filter(|_| error.is_loss(&*self.storage));
+        self.manifest.chains.iter_mut().any(|chain| {
+            let number = chain.snapshots.iter().position(|it| Some(it.name()) == name);
+            number.filter(|number| *number > 0).map(|it| chain.snapshots.remove(it)).is_some()
+        })
     }
 }

@@ -5,10 +5,11 @@
 //! both sides have the same clock.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
+use super::definitions::{ChangedDefinition, Definition};
 use crate::keyspace::feeds::is_stream_of_feed;
 use crate::keyspace::row_keys::{PREFIX_BYTES, TAG_KEY, prefix};
 use crate::keyspace::{
@@ -149,6 +150,15 @@ impl Difference<'_> {
         &self,
         visit: &mut dyn FnMut(ChangedKey) -> Result<(), E>,
     ) -> Result<(), E> {
+        self.each_key_within(&KeyRange::all(), visit)
+    }
+
+    /// Like [`Difference::each_key`], but reads only the keys in `range`.
+    pub fn each_key_within<E: From<StoreError>>(
+        &self,
+        range: &KeyRange,
+        visit: &mut dyn FnMut(ChangedKey) -> Result<(), E>,
+    ) -> Result<(), E> {
         for db in self.databases() {
             let space = self.meta.databases[db.into()].space;
             let start = prefix(space, TAG_KEY);
@@ -171,33 +181,48 @@ impl Difference<'_> {
                 visit(ChangedKey { db, name, before, after: new.map(|it| it.0), is_feed })
             };
             if self.is_replaced(db) {
-                each_name(before, &KeyRange::all(), &mut compare)?;
-                each_name(after, &KeyRange::all(), &mut compare)?;
+                each_name(before, range, &mut compare)?;
+                each_name(after, range, &mut compare)?;
             } else {
-                written.iter().try_for_each(|row| compare(&row[PREFIX_BYTES..]))?;
-                hidden.iter().try_for_each(|it| each_name(before, &it.range, &mut compare))?;
+                let names = written.iter().map(|row| &row[PREFIX_BYTES..]);
+                names.filter(|name| range.contains(name)).try_for_each(&mut compare)?;
+                for deletion in hidden {
+                    each_name(before, &deletion.range.within(range), &mut compare)?;
+                }
             }
         }
         Ok(())
     }
 
-    /// Returns the database and the name of each index that its database has lost.
-    pub fn lost_indexes(&self) -> Result<Vec<(u8, Bytes)>, StoreError> {
-        let mut lost = Vec::new();
-        // The list of the indexes is in space 0.
-        let has_global_row = self.written.first().is_some_and(|row| row.starts_with(&[0; 4]));
-        let had_indexes = self.old_meta.indexes != IndexState::None;
-        for db in self.databases() {
-            if had_indexes && (has_global_row || self.is_replaced(db)) {
-                let (before, after) = self.views(db);
-                for index in before.indexes().map_err(ReadError::into_store_error)? {
-                    if after.index(&index.name).map_err(ReadError::into_store_error)?.is_none() {
-                        lost.push((db, index.name.clone()));
-                    }
-                }
+    /// Returns the changes to everything but keys.
+    pub fn changed_definitions(&self) -> Result<Vec<ChangedDefinition>, StoreError> {
+        let mut candidates = BTreeSet::from_iter(Definition::in_meta(&self.old_meta, self.meta));
+        for row in self.written.iter().take_while(|row| row.starts_with(&[0; 4])) {
+            candidates.extend(Definition::in_row(row, self.rows)?);
+            candidates.extend(Definition::in_row(row, &self.old_rows)?);
+        }
+        // The list of the indexes and each schema are rows that consist of their tag.
+        let may_define = |row: &Vec<u8>| matches!(row[..], [0, 0, 0, 0, b'J'] | [_, _, _, _, b'D']);
+        let has_indexes = [self.old_meta.indexes, self.meta.indexes] != [IndexState::None; 2];
+        let has_index_row = has_indexes && self.written.iter().any(may_define);
+        for db in
+            self.databases().filter(|db| has_index_row || has_indexes && self.is_replaced(*db))
+        {
+            for view in <[View; 2]>::from(self.views(db)) {
+                let indexes = view.indexes().map_err(ReadError::into_store_error)?;
+                candidates.extend(indexes.iter().map(|it| Definition::Index(db, it.name.clone())));
             }
         }
-        Ok(lost)
+        let mut changed = Vec::new();
+        for definition in candidates {
+            let views = self.views(definition.db().unwrap_or(0));
+            let (before, after) = (definition.read(&views.0)?, definition.read(&views.1)?);
+            let is_new_script = definition == Definition::Scripts && after.is_some();
+            if before != after && !is_new_script {
+                changed.push(ChangedDefinition { definition, before, after });
+            }
+        }
+        Ok(changed)
     }
 
     fn databases(&self) -> impl Iterator<Item = u8> {

@@ -22,6 +22,17 @@ impl KeyRange {
         KeyRange { first: prefix.to_vec(), end: after_prefix(prefix) }
     }
 
+    /// Returns the range that has only `key`.
+    pub fn of_key(key: &[u8]) -> KeyRange {
+        KeyRange { first: key.to_vec(), end: Some(next_key(key)) }
+    }
+
+    /// Returns the part of the range that is also in `other`.
+    pub fn within(&self, other: &KeyRange) -> KeyRange {
+        let end = self.end.iter().chain(&other.end).min().cloned();
+        KeyRange { first: self.first.clone().max(other.first.clone()), end }
+    }
+
     /// Returns the part of the range that comes after `key`.
     pub fn after(self, key: &[u8]) -> KeyRange {
         KeyRange { first: self.first.max(next_key(key)), ..self }

@@ -74,6 +74,10 @@ impl EvictionPolicy {
         POLICIES[usize::from(self.0)].0
     }
 
+    pub(super) fn number(self) -> u8 {
+        self.0
+    }
+
     /// Returns the order in which keys are evicted, or `None` if they are not.
     pub fn order(self) -> Option<EvictionOrder> {
         POLICIES[usize::from(self.0)].1

@@ -132,8 +132,8 @@ pub fn run(args: &RestoreKeysArgs) -> anyhow::Result<ExitCode> {
         KEYS.amount(left.incomplete())
     );
     anyhow::ensure!(
-        !undo.lacks_indexes(),
-        "the keys are set back, but the search indexes that are named above are not; create them with FT.CREATE"
+        !undo.has_unreverted(),
+        "the undo is incomplete, because it sets back only keys; the warnings above name the effects that stay"
     );
     Ok(code)
 }

@@ -21,6 +21,8 @@ use crate::snapshot::{IncomingSnapshot, ReadAt, SnapshotError};
 /// The length and the checksum of the outline, and the magic.
 const TAIL_BYTES: u64 = 4 + 4 + 8;
 const OUTLINE_BYTES_MAX: u64 = 1 << 20;
+/// Two chunks of age with their tags. They usually cover a block, which then takes one request.
+const READ_BYTES: usize = 2 * ((64 << 10) + 16);
 
 /// Returns an upper bound on the size of the file for a snapshot of `plain_bytes`.
 pub(in crate::backup) fn file_bytes_max(plain_bytes: u64) -> u64 {
@@ -150,7 +152,7 @@ impl EncryptedSnapshot {
 
     /// Returns the snapshot file. Each read decrypts and authenticates a part of it.
     pub fn decrypt(&self, keys: &PrivateKeys) -> io::Result<StoredFile> {
-        let mut reader = keys.decrypt(BufReader::new(self.ciphertext()))?;
+        let mut reader = keys.decrypt(BufReader::with_capacity(READ_BYTES, self.ciphertext()))?;
         let bytes = reader.seek(SeekFrom::End(0))?;
         Ok(StoredFile(Arc::new(Plaintext { reader: Mutex::new(reader), bytes })))
     }

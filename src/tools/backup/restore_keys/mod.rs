@@ -1,6 +1,6 @@
 //! `arakoon restore-keys`: copies some keys of a backup's moment into a running cluster.
 //!
-//! The backup is replayed into a temporary store, whose selected keys are then visited twice.
+//! The log is replayed above the backup's snapshot, and the selected keys are then visited twice.
 //! [`KeyRestore::survey`] asks the cluster which of them exist, and [`KeyRestore::copy`] writes those
 //! that the survey has announced. Both are ordinary clients, and leave no state in the cluster.
 //!
@@ -154,7 +154,19 @@ impl KeyRestore {
     ) -> anyhow::Result<KeyRestore> {
         let scratch = Scratch::create_in(spool_dir)?;
         space::announce(backup, replay.until, Purpose::Copy, spool_dir)?;
-        let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
+        let state = backup.with_fallbacks(replay.until, |backup| {
+            let state = BackupState::in_place(backup, replay, &scratch.join("store"))?;
+            // Each value is read once now, so that damage shows before the cluster is changed.
+            let progress = Progress::start("reading", Unit::Items("keys"), None);
+            options.selection.each_key(&state.replayed.store.freeze(), 0, &mut |_, key| {
+                progress.add(1);
+                if key.header.kind.is_collection() || key.header.is_paged {
+                    key.view.copy_key(key.name, 0, &mut |_, _| ())?;
+                }
+                Ok(())
+            })?;
+            Ok(state)
+        })?;
         Ok(KeyRestore { state, options, _scratch: scratch })
     }
 

@@ -1,5 +1,6 @@
 //! Selects the keys of a backup by their databases and by patterns.
 
+use std::cmp::Reverse;
 use std::fmt::{self, Write as _};
 
 use bytes::Bytes;
@@ -47,6 +48,15 @@ impl Pattern {
         Pattern(key.iter().flat_map(escaped).collect())
     }
 
+    /// Returns a range that has all keys which match.
+    pub(in crate::backup) fn range(&self) -> KeyRange {
+        let literal = glob::literal_prefix(&self.0);
+        match Pattern::of_key(&literal) == *self {
+            true => KeyRange::of_key(&literal),
+            false => KeyRange::of_prefix(&literal),
+        }
+    }
+
     /// Returns the pattern that matches the keys which begin with `prefix`.
     pub(super) fn of_prefix(prefix: &[u8]) -> Pattern {
         Pattern([&Pattern::of_key(prefix).0[..], &b"*"[..]].concat().into())
@@ -81,7 +91,7 @@ pub struct Selection {
 }
 
 /// Is called with a selected key and its database.
-pub(super) type Visit<'a> = &'a mut dyn FnMut(u8, FoundKey) -> anyhow::Result<()>;
+pub(in crate::backup) type Visit<'a> = &'a mut dyn FnMut(u8, FoundKey) -> anyhow::Result<()>;
 
 /// The patterns that no key has matched so far.
 pub(super) struct Unmatched(Vec<Pattern>);
@@ -111,7 +121,7 @@ impl Selection {
     }
 
     /// Visits each selected key of `rows` once, in the order of databases and names.
-    pub(super) fn each_key(
+    pub(in crate::backup) fn each_key(
         &self,
         rows: &dyn Rows,
         delay_ms: u64,
@@ -123,18 +133,14 @@ impl Selection {
                 continue;
             }
             let view = &View::open(rows, db, 0, 0).map_err(ExportError::from)?;
-            for (prefix, patterns) in &ranges {
+            for (range, patterns) in &ranges {
                 let mut visited = Ok(());
-                let scanned = view.search(
-                    &KeyRange::of_prefix(prefix),
-                    false,
-                    &mut |name, header, content| {
-                        if patterns.iter().any(|pattern| glob::matches(&pattern.0, name)) {
-                            visited = visit(db, FoundKey { view, name, header, content, delay_ms });
-                        }
-                        visited.is_ok()
-                    },
-                );
+                let scanned = view.search(range, false, &mut |name, header, content| {
+                    if patterns.iter().any(|pattern| glob::matches(&pattern.0, name)) {
+                        visited = visit(db, FoundKey { view, name, header, content, delay_ms });
+                    }
+                    visited.is_ok()
+                });
                 visited?;
                 scanned.map_err(ExportError::from)?;
             }
@@ -142,17 +148,18 @@ impl Selection {
         Ok(())
     }
 
-    /// Returns ascending prefixes that do not overlap, each with the patterns whose matches have it.
-    fn ranges(&self) -> Vec<(Vec<u8>, Vec<Pattern>)> {
-        let mut patterns = self.patterns.clone();
-        patterns.extend(self.patterns.is_empty().then(|| Pattern::of_prefix(b"")));
-        patterns.sort_by_cached_key(|pattern| glob::literal_prefix(&pattern.0));
-        let mut ranges: Vec<(Vec<u8>, Vec<Pattern>)> = Vec::new();
-        for pattern in patterns {
-            let prefix = glob::literal_prefix(&pattern.0);
-            match ranges.last_mut().filter(|(outer, _)| prefix.starts_with(outer)) {
+    /// Returns ascending ranges that do not overlap, each with the patterns whose matches it has.
+    pub(super) fn ranges(&self) -> Vec<(KeyRange, Vec<Pattern>)> {
+        let all = self.patterns.is_empty().then(|| Pattern::of_prefix(b""));
+        let mut patterns: Vec<_> =
+            self.patterns.iter().cloned().chain(all).map(|it| (it.range(), it)).collect();
+        // Two ranges are nested or disjoint, and the outer one comes first.
+        patterns.sort_by_cached_key(|(it, _)| (it.first.clone(), it.end.clone().map(Reverse)));
+        let mut ranges: Vec<(KeyRange, Vec<Pattern>)> = Vec::new();
+        for (range, pattern) in patterns {
+            match ranges.last_mut().filter(|(outer, _)| outer.contains(&range.first)) {
                 Some((_, patterns)) => patterns.push(pattern),
-                None => ranges.push((prefix, vec![pattern])),
+                None => ranges.push((range, vec![pattern])),
             }
         }
         ranges

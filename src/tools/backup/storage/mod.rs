@@ -61,6 +61,10 @@ pub trait Storage: Send + Sync {
     fn list(&self) -> io::Result<Vec<(String, Option<u64>)>>;
     /// Opens a file for reading.
     fn open(&self, name: &str) -> io::Result<StoredFile>;
+    /// Like [`Storage::open`], for a reader that needs only scattered parts of the file.
+    fn open_for_lookups(&self, name: &str) -> io::Result<StoredFile> {
+        self.open(name)
+    }
     /// Begins a file that the manifest does not list. An object must get at most `bytes` bytes.
     fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn NewFile>>;
     /// Removes a file. An error of the kind [`io::ErrorKind::PermissionDenied`] concerns only that file.

@@ -6,6 +6,7 @@ mod documents;
 mod encrypted;
 mod files;
 mod history;
+mod in_place;
 mod limits;
 mod losses;
 mod plaintext;

@@ -198,7 +198,7 @@ fn the_scratch_space_is_stated_before_the_work() {
         stated_mib(&outcome.text)
     };
 
-    // These 24 MiB are in no log entry, and take almost no space in the compressed snapshot.
+    // The 24 MiB of the snapshot are not unpacked.
     for key in 0..6 {
         let script = "redis.call('SET',KEYS[1],string.rep('x',4*2^20))";
         run(&cluster, &format!("EVAL {script} 1 large{key}"));
@@ -206,7 +206,7 @@ fn the_scratch_space_is_stated_before_the_work() {
     run(&cluster, "SET small old; SAVE; DEL small");
     let undo = format!("--undo {} --by-command del", last_index(&cluster));
     let first = state(&undo);
-    assert!((40.0..72.0).contains(&first), "{first} MiB");
+    assert!((16.0..18.0).contains(&first), "{first} MiB");
 
     // An undo also applies the log after the mistake.
     fill(&cluster, LARGE, |number, it| format!("SET later{number} {it}"));

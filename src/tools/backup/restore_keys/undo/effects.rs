@@ -7,6 +7,8 @@ use super::intent::{Intent, deliveries, entry_counts};
 use super::ledger::Ledger;
 use super::losses::Losses;
 use super::record::{Later, NewValue, Record, WriteId};
+use super::unreverted::Unreverted;
+use crate::backup::changed_keys::visit_while;
 use crate::backup::restore_keys::Selection;
 use crate::backup::restore_keys::definitions::Names;
 use crate::backup::restore_keys::staging::PREFIX;
@@ -40,8 +42,7 @@ pub(super) struct Effects {
     pub omitted: Option<(u8, Bytes)>,
     /// The streams of feeds that the writes have changed.
     pub feeds: Names,
-    /// The indexes that they have dropped.
-    pub indexes: Names,
+    pub unreverted: Unreverted,
     /// If it is set, it collects the keys that an undo has restored just after a client deleted them.
     pub revived: Option<Vec<(u8, Bytes, Version)>>,
     /// Those that it has set back just after another write which changed nothing. They are collected with `revived`.
@@ -59,15 +60,14 @@ pub(super) struct Effects {
 
 impl Effects {
     pub fn new(selection: Selection, ledger: Ledger, losses: Losses) -> Effects {
-        let (feeds, indexes) = (Names::new(), Names::new());
         Effects {
             selection,
             ledger,
             losses,
             keys: 0,
             omitted: None,
-            feeds,
-            indexes,
+            feeds: Names::new(),
+            unreverted: Unreverted::default(),
             revived: None,
             overtaken: Vec::new(),
             selects_whole_user: false,
@@ -76,6 +76,11 @@ impl Effects {
             emptied: Vec::new(),
             changes_in_emptied: 0,
         }
+    }
+
+    /// Returns whether the selected writes have changed nothing that a later write could change too.
+    pub fn is_empty(&self) -> bool {
+        self.keys == 0 && !self.unreverted.has_definitions()
     }
 
     /// Adds a write that is to be undone, or with `is_split` one of its commands. `report` gets the
@@ -88,36 +93,44 @@ impl Effects {
         difference: &Difference,
         report: &dyn Fn(u64),
     ) -> anyhow::Result<()> {
-        let lost = difference.lost_indexes()?.into_iter();
-        self.indexes.extend(lost.filter(|(db, _)| self.selection.has_database(*db)));
+        self.unreverted.add(difference, &self.selection)?;
         self.emptied.extend(intent.ranges.iter().map(|(db, range)| (write, *db, range.clone())));
         if self.latest.write != write || self.latest.group == ALONE {
             let group = if intent.is_bulk_deletion { ALONE } else { self.ledger.groups.add()? };
             self.latest = Selected { write, group, ..Selected::default() };
         }
         let (group, mut omitted, mut has_change) = (self.latest.group, None, false);
-        difference.each_key(&mut |key| {
+        let ranges = if group == ALONE { self.selection.ranges() } else { Vec::new() };
+        // It returns whether the further keys outside of the selection matter.
+        let mut visit = |key: ChangedKey| {
             has_change = true;
             let owned = || (key.db, Bytes::copy_from_slice(key.name));
             let is_selected = self.selection.contains(key.db, key.name);
             if key.is_feed {
                 self.feeds.extend(is_selected.then(owned));
-                return self
-                    .ledger
-                    .edit(key.db, key.name, |it| it.note_change(write, Later::Edited));
+                if is_selected && edits_stream(intent, &key)? {
+                    self.unreverted.streams.insert(owned());
+                }
+                self.ledger.edit(key.db, key.name, |it| it.note_change(write, Later::Edited))?;
+                return Ok(true);
             }
             self.latest.note_key(key.db, key.name);
             self.latest.stores |= key.after.is_some();
             if !is_selected {
                 self.losses.note_change(intent, &key)?;
                 omitted.get_or_insert_with(owned);
-                return Ok(());
+                return Ok(group != ALONE || !self.losses.is_settled());
             }
             if self.keys % 1000 == 999 {
                 report(self.keys + 1);
             }
-            self.add_changed(write, group, &key)
-        })?;
+            self.add_changed(write, group, &key).map(|()| true)
+        };
+        if !visit_while(difference, &KeyRange::all(), &mut visit)? {
+            for (range, _) in ranges {
+                difference.each_key_within(&range, &mut |key| visit(key).map(drop))?;
+            }
+        }
         if !has_change && !self.selects_whole_user {
             for &(db, name, if_existing) in &intent.targets {
                 self.ledger
@@ -312,6 +325,14 @@ impl Effects {
         }
         Ok(())
     }
+}
+
+/// Returns whether a write has done more to the stream of a feed than to have its changes reported there.
+fn edits_stream(intent: &Intent, key: &ChangedKey) -> anyhow::Result<bool> {
+    let Some((before, _)) = key.before.row_of(key.name)? else { return Ok(false) };
+    Ok(intent.named.contains_key(&(key.db, key.name))
+        || intent.targets.iter().any(|(db, name, _)| (*db, *name) == (key.db, key.name))
+        || key.after.is_none_or(|after| after.created != before.created))
 }
 
 fn delivers_nothing(key: &ChangedKey, difference: &Difference) -> anyhow::Result<bool> {

@@ -16,6 +16,7 @@ use super::record::{OldValue, Record};
 use crate::directory::open;
 use crate::keyspace::{ChangedKey, KeyRange, ReplicatedClock};
 use crate::store::{BULK_TAG, EntryRows, FlushProgress, Rows, RowsMut, Store};
+use crate::terminal::temporary::Temporary;
 
 const RECORDS: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 0];
 pub(super) const ORDER: [u8; 6] = [0, 0, 0, 1, BULK_TAG, 1];
@@ -32,14 +33,16 @@ pub(super) struct Ledger {
     open_bytes: usize,
     last_space: u32,
     pub groups: Groups,
+    /// It is the last field, so that it is removed after the store is closed.
+    _directory: Temporary,
 }
 
 impl Ledger {
     pub fn create(directory: &Path, memory_bytes: u64) -> anyhow::Result<Ledger> {
-        let created = std::fs::create_dir(directory);
-        created.with_context(|| format!("cannot create {}", directory.display()))?;
-        let store = open::temporary_store(directory, memory_bytes)?;
-        Ok(Ledger { store, open: None, open_bytes: 0, last_space: 1, groups: Groups::new() })
+        let _directory = Temporary::directory(directory)
+            .with_context(|| format!("cannot create {}", directory.display()))?;
+        let (store, groups) = (open::temporary_store(directory, memory_bytes)?, Groups::new());
+        Ok(Ledger { store, open: None, open_bytes: 0, last_space: 1, groups, _directory })
     }
 
     pub fn get(&mut self, db: u8, name: &[u8]) -> anyhow::Result<Option<Record>> {

@@ -39,6 +39,11 @@ impl Losses {
         self.read_lost_ms.is_some_and(|lost_ms| lost_ms <= now_ms)
     }
 
+    /// Returns whether [`Losses::note_change`] can learn nothing more.
+    pub fn is_settled(&self) -> bool {
+        self.has_any && (self.read.is_empty() || self.read_lost_ms == Some(0))
+    }
+
     /// Notes a change that is not undone.
     pub fn note_change(&mut self, intent: &Intent, key: &ChangedKey) -> anyhow::Result<()> {
         if self.read.contains(&self.hasher.hash_one((key.db, key.name))) {

@@ -8,6 +8,8 @@
 //!    A `marker` in that transaction tells later runs what is done. After `losses` of data, it can rename the
 //!    values that it would otherwise discard.
 //!
+//! What the writes have changed besides keys stays as it is, and `unreverted` names it.
+//!
 //! Beyond the two temporary stores, memory grows by one byte for each key, sixteen for each write, and
 //! up to about twenty for each key that a selected script has read.
 
@@ -24,6 +26,7 @@ mod record;
 mod remainder;
 mod survey;
 mod tracer;
+mod unreverted;
 mod writer;
 mod writes;
 
@@ -142,7 +145,8 @@ pub struct WriteUndo {
     may_mark: bool,
     /// The streams of the cluster's feeds.
     feeds: Names,
-    lacks_indexes: bool,
+    /// Whether a warning names an effect of the writes that stays.
+    has_unreverted: bool,
     warnings: Vec<String>,
     /// It is the last field, so that it is removed after the stores are closed.
     _scratch: Scratch,
@@ -182,37 +186,14 @@ impl WriteUndo {
     ) -> anyhow::Result<WriteUndo> {
         let span = writes.span().context("no write is selected")?;
         chain_of(backup, span)?;
-        let (until, ledger_bytes) =
-            (Some(Until::Index(Index(span.first - 1))), replay.memory_bytes / 3);
-        backup.prepare_replay(until)?;
+        let replay = Replay { until: Some(Until::Index(Index(span.first - 1))), ..replay };
+        backup.prepare_replay(replay.until)?;
         let scratch = Scratch::create_in(spool_dir)?;
-        space::announce(backup, until, Purpose::Undo, spool_dir)?;
-        let replay = Replay { until, memory_bytes: replay.memory_bytes - ledger_bytes, ..replay };
-        let state = BackupState::replay(backup, replay, &scratch.join("store"))?;
-        let ledger = Ledger::create(&scratch.join("ledger"), ledger_bytes)?;
-        let mut effects = Effects::new(options.selection.clone(), ledger, Losses::new(span.last));
-        effects.rewind.clone_from(&mode.rewind);
-        let mut tracer = Tracer::new(state, writes.clone(), effects, mode.is_strict)?;
-        let (chain, mut traced) = (chain_of(backup, span)?, Ok(()));
-        let entries = chain.last_index + 1 - span.first;
-        let progress = Progress::start("tracing the writes", Unit::Items("entries"), Some(entries));
-        backup.read_log(chain, span.first - 1, &mut |entry| {
-            traced = tracer.apply(entry, &progress);
-            progress.add(1);
-            let has_no_key = tracer.reached().0 >= span.last && tracer.effects.keys == 0;
-            let ends = traced.is_err() || has_no_key;
-            Ok(if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        space::announce(backup, replay.until, Purpose::Undo, spool_dir)?;
+        let mut tracer = backup.with_fallbacks(replay.until, |backup| {
+            trace_log(backup, master, writes, replay, &scratch, &options, &mode)
         })?;
-        traced?;
-        ensure!(
-            tracer.selected > 0,
-            "no write matches; `arakoon history` prints the right options"
-        );
         let mut warnings = Vec::new();
-        progress.set_total(0);
-        if tracer.effects.keys > 0 {
-            tracer.begin_following(master, &progress)?;
-        }
         let parts = Parts::new(tracer.effects.ledger.sort()?);
         if tracer.applier.applied().skipped.is_some() && !replay.skips_failed_commands {
             return Err(BackupError::Skipped(tracer.reached()).into());
@@ -230,7 +211,7 @@ impl WriteUndo {
                  {writes}; --strict undoes it as a whole or not at all"
             ));
         }
-        let Effects { omitted, feeds, indexes, .. } = &tracer.effects;
+        let Effects { omitted, feeds, unreverted, .. } = &tracer.effects;
         if let Some((db, name)) = omitted {
             warnings.push(format!(
                 "this undoes the writes only in part, because they have also changed keys that are not \
@@ -239,10 +220,13 @@ impl WriteUndo {
             ));
         }
         warnings.extend(feeds.iter().map(|(db, it)| definitions::describe_feed(*db, it)));
-        let missing_indexes = definitions::missing_indexes(master, indexes)?;
-        let lacks_indexes = !missing_indexes.is_empty();
-        warnings.extend(missing_indexes);
-        let feeds = definitions::feed_streams(master, &tracer.state.replayed.store.freeze())?;
+        let (feeds, mut staying) = {
+            let present = tracer.state.replayed.store.freeze();
+            (definitions::feed_streams(master, &present)?, unreverted.warnings(&present)?)
+        };
+        staying.extend(definitions::missing_indexes(master, &unreverted.dropped_indexes())?);
+        let has_unreverted = !staying.is_empty();
+        warnings.extend(staying);
         let may_mark = !matches!(master.call(&["AK.VERSION", staging::PREFIX])?, Reply::Error(_));
         if !may_mark {
             warnings.push(format!(
@@ -263,7 +247,7 @@ impl WriteUndo {
             names_max: mode.names_max,
             may_mark,
             feeds,
-            lacks_indexes,
+            has_unreverted,
             warnings,
             _scratch: scratch,
         })
@@ -286,9 +270,9 @@ impl WriteUndo {
         !self.tracer.lock().effects.emptied.is_empty()
     }
 
-    /// Returns whether the cluster still lacks a search index that the writes have dropped.
-    pub fn lacks_indexes(&self) -> bool {
-        self.lacks_indexes
+    /// Returns whether the writes have an effect besides keys that still stands. The plan's warnings name those.
+    pub fn has_unreverted(&self) -> bool {
+        self.has_unreverted
     }
 
     /// Fails if there may be later writes that only the log shows, unless the operator discards later writes.
@@ -319,6 +303,42 @@ impl WriteUndo {
     fn sees_markers(&self) -> bool {
         self.may_mark && self.tracer.lock().is_following()
     }
+}
+
+/// Replays the backup up to `writes`, and traces them and all later writes.
+fn trace_log(
+    backup: &Backup,
+    master: &mut Master,
+    writes: &Writes,
+    replay: Replay,
+    scratch: &Scratch,
+    options: &Options,
+    mode: &Mode,
+) -> anyhow::Result<Tracer> {
+    let (span, ledger_bytes) =
+        (writes.span().context("no write is selected")?, replay.memory_bytes / 3);
+    let replay = Replay { memory_bytes: replay.memory_bytes - ledger_bytes, ..replay };
+    let state = BackupState::in_place(backup, replay, &scratch.join("store"))?;
+    let ledger = Ledger::create(&scratch.join("ledger"), ledger_bytes)?;
+    let mut effects = Effects::new(options.selection.clone(), ledger, Losses::new(span.last));
+    effects.rewind.clone_from(&mode.rewind);
+    let mut tracer = Tracer::new(state, writes.clone(), effects, mode.is_strict)?;
+    let (chain, mut traced) = (chain_of(backup, span)?, Ok(()));
+    let entries = chain.last_index + 1 - span.first;
+    let progress = Progress::start("tracing the writes", Unit::Items("entries"), Some(entries));
+    backup.read_log(chain, span.first - 1, &mut |entry| {
+        traced = tracer.apply(entry, &progress);
+        progress.add(1);
+        let ends = traced.is_err() || tracer.reached().0 >= span.last && tracer.effects.is_empty();
+        Ok(if ends { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+    })?;
+    traced?;
+    ensure!(tracer.selected > 0, "no write matches; `arakoon history` prints the right options");
+    progress.set_total(0);
+    if !tracer.effects.is_empty() {
+        tracer.begin_following(master, &progress)?;
+    }
+    Ok(tracer)
 }
 
 /// Returns the chain that has these entries and the state before them.

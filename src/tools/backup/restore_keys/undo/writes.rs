@@ -62,7 +62,8 @@ impl Writes {
     pub fn add(&mut self, moment: Moment, writes: &[LoggedWrite]) {
         // After a correction of the clock, a span of time can be several ranges of indexes.
         self.is_open &= self.filter.spans(moment);
-        if writes.iter().any(|write| !write.keys.is_empty() || write.prefix.is_some()) {
+        // The writes without keys belong to it too, so that the undo can say which of them stay.
+        if !writes.is_empty() {
             let open = self.ranges.pop_if(|_| self.is_open);
             let last = moment.index.0;
             self.ranges.push(IndexRange {

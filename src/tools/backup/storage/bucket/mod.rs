@@ -131,6 +131,10 @@ impl Storage for Bucket {
         Ok(StoredFile(Arc::new(Download::open(self.client.clone(), name)?)))
     }
 
+    fn open_for_lookups(&self, name: &str) -> io::Result<StoredFile> {
+        Ok(StoredFile(Arc::new(Download::open(self.client.clone(), name)?.for_lookups())))
+    }
+
     fn create(&self, name: &str, bytes: u64) -> io::Result<Box<dyn NewFile>> {
         Ok(Box::new(Upload::new(self.client.clone(), name, bytes)))
     }

@@ -1,6 +1,7 @@
 //! Reads and uploads objects in parts, so that one part bounds the memory and the cost of a retry.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,12 +18,18 @@ use crate::snapshot::ReadAt;
 const PART_BYTES: u64 = 8 << 20;
 /// S3's limit on the parts of one object. An object above 78 GiB therefore has larger parts.
 const PARTS_MAX: u64 = 10_000;
+/// The sizes of a lookup's request. The smallest usually covers the headers or the footers of a file.
+const LOOKUP_BYTES_MIN: u64 = 4 << 10;
+const LOOKUP_BYTES_MAX: u64 = 2 * PART_BYTES;
+/// A request that continues the one before is this many times as large, up to a part.
+const READ_AHEAD_FACTOR: u64 = 4;
 
 /// An object that is open for reading.
 pub struct Download {
     client: Arc<Client>,
     key: Key,
     bytes: u64,
+    is_for_lookups: bool,
     /// The offset and the content of the part that was read last.
     part: Mutex<(u64, Bytes)>,
 }
@@ -31,7 +38,24 @@ impl Download {
     pub fn open(client: Arc<Client>, name: &str) -> io::Result<Download> {
         let key = client.key(name);
         let bytes = client.read(async |s3| s3.head(&key).await)?.size;
-        Ok(Download { client, key, bytes, part: Mutex::default() })
+        Ok(Download { client, key, bytes, is_for_lookups: false, part: Mutex::default() })
+    }
+
+    /// Makes each read request only its own bytes, unless it continues the one before.
+    pub fn for_lookups(self) -> Download {
+        Download { is_for_lookups: true, ..self }
+    }
+
+    /// Returns the range to request for `wanted` bytes at `offset`, after the range `last`.
+    fn next_range(&self, last: Range<u64>, offset: u64, wanted: u64) -> Range<u64> {
+        let (start, bytes) = if self.is_for_lookups {
+            let last_bytes = if offset == last.end { last.end - last.start } else { 0 };
+            let ahead_bytes = (READ_AHEAD_FACTOR * last_bytes).min(PART_BYTES);
+            (offset, wanted.max(ahead_bytes).clamp(LOOKUP_BYTES_MIN, LOOKUP_BYTES_MAX))
+        } else {
+            (offset - offset % PART_BYTES, PART_BYTES)
+        };
+        start..self.bytes.min(start.saturating_add(bytes))
     }
 }
 
@@ -40,14 +64,16 @@ impl ReadAt for Download {
         if offset >= self.bytes {
             return Ok(0);
         }
-        let (mut part, start) = (self.part.lock(), offset - offset % PART_BYTES);
-        if part.0 != start || part.1.is_empty() {
+        let mut part = self.part.lock();
+        let last = part.0..part.0 + part.1.len() as u64;
+        if !last.contains(&offset) {
             self.client.check_stop()?;
-            let end = self.bytes.min(start.saturating_add(PART_BYTES));
-            let bytes = self.client.read(async |s3| s3.get_range(&self.key, start..end).await)?;
-            *part = (start, bytes);
+            let range = self.next_range(last, offset, buffer.len() as u64);
+            let bytes =
+                self.client.read(async |s3| s3.get_range(&self.key, range.clone()).await)?;
+            *part = (range.start, bytes);
         }
-        let rest = part.1.get((offset - start) as usize..).unwrap_or_default();
+        let rest = part.1.get((offset - part.0) as usize..).unwrap_or_default();
         let count = rest.len().min(buffer.len());
         buffer[..count].copy_from_slice(&rest[..count]);
         Ok(count)

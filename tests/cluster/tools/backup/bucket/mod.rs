@@ -97,6 +97,34 @@ fn a_key_returns_from_an_encrypted_backup_that_used_no_local_file() {
 }
 
 #[test]
+fn a_key_is_read_with_requests_for_its_own_blocks() {
+    let Some((cluster, minio)) = node_and_store() else { return };
+    write_keys(&cluster);
+    super::in_place::fill_snapshot(&cluster);
+    let (at, fetched) = (super::last_index(&cluster), Arc::new(AtomicUsize::new(0)));
+    let counted = fetched.clone();
+    let address = gateway::start(&minio.address, move |head| {
+        let range =
+            head.lines().find_map(|line| line.strip_prefix("range: bytes=")?.split_once('-'));
+        if let Some((first, last)) = range.filter(|_| head.contains(".snapshot ")) {
+            let [first, last] = [first, last].map(|it| it.parse::<usize>().expect("an offset"));
+            counted.fetch_add(last + 1 - first, Ordering::Relaxed);
+        }
+        Fate::Passes
+    });
+    let encrypted =
+        (format!("secret --encrypt-to {}", KEYS[0].0), "secret --decrypt-with key0.txt");
+    for (to, from) in [("plain".to_owned(), "plain"), encrypted] {
+        let back_up = format!("backup --config cluster.toml --to s3://bucket/{to}");
+        Tools(&cluster, &minio.address).run(&back_up).succeeds_with(&[]);
+        let history = format!("history --from s3://bucket/{from} --key key:100 --at {at}");
+        Tools(&cluster, &address).run(&history).succeeds_with(&["string of 20,000 bytes"]);
+        let bytes = fetched.swap(0, Ordering::Relaxed);
+        assert!((20_000..2_000_000).contains(&bytes), "{bytes} of 4 MB from {from}");
+    }
+}
+
+#[test]
 fn a_flushall_is_undone_from_a_store_that_was_unreachable() {
     let mut cluster = Cluster::start();
     let Some(mut minio) = Minio::started() else { return };

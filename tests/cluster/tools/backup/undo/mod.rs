@@ -10,6 +10,7 @@ mod model;
 mod no_ops;
 mod queues;
 mod splits;
+mod unreverted;
 
 use std::fs::File;
 use std::io::{Read, Write};
