@@ -116,6 +116,11 @@ fn the_backups_of_old_releases_give_the_same_keys_as_their_restore() {
         arakoon(&cluster, &format!("{RESTORE} --reset-users --decrypt-with key0.txt"))
             .succeeds_with(&[]);
         cluster.start_all();
+        // The stream of a feed is never set back, so it is not compared.
+        let Reply::Array(feeds) = ask(&cluster, &["AK.FEED", "LIST"]) else { panic!("no list") };
+        let is_feed = |key: &Reply| {
+            feeds.iter().any(|feed| matches!(feed, Reply::Array(fields) if fields[1] == *key))
+        };
         let dumps = || {
             let Reply::Array(keys) = ask(&cluster, &["KEYS", "*"]) else { panic!("no list") };
             let mut client = cluster.connect(0).expect("connects");
@@ -124,14 +129,8 @@ fn the_backups_of_old_releases_give_the_same_keys_as_their_restore() {
                 let dump = client.pipeline(&[vec![&b"DUMP"[..], name]]).expect("a reply");
                 (name.clone(), dump)
             };
-            keys.iter().map(&mut dump).collect::<Vec<_>>()
+            keys.iter().filter(|key| !is_feed(key)).map(&mut dump).collect::<Vec<_>>()
         };
-        let Reply::Array(feeds) = ask(&cluster, &["AK.FEED", "LIST"]) else { panic!("no list") };
-        for feed in feeds {
-            let Reply::Array(fields) = feed else { panic!("no feed") };
-            let Reply::Bulk(stream) = &fields[1] else { panic!("no stream") };
-            ask(&cluster, &["AK.FEED", "DROP", str::from_utf8(stream).expect("text")]);
-        }
         let restored = dumps();
         ask(&cluster, &["FLUSHDB"]);
         let copy =
