@@ -131,7 +131,7 @@ impl Replica {
     /// Returns whether this node may start an election now.
     pub(super) fn may_campaign(&self) -> bool {
         let mut lists = std::iter::once(&self.members.list).chain(&self.members.hint);
-        self.willing() && !self.is_removed() && lists.any(|list| self.may_lead_under(list))
+        self.willing() && !self.has_left() && lists.any(|list| self.may_lead_under(list))
     }
 
     /// Returns whether an election needs `node`. Other members are left alone, because a promise

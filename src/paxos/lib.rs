@@ -56,6 +56,11 @@
 //! changes at most one vote. Every admitted node replies to every request, and the candidate or
 //! leader decides by its own list whose replies count.
 //!
+//! # Takeovers (`takeover.rs`)
+//!
+//! The standby of a lost cluster agrees on one successor. A node of the old cluster that hears of it is
+//! *fenced*, and ignores all inputs.
+//!
 //! # Not included
 //!
 //! Nodes are assumed to be honest. A malformed message cannot cause a panic, but a lying node can
@@ -84,6 +89,7 @@ mod replica;
 mod saves;
 mod settings;
 mod survey;
+mod takeover;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -104,6 +110,7 @@ pub use reconfiguration::ChangeRefused;
 pub use replica::{Event, NotLeader, ReadRequest, Reader, Ready, Recovered, Replica};
 pub use settings::{CLOCK_RATE_BOUND_PPM, LEASE_US_MAX, Settings, large_write_us};
 pub use survey::Ability;
+pub use takeover::{HeirPromise, Proposal, TAIL_MAX, Takeover, Vote};
 pub use types::{
     Ballot, DurableState, Entry, Incarnation, Index, NodeId, Position, Rank, Save, SaveId, Value,
 };

@@ -204,6 +204,8 @@ pub struct Replica {
     /// The replicated clock by which keys expire, as set by [`Replica::set_time`].
     pub(super) time_ms: u64,
     pub(super) catching_up: bool,
+    /// See [`Replica::fence`].
+    is_fenced: bool,
     /// This node makes no promise before this time, because a lease granted before the restart may
     /// still be valid.
     pub(super) restart_wait_until_us: u64,
@@ -277,6 +279,7 @@ impl Replica {
             round_seen,
             time_ms: 0,
             catching_up: false,
+            is_fenced: false,
             restart_wait_until_us: now_us + wait_us,
             // A node that lost its disk, and cannot vote yet, does not know which leader it granted
             // a lease to. So it must wait until that lease has expired, even if it receives a
@@ -330,7 +333,7 @@ impl Replica {
     /// Advances the time and runs the timers that are due.
     pub fn tick(&mut self, now_us: u64) {
         self.advance(now_us);
-        if self.is_removed() {
+        if self.has_left() {
             return;
         }
         self.tick_bootstrap();
@@ -352,7 +355,7 @@ impl Replica {
         message: Message,
     ) {
         self.advance(now_us);
-        if !self.members.others.contains(from) || self.is_removed() || !message.is_plausible() {
+        if !self.members.others.contains(from) || self.has_left() || !message.is_plausible() {
             return;
         }
         let mut is_replaced = incarnation < self.lowest_sender(from, &message);
@@ -400,6 +403,23 @@ impl Replica {
             | Message::CanCommit { .. } => self.on_health_message(from, incarnation, message),
         }
         self.check_invariants();
+    }
+
+    /// Ends this node's part in its cluster, which has a successor. It neither leads, votes nor follows again.
+    pub fn fence(&mut self) {
+        if !plants(Bug::FencedNodeVotes) {
+            self.step_down("the standby has taken over");
+            (self.role, self.is_fenced) = (Role::Follower, true);
+        }
+    }
+
+    /// Returns whether [`Replica::fence`] has been called.
+    pub fn is_fenced(&self) -> bool {
+        self.is_fenced
+    }
+
+    pub(super) fn has_left(&self) -> bool {
+        self.is_fenced || self.is_removed()
     }
 
     /// Returns the lowest incarnation of the member `from` whose `message` this node handles.

@@ -43,6 +43,10 @@ pub enum Bug {
     StreamCreditIgnored,
     /// A proxy does not close the round of a client that has gone, or that it has answered with an error.
     AbandonedRoundStaysOpen,
+    /// A node that hears of a takeover goes on voting in the old cluster.
+    FencedNodeVotes,
+    /// A fenced node serves again after a restart.
+    RestartLiftsFence,
     /// A node whose snapshot differs from the majority's goes on as before.
     DivergedNodeServes,
     /// A node sends its snapshot to another, although a third has different data and no majority decides.

@@ -287,6 +287,7 @@ impl World {
         let (before, last) = (rows(&replayed.store), replayed.applied.index);
         let old = ClusterRecord::read(&replayed.store.read()).expect("the store is in memory");
         let cluster = NewCluster {
+            list: None,
             identity: Identity(self.rng.u128(..)),
             members: node_settings(&self.plan, 0).membership.names(),
             member_id: NodeId(0),

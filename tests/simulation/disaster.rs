@@ -145,6 +145,7 @@ impl World {
 
     fn new_cluster(&self, node: usize, incarnation: Incarnation, identity: u128) -> NewCluster {
         NewCluster {
+            list: None,
             identity: Identity(identity),
             members: (1..=self.plan.member_count).map(|number| format!("n{number}")).collect(),
             member_id: NodeId(node as u8),

@@ -9,6 +9,7 @@ pub mod open;
 mod options;
 pub mod prefilled;
 pub mod replacement;
+pub mod takeover;
 pub mod users_marker;
 
 pub use crate::node::copy_mark;

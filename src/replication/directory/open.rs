@@ -256,6 +256,7 @@ fn settings(options: &ServerOptions, store: StoreOptions, early_stop: &EarlyStop
         serving: ServingSettings {
             has_replica_reads: config.cluster.replica_reads == ReplicaReads::Consistent,
             preferred_zone: config.cluster.preferred_zone.clone(),
+            ..ServingSettings::default()
         },
         membership,
         store,
@@ -278,6 +279,7 @@ pub fn new_cluster(options: &ServerOptions) -> NewCluster {
         identity,
         cluster_file: ClusterIdentity::new(identity, members.clone()).encode(),
         members,
+        list: None,
         member_id: options.membership.own_id(),
         skips_failed_commands: false,
         resets_users: false,

@@ -196,6 +196,8 @@ pub enum Input {
     ChangeMembers(Box<MemberRequest>),
     /// Another node has reported this chosen member list in a handshake.
     MembersHeard(Box<MemberList>),
+    /// The standby has taken over from this cluster.
+    Fence,
     /// A client's read or a barrier needs a read index from the master.
     AwaitReadIndex(ReadIndexUser),
     /// Clients read from this master, so it must keep renewing its read lease.

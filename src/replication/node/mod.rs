@@ -16,6 +16,7 @@
 //! | [`runtime`] | Runs the threads of a real node. |
 //! | [`timings`] | Measures the stages of a write. |
 //! | [`disaster_recovery`] | Starts a new cluster from one survivor (`arakoon recover`). |
+//! | [`takeover`] | Lets the standby replace a lost cluster, and fences the old nodes. |
 //! | [`backup`] | Serves, writes, verifies and restores backups. |
 //!
 //! The files beside them hold the types that these modules and the server exchange.
@@ -48,6 +49,7 @@ pub mod standby;
 pub mod startup;
 mod status;
 mod submission;
+pub mod takeover;
 pub mod timings;
 mod tracking;
 mod version_gate;

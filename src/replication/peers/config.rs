@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::paxos::{Incarnation, Membership, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId, Takeover};
 
 use super::handshake::Channel;
 use super::handshake_state::ClusterDescription;
 use super::profile::Profile;
 use super::proxy_links::ProxyLinks;
+use super::takeovers::TakeoverNews;
 use super::tls::PeerTls;
 
 /// Called for each received frame with the sender's member id and incarnation, the channel, and the
@@ -53,4 +54,24 @@ pub struct PeersConfig {
     pub profile: Arc<Profile>,
     /// Returns this node's present standing. It must not block.
     pub standing: Arc<dyn Fn() -> Standing + Send + Sync>,
+    /// Tells and takes the news of takeovers.
+    pub takeovers: Option<Arc<dyn TakeoverNews>>,
+}
+
+impl PeersConfig {
+    pub(super) fn known_takeovers(&self) -> Option<Vec<Takeover>> {
+        self.takeovers.as_ref().map(|it| it.known())
+    }
+
+    /// Passes on the takeovers in the handshake of an authenticated peer. `identity` is this node's.
+    pub(super) fn hear_takeovers(
+        &self,
+        identity: Option<u128>,
+        heard: Option<&[Takeover]>,
+        theirs: Option<&ClusterDescription>,
+    ) {
+        if let (Some(news), Some(heard @ [_, ..])) = (&self.takeovers, heard) {
+            news.hear(identity, heard, theirs.and_then(|it| it.list.as_ref()));
+        }
+    }
 }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 
 use crate::net::tls::HANDSHAKE_BYTE;
-use crate::paxos::{Incarnation, Membership, NodeId};
+use crate::paxos::{Incarnation, Membership, NodeId, Takeover};
 
 use super::decode::decode;
 use super::frame::{invalid, put_frame, read_frame, read_more};
@@ -71,7 +71,9 @@ pub(super) struct Hello {
     pub(super) channel: Channel,
     /// The dialer's description of its cluster. Without it, the dialer is refused.
     pub(super) description: Option<ClusterDescription>,
+    /// A dialer of this release that sends none only wants the reply, and is refused.
     pub(super) introduction: Option<Introduction>,
+    pub(super) takeovers: Option<Vec<Takeover>>,
 }
 
 /// The acceptor's reply to a [`Hello`].
@@ -82,6 +84,7 @@ pub(super) struct Reply {
     pub(super) description: Option<ClusterDescription>,
     /// The acceptor introduces itself only to a dialer that it accepts.
     pub(super) introduction: Option<Introduction>,
+    pub(super) takeovers: Option<Vec<Takeover>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,6 +113,7 @@ impl Hello {
             channel,
             description: Some(description),
             introduction: Some(introduction),
+            takeovers: None,
         }
     }
 
@@ -230,7 +234,7 @@ pub(super) async fn receive_hello(
         let reason =
             format!("peer protocol version {version} is not supported; expected {VERSION}");
         let verdict = Verdict::Refused(reason.clone());
-        reply(stream, &Reply { verdict, description: None, introduction: None }).await?;
+        reply(stream, &Reply { verdict, description: None, introduction: None, takeovers: None }).await?;
         return Err(invalid(reason));
     }
     let frame = read_frame(stream, buffer, HELLO_BYTES_MAX).await?;

@@ -20,6 +20,7 @@ use super::frame::{FRAME_BYTES_MAX, read_more, take_frame};
 use super::handshake::{Channel, Hello, Reply, Verdict, receive_hello, reply};
 use super::handshake_slots::{HandshakeSlots, Slot};
 use super::handshake_state::{HandshakeState, REPEAT_HANDSHAKE_AFTER, introduction, version_of};
+use super::takeovers;
 use super::tls::no_member;
 use crate::keyspace::SERVING_VERSION;
 use crate::net::tasks;
@@ -208,6 +209,9 @@ impl Inbound {
         let is_believed = is_own_cluster
             && version >= SERVING_VERSION
             && !tls.is_some_and(|tls| tls.names_a_removed_member(&stream, &membership));
+        let identity = self.handshake_state.identity();
+        let heard = hello.takeovers.as_deref().filter(|_| is_believed && !is_stranger);
+        self.config.hear_takeovers(identity, heard, hello.description.as_ref());
         if let Some(theirs) = hello.description.as_ref().filter(|_| is_believed)
             && self.handshake_state.has_newer_list(theirs)
             && theirs
@@ -227,8 +231,13 @@ impl Inbound {
         if hello.claims_for_other_cluster(&membership, self.handshake_state.identity()) {
             self.handshake_state.note_claim(&hello.from_name);
         }
-        let reason = hello
-            .reason_to_refuse(&membership, self.handshake_state.identity())
+        let takeovers = self.config.known_takeovers().filter(|_| is_own_cluster);
+        let theirs = hello.description.as_ref().and_then(|it| it.identity);
+        let nodes = [(&*hello.from_name, theirs), (&*membership.own().name, identity)];
+        let is_question = hello.takeovers.is_some() && hello.introduction.is_none();
+        let reason = (is_question.then(String::new))
+            .or_else(|| takeovers::reason_to_refuse(takeovers.as_deref()?, nodes))
+            .or_else(|| hello.reason_to_refuse(&membership, identity))
             .or_else(|| self.handshake_state.versions.reason_to_refuse(&hello.from_name, version))
             .or_else(|| self.duplicate_name(&hello));
         let mut description = self.handshake_state.description(&self.config);
@@ -236,11 +245,12 @@ impl Inbound {
         let description = Some(description);
         if let Some(reason) = reason {
             let verdict = Verdict::Refused(reason.clone());
-            reply(&mut stream, &Reply { verdict, description, introduction: None }).await?;
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, reason));
+            reply(&mut stream, &Reply { verdict, description, introduction: None, takeovers }).await?;
+            let kind = if is_question { io::ErrorKind::ConnectionReset } else { io::ErrorKind::PermissionDenied };
+            return Err(io::Error::new(kind, reason));
         }
         let introduction = Some(introduction(&self.config, *self.incarnation.borrow()));
-        reply(&mut stream, &Reply { verdict: Verdict::Accepted, description, introduction })
+        reply(&mut stream, &Reply { verdict: Verdict::Accepted, description, introduction, takeovers })
             .await?;
         Ok((stream, hello))
     }

@@ -7,7 +7,7 @@
 //! checksum. With [`PeerTls`], all of that happens inside TLS.
 //!
 //! The handshake also carries the newest chosen member list, from which a node that was down learns
-//! about new members or its own removal, and each node's [`Profile`].
+//! about new members or its own removal, each node's [`Profile`], and the [`TakeoverNews`].
 //!
 //! Invariants:
 //! - The frames of one channel may be lost, but are never reordered.
@@ -33,6 +33,7 @@ mod outbound;
 mod profile;
 mod proxy_links;
 mod queue;
+mod takeovers;
 mod tls;
 mod transport;
 mod versions;
@@ -48,6 +49,7 @@ pub use handshake_state::{AddressProblem, ClusterDescription};
 pub use older_release::reason_not_to_start;
 pub use profile::Profile;
 pub use proxy_links::ProxyLinks;
+pub use takeovers::{TakeoverNews, ask_standby};
 pub use tls::PeerTls;
 pub use transport::{PeerStatus, Peers};
 pub use versions::{CountedVersion, PeerVersions};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::handshake::{Channel, Hello, send_hello};
+use super::handshake::{Channel, Hello, Reply, send_hello};
 use super::handshake_state::{ClusterDescription, version_of};
 use super::tls::PeerTls;
 use super::versions::runs_older_release;
@@ -28,22 +28,32 @@ pub async fn reason_not_to_start(
     membership: &Arc<Membership>,
     tls: Option<&Arc<PeerTls>>,
 ) -> Option<String> {
-    let mut questions = JoinSet::new();
     let has_data = |id: &NodeId| membership.get(*id).is_some_and(|it| !it.is_witness());
-    for to in membership.other_ids().filter(has_data) {
-        let (membership, tls) = (membership.clone(), tls.cloned());
-        questions.spawn(async move {
-            let answer = timeout(ANSWER_TIMEOUT, ask(&membership, tls.as_deref(), to)).await;
-            Some((answer.ok()?.ok()?, to))
-        });
-    }
-    let (version, node) = questions.join_all().await.into_iter().flatten().max()?;
+    let replies = ask_each(membership, tls, membership.other_ids().filter(has_data), ANSWER_TIMEOUT).await;
+    let (version, node) = replies.iter().map(|(it, node)| (version_of(it.description.as_ref()), *node)).max()?;
     (version < SERVING_VERSION).then(|| runs_older_release(membership.name(node), version))
 }
 
-/// Returns the highest cluster version that the member `to` supports. Its reply says that, whether
+/// Returns the replies to a handshake that `members` send within `limit`. A reply describes its node, whether
 /// or not it accepts the handshake.
-async fn ask(membership: &Membership, tls: Option<&PeerTls>, to: NodeId) -> io::Result<u16> {
+pub(super) async fn ask_each(
+    membership: &Arc<Membership>,
+    tls: Option<&Arc<PeerTls>>,
+    members: impl Iterator<Item = NodeId>,
+    limit: Duration,
+) -> Vec<(Reply, NodeId)> {
+    let mut questions = JoinSet::new();
+    for to in members {
+        let (membership, tls) = (membership.clone(), tls.cloned());
+        questions.spawn(async move {
+            let answer = timeout(limit, ask(&membership, tls.as_deref(), to)).await;
+            Some((answer.ok()?.ok()?, to))
+        });
+    }
+    questions.join_all().await.into_iter().flatten().collect()
+}
+
+async fn ask(membership: &Membership, tls: Option<&PeerTls>, to: NodeId) -> io::Result<Reply> {
     let member = membership.get(to).ok_or(io::ErrorKind::NotFound)?;
     let mut stream = Stream::connect_or_retry(&member.peer_address).await?;
     if let Some(tls) = tls {
@@ -61,6 +71,7 @@ async fn ask(membership: &Membership, tls: Option<&PeerTls>, to: NodeId) -> io::
         channel: Channel::Bulk,
         description: Some(description),
         introduction: None,
+        takeovers: Some(Vec::new()),
     };
-    Ok(version_of(send_hello(&mut stream, &hello).await?.description.as_ref()))
+    send_hello(&mut stream, &hello).await
 }

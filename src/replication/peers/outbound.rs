@@ -291,9 +291,10 @@ impl Outbound {
         let ours = self.handshake_state.description(&self.config);
         let identity = ours.identity;
         let own = introduction(&self.config, incarnation);
-        let hello = Hello::ours(membership, own, self.to, self.channel, ours);
+        let mut hello = Hello::ours(membership, own, self.to, self.channel, ours);
+        hello.takeovers = self.config.known_takeovers();
         let reply = send_hello(&mut stream, &hello).await;
-        let Reply { verdict, description, introduction } = match reply {
+        let Reply { verdict, description, introduction, takeovers } = match reply {
             Err(error) if stream.is_tls() && is_closed(&error) => {
                 return Err(io::Error::new(error.kind(), CLOSED_AFTER_TLS));
             }
@@ -307,6 +308,7 @@ impl Outbound {
         if let Some(reason) = too_old.filter(|_| is_known) {
             return Err(self.record_refusal(&reason, None));
         }
+        self.config.hear_takeovers(identity, takeovers.as_deref(), description.as_ref());
         if let Some(theirs) =
             description.as_ref().filter(|it| self.handshake_state.has_newer_list(it))
         {

@@ -56,7 +56,7 @@ fn accepted() -> Reply {
         members: vec![],
         list: None,
     };
-    Reply { verdict: Verdict::Accepted, description: Some(description), introduction: None }
+    Reply { verdict: Verdict::Accepted, description: Some(description), introduction: None, takeovers: None }
 }
 
 async fn wait_for(condition: impl Fn() -> bool) {
@@ -90,6 +90,7 @@ async fn listeners(count: usize) -> (Vec<TcpListener>, PeersConfig) {
         tls: None,
         profile: Arc::default(),
         standing: Arc::new(Standing::default),
+        takeovers: None,
     };
     (listeners, config)
 }
@@ -460,7 +461,7 @@ async fn a_connection_carries_frames_until_its_successor_is_ready() {
     let acceptor = listeners.pop().expect("two listeners");
     let node = start(&config, 0, listeners.pop().expect("two listeners"));
     let description = Some(HandshakeState::new(&config).description(&config));
-    let accepted = Reply { verdict: Verdict::Accepted, description, introduction: None };
+    let accepted = Reply { verdict: Verdict::Accepted, description, introduction: None, takeovers: None };
     let next_hello = async || {
         let (mut stream, _) = acceptor.accept().await.expect("a connection");
         let hello = receive_hello(&mut stream, &mut BytesMut::new()).await.expect("a hello");

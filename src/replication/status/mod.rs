@@ -384,6 +384,11 @@ impl Health {
             || self.trouble.as_ref().is_some_and(|it| it.starts_with("DIVERGED"))
     }
 
+    /// Returns whether the standby has taken over from the node's cluster.
+    pub fn is_fenced(&self) -> bool {
+        self.trouble.as_ref().is_some_and(|it| it.starts_with("FENCED"))
+    }
+
     /// Returns whether the node runs on a directory that the cluster ignores.
     pub fn has_outdated_directory(&self) -> bool {
         self.trouble.as_ref().is_some_and(|it| it.starts_with("OUTDATED DIRECTORY"))

@@ -32,6 +32,16 @@ pub fn trouble(
     };
     let refusal = || membership.ids().find_map(&refusal_of);
     let silent = || membership.other_ids().filter(|it| !is_connected(*it)).collect::<Vec<_>>();
+    if status.refusal == Refusal::FENCED {
+        return Some(
+            "FENCED: the standby has taken over, so it serves nothing; run `arakoon standby return`. If the \
+             other region is lost too, stop it and run `arakoon recover`"
+                .to_owned(),
+        );
+    }
+    if status.refusal == Refusal::AWAITS_HEIRS {
+        return Some("has taken over, and serves once most nodes of its region have its data".to_owned());
+    }
     if status.refusal == Refusal::Empty {
         let found = refusal().unwrap_or_else(|| match names(silent()).as_str() {
             "" => "is empty".to_owned(),

@@ -17,7 +17,7 @@ pub(crate) const ORIGIN_TEXT_BYTES_MAX: usize = 256;
 /// The request that makes a connection [shared](super::multiplex). Nothing else may be on its way. The reply
 /// is the number of the node's threads for clients, and only packets follow it.
 pub(crate) const SHARE: [&[u8]; 2] = [NAME, b"share"];
-/// The bytes that end an [`Answer`]. They announce [`SHARE`] with pings and moves, and nodes before 0.9.0
+/// The bytes that follow an [`Answer`]. They announce [`SHARE`] with pings and moves, and nodes before 0.9.0
 /// lack them.
 const OFFERS: [u8; 2] = [1, 1];
 /// Why a node refuses the clients of a proxy before 0.9.0.
@@ -99,6 +99,9 @@ pub struct Answer {
     pub knows_master: bool,
     /// The cluster's `lease`.
     pub lease_ms: u64,
+    /// The hashes of the identities from which a standby has taken over. If there are any, they follow the offers.
+    #[serde(skip)]
+    pub replaced: Vec<u64>,
 }
 
 impl Control {
@@ -111,14 +114,19 @@ impl Control {
 impl Answer {
     /// Returns the reply that carries this answer.
     pub fn reply(&self) -> Reply {
-        Reply::bulk(protocol::encode(&(self, OFFERS)))
+        match self.replaced.is_empty() {
+            true => Reply::bulk(protocol::encode(&(self, OFFERS))),
+            false => Reply::bulk(protocol::encode(&(self, OFFERS, &self.replaced))),
+        }
     }
 
     /// Decodes the reply to a probe. The error says what is wrong with the node.
     pub fn decode(reply: &Reply) -> Result<Answer, String> {
         match reply {
-            Reply::Bulk(bytes) => match postcard::from_bytes::<(Answer, [u8; 2])>(bytes) {
-                Ok((answer, OFFERS)) => Ok(answer),
+            Reply::Bulk(bytes) => match postcard::take_from_bytes::<(Answer, [u8; 2])>(bytes) {
+                Ok(((answer, OFFERS), rest)) => {
+                    Ok(Answer { replaced: postcard::from_bytes(rest).unwrap_or_default(), ..answer })
+                }
                 _ => Err(OUTDATED_NODE.into()),
             },
             Reply::Error(text) if !text.starts_with("ERR unknown command") => {
@@ -146,7 +154,11 @@ mod tests {
         };
         let bytes = b"\x01\0\0\0\0\x01\x03a:1\x07\0\x64\x01\x01";
         assert_eq!(answer.reply(), Reply::bulk(&bytes[..]));
-        assert_eq!(Answer::decode(&answer.reply()), Ok(answer));
+        let successor = Answer { replaced: vec![9], ..answer.clone() };
+        assert_eq!(successor.reply(), Reply::bulk([&bytes[..], b"\x01\x09"].concat()));
+        for answer in [answer, successor] {
+            assert_eq!(Answer::decode(&answer.reply()), Ok(answer));
+        }
         // These are the answers of 0.8.0, 0.4.0 and 0.3.0.
         for missing in [1, 2, 5] {
             let reply = Reply::bulk(&bytes[..bytes.len() - missing]);

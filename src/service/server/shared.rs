@@ -33,6 +33,7 @@ use super::users::{Knowledge, Users};
 use crate::keyspace::ClusterRecord;
 use crate::node::Eviction;
 use crate::node::snapshot::SnapshotDirectory;
+use crate::node::takeover::Agent;
 use crate::proxy;
 use crate::server::blocking::order::Order;
 use crate::server::threads::relay::Relay;
@@ -56,6 +57,8 @@ pub struct Shared {
     pub eviction: OnceLock<Arc<Eviction>>,
     /// The snapshots of the running node, which also have the status of its background check.
     pub(super) snapshots: OnceLock<SnapshotDirectory>,
+    /// The running node's part in takeovers.
+    pub(super) takeovers: OnceLock<Arc<Agent>>,
     /// The settings that CONFIG SET changes.
     pub parameters: Parameters,
     /// The thread that does client-related work on behalf of the consensus thread, so that
@@ -119,6 +122,7 @@ impl Shared {
             blocked: Arc::default(),
             eviction: OnceLock::new(),
             snapshots: OnceLock::new(),
+            takeovers: OnceLock::new(),
             parameters: Parameters::default(),
             relay: Relay::default(),
             tls: NodeTls::default(),

@@ -86,7 +86,8 @@ pub(super) fn setting_names(args: &[Bytes]) -> Option<Vec<Bytes>> {
 
 pub(super) fn member_change(args: &[Bytes]) -> Option<Vec<Bytes>> {
     let only_reads = ["LIST", "JOIN", "DESCRIBE", "HELP"].iter().any(|word| is(&args[1], word));
-    arguments(args).filter(|_| !only_reads)
+    let only_polls = is(&args[1], "TAKEOVER") && args.get(2).is_some_and(|it| is(it, "STATE"));
+    arguments(args).filter(|_| !only_reads && !only_polls)
 }
 
 /// Shows whether AK.IMPORT BEGIN merges or replaces.

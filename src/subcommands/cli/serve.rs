@@ -205,7 +205,10 @@ pub(super) fn run_node(
         }
         Ended::Superseded(above) => {
             notify::status("restarting");
-            open::prepare_restart(options, above)?;
+            // Any other restart opens the data only once its ports answer, since that can take long.
+            if above > Incarnation(0) {
+                open::prepare_restart(options, above)?;
+            }
             Err(restart::exec_self()).context("cannot restart the process")
         }
     }

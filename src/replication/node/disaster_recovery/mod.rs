@@ -17,6 +17,7 @@ mod tests;
 use std::cell::LazyCell;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use crate::command::apply::{ApplyError, reset_users};
 use crate::command::batch::Batch;
@@ -27,7 +28,7 @@ use crate::keyspace::{
 use crate::node::apply::Applier;
 use crate::node::backup::protocol::real_ms;
 use crate::node::environment::{Applied, ApplyJob};
-use crate::node::members_row::forget_members;
+use crate::node::members_row::{change_members, forget_members, set_member_list};
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotInfo};
 use crate::node::startup::{OpenedNode, StartError, finish_switch, switch, verify_log};
 use crate::paxos::{
@@ -43,6 +44,8 @@ pub use self::salvage::{Salvaged, salvage};
 
 /// How many bytes of log entries to read at a time.
 const READ_BYTES: usize = 1 << 20;
+/// How often progress is logged.
+const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 
 /// Why a recovery failed.
 #[derive(Debug, thiserror::Error)]
@@ -113,6 +116,8 @@ pub struct NewCluster {
     pub identity: Identity,
     /// The members' names, by member id.
     pub members: Vec<String>,
+    /// The first member list, in which only the survivor votes. Without one, the nodes bootstrap.
+    pub list: Option<MemberList>,
     /// The survivor's member id in the new cluster.
     pub member_id: NodeId,
     /// The survivor's new incarnation, which identifies one lifetime of its disk. A higher one is
@@ -148,6 +153,23 @@ pub enum Progress {
     Replayed(Index),
     /// The number of bytes of rows written to the new snapshot so far.
     Written(u64),
+}
+
+/// Logs the start of each phase, and its progress every few seconds.
+pub fn log_progress(last: Index) -> impl FnMut(Progress) {
+    let mut logged = None;
+    move |progress| {
+        let phase = std::mem::discriminant(&progress);
+        if logged.is_some_and(|(of, at): (_, Instant)| of == phase && at.elapsed() < PROGRESS_EVERY)
+        {
+            return;
+        }
+        logged = Some((phase, Instant::now()));
+        match progress {
+            Progress::Replayed(index) => tracing::info!(%index, %last, "replaying the log"),
+            Progress::Written(bytes) => tracing::info!(bytes, "writing the snapshot"),
+        }
+    }
 }
 
 /// Summarizes the directory of a stopped node without opening its store. Returns `None` if it holds
@@ -308,12 +330,25 @@ pub fn stage(
     log.require_cluster_version(ClusterRecord::read_version(&frozen.view)?)?;
     log.append(&Save {
         reset_to: Some(origin),
-        state: Some(DurableState { promised: origin.ballot, ..DurableState::default() }),
+        state: Some(first_state(cluster, origin.ballot)),
         chosen: origin.index,
         ..Save::default()
     })?;
     log.sync()?;
     Ok(new)
+}
+
+/// Returns the Paxos state of the first node of `cluster`, whose log begins under `origin`.
+fn first_state(cluster: &NewCluster, origin: Ballot) -> DurableState {
+    let ids = (0..=u8::MAX).map(NodeId).take(cluster.list.as_ref().map_or(0, |it| it.members.len()));
+    let admitted = |id| if id == origin.node { origin.incarnation } else { Incarnation(0) };
+    DurableState {
+        promised: origin,
+        members: ids.map(admitted).collect(),
+        voting: cluster.list.is_some(),
+        member_list: cluster.list.clone(),
+        ..DurableState::default()
+    }
 }
 
 /// Applies the whole log, and flushes along the way so that memory stays within the store's limit.
@@ -413,6 +448,11 @@ fn state_at(
     let mut rows = store.entry();
     record.write(&mut rows);
     forget_members(&mut rows);
+    if let Some(list) = &cluster.list {
+        set_member_list(&mut rows, list)?;
+        let admitted = first_state(cluster, position.ballot).members;
+        change_members(&mut rows, |known| *known = admitted.iter().map(|it| it.0).collect())?;
+    }
     Skipped::forget(&mut rows);
     let mut effects = EntryEffects::default();
     // The ids of new collections contain the index, so this step and `reset_users` need different ones.

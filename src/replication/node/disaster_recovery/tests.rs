@@ -113,6 +113,7 @@ impl Machine {
         progress: &mut dyn FnMut(Progress),
     ) -> Result<PathBuf, RecoverError> {
         let cluster = NewCluster {
+            list: None,
             identity: NEW,
             members: names(),
             member_id: NodeId(0),

@@ -91,6 +91,10 @@ pub struct ServingSettings {
     pub has_replica_reads: bool,
     /// The zone in which the master should be.
     pub preferred_zone: Option<String>,
+    /// Whether the standby has taken over from this cluster.
+    pub is_fenced: bool,
+    /// A leader serves only once a member list of this epoch is chosen. It is 0 except after a takeover.
+    pub first_served_epoch: u64,
 }
 
 /// The settings and the recovered state from which a driver starts.
@@ -159,6 +163,7 @@ pub struct Driver {
     is_witness: bool,
     preferred_zone: Option<String>,
     serves_replica_reads: bool,
+    first_served_epoch: u64,
     replica_reads: ReplicaReads,
     replica: Replica,
     proposals: Proposals,
@@ -220,7 +225,10 @@ impl Driver {
     pub fn new(start: DriverSetup) -> Driver {
         let DriverSetup { settings, recovered, applied, now_us, .. } = start;
         let mut random = fastrand::Rng::with_seed(start.seed);
-        let replica = Replica::new(settings.clone(), recovered, random.u64(..), now_us);
+        let mut replica = Replica::new(settings.clone(), recovered, random.u64(..), now_us);
+        if start.serving.is_fenced {
+            replica.fence();
+        }
         let status = Arc::new(Status {
             role: Role::Joining,
             membership: start.membership.clone(),
@@ -285,6 +293,7 @@ impl Driver {
             membership: start.membership,
             members: MemberChanges::default(),
             preferred_zone: start.serving.preferred_zone,
+            first_served_epoch: start.serving.first_served_epoch,
             serves_replica_reads: start.serving.has_replica_reads,
             replica_reads: ReplicaReads::default(),
             proposals: Proposals::new(settings.lease_us),
@@ -552,6 +561,7 @@ impl Driver {
             Input::Bootstrap => self.request_bootstrap(now_us + BOOTSTRAP_REQUEST_US),
             Input::ChangeMembers(request) => self.on_member_request(*request),
             Input::MembersHeard(list) => self.on_members_heard(&list),
+            Input::Fence => self.replica.fence(),
             Input::AwaitReadIndex(waiter) => self.on_read(waiter),
             Input::WantReadLease => self.replica.want_read_lease(now_us),
             Input::WantVotes => self.votes_wanted_until_us = now_us + VOTES_WANTED_US,

@@ -27,7 +27,12 @@ impl Driver {
 
     /// Returns whether this node serves clients while it has its lease.
     pub(super) fn established(&self) -> bool {
-        self.has_taken_over() && !self.awaits_raise()
+        self.has_taken_over() && !self.awaits_raise() && !self.awaits_heirs()
+    }
+
+    /// Returns whether this cluster is a successor in which a minority of the former standby has the data.
+    fn awaits_heirs(&self) -> bool {
+        self.replica.state().member_list.as_ref().is_some_and(|it| it.epoch < self.first_served_epoch)
     }
 
     pub(super) fn serves(&self) -> bool {
@@ -56,8 +61,12 @@ impl Driver {
 
     /// Returns the error that clients get while this node cannot serve requests.
     pub(super) fn refusal(&self) -> Refusal {
+        if self.replica.is_fenced() {
+            return Refusal::FENCED;
+        }
         if self.replica.is_leader() {
             return match self.established() {
+                false if self.awaits_heirs() => Refusal::AWAITS_HEIRS,
                 false if self.applied.skipped.is_some() => Refusal::UNCONFIRMED,
                 false if self.replaces_store() => Refusal::Loading("the store is being rebuilt"),
                 false if self.awaits_raise() => AWAITS_RAISE,

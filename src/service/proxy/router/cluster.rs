@@ -1,6 +1,6 @@
-//! Keeps a proxy with one cluster: the one whose master it has found first.
+//! Keeps a proxy with one cluster: the one whose master it has found first, or its successor after a takeover.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Outcome;
 use crate::keyspace::ClusterOrigin;
@@ -11,6 +11,8 @@ use crate::proxy::control::Answer;
 const NEW_IDENTITY_AFTER_US: u64 = 10_000_000;
 /// How long after the first seed's answer a starting proxy waits for the others before it chooses a cluster.
 const SEEDS_TIMEOUT_US: u64 = 500_000;
+/// The most replaced identities that are kept. Each takeover adds one.
+const REPLACED_MAX: usize = 4096;
 
 /// The hashes of a cluster's name and identity. A new cluster serves before it has an identity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -37,6 +39,8 @@ pub struct ClusterChoice {
     seeds: BTreeMap<String, Option<(Cluster, u64)>>,
     first_answer_us: Option<u64>,
     replacements: u64,
+    /// The identities from which a standby has taken over. The proxy never uses them again.
+    replaced: BTreeSet<u64>,
 }
 
 impl Cluster {
@@ -87,6 +91,12 @@ impl ClusterChoice {
             Outcome::Silent => return Err(Problem::passing("it does not answer in time")),
             Outcome::Failed(reason) => return Err(Problem::passing(reason)),
         };
+        if self.replaced.len() < REPLACED_MAX {
+            self.replaced.extend(answer.replaced.iter().take(REPLACED_MAX));
+        }
+        if self.is_replaced(answer.identity) {
+            return Err(Problem::passing("the standby has taken over from its cluster"));
+        }
         match self.chosen {
             None => self.check_seeds(seeds, answer, now_us)?,
             Some(chosen) => self.check_chosen(chosen, answer, now_us)?,
@@ -96,6 +106,10 @@ impl ClusterChoice {
         }
         self.seen_at_us = now_us;
         Ok(answer)
+    }
+
+    fn is_replaced(&self, identity: Option<u64>) -> bool {
+        identity.is_some_and(|it| self.replaced.contains(&it))
     }
 
     fn note_seed(&mut self, address: &str, answer: Option<&Answer>, now_us: u64) {
@@ -113,7 +127,9 @@ impl ClusterChoice {
 
     /// Keeps the proxy from choosing one of several clusters by chance.
     fn check_seeds(&self, seeds: &[String], answer: &Answer, now_us: u64) -> Result<(), Problem> {
-        let contradicts = |(it, _): (Cluster, u64)| it.contradicts(&Cluster::of(answer));
+        let contradicts = |(it, _): (Cluster, u64)| {
+            it.contradicts(&Cluster::of(answer)) && !self.is_replaced(it.identity)
+        };
         if let Some((other, _)) = self.seeds.iter().find(|(_, it)| it.is_some_and(contradicts)) {
             return Err(Problem::mistake(&format!(
                 "--connect names nodes of several clusters, this one and that of {other}; correct it, or stop the wrong node and wait {} s",
@@ -139,6 +155,11 @@ impl ClusterChoice {
             ));
         }
         if chosen.includes(answer) {
+            return Ok(());
+        }
+        if answer.identity.is_some() && chosen.identity.is_some_and(|it| answer.replaced.contains(&it)) {
+            tracing::warn!("the standby has taken over; the proxy closes its clients, and uses the successor");
+            (self.chosen, self.replacements) = (Some(Cluster::of(answer)), self.replacements + 1);
             return Ok(());
         }
         if now_us < self.seen_at_us + NEW_IDENTITY_AFTER_US || !answer.is_master {

@@ -3,13 +3,17 @@
 use resp::Reply;
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::keyspace::Identity;
+use crate::node::takeover::Agent;
+use crate::peers::TakeoverNews;
 use crate::proxy::control::Answer;
 use crate::server::Backend;
 
 /// Returns the reply to a probe. A stranger learns only hashes; `names_members` adds the addresses.
-pub fn reply(backend: &dyn Backend, names_members: bool) -> Reply {
+pub fn reply(backend: &dyn Backend, takeovers: Option<&Agent>, names_members: bool) -> Reply {
     let (node, is_master) = (backend.topology(), backend.lease(u64::MAX).is_ok());
     let addresses = node.data_addresses();
+    let takeovers = takeovers.map(Agent::known).unwrap_or_default();
     let answer = Answer {
         is_master,
         // A replica's store may be waiting for its disk, and nobody needs its exact index.
@@ -24,6 +28,7 @@ pub fn reply(backend: &dyn Backend, names_members: bool) -> Reply {
         node: xxh3_64(format!("{} {}", node.name, node.incarnation).as_bytes()),
         knows_master: node.master_address.is_some(),
         lease_ms: node.lease_ms,
+        replaced: takeovers.iter().map(|it| xxh3_64(Identity(it.old).to_string().as_bytes())).collect(),
     };
     answer.reply()
 }

@@ -19,11 +19,12 @@ use crate::config::Config;
 use crate::directory::ClusterIdentity;
 use crate::directory::ServerOptions;
 use crate::directory::users_marker::UsersMarker;
-use crate::directory::{data_directory, lost_log, open};
+use crate::directory::{data_directory, lost_log, open, takeover};
 use crate::disk::RealDisk;
 use crate::node::startup::{CLUSTER_FILE, OpenedNode, StartError, finish_switch};
+use crate::node::takeover::TakeoverFile;
 use crate::paxos::{Incarnation, Membership, NodeId};
-use crate::peers::reason_not_to_start;
+use crate::peers::{ask_standby, reason_not_to_start};
 use crate::server::clients::strangers::ProtectedMode;
 use crate::server::connection::socket::Socket;
 use crate::server::dumps;
@@ -47,8 +48,8 @@ pub enum LoadOutcome {
     /// A shutdown was requested during loading. The progress made in rebuilding the store has been
     /// saved.
     Stopped,
-    /// The recovered state gives this node another member id or role than it was opened with. The
-    /// `cluster` file now says so, and the node must restart to use it.
+    /// The recovered state gives this node another member id or role than it was opened with, or a takeover
+    /// another cluster. The `cluster` file now says so, and the node must restart to use it.
     MemberOrderChanged,
 }
 
@@ -69,6 +70,7 @@ pub struct LoadedNode {
     /// The users of the config.
     pub(super) user_seed: Arc<Seed>,
     pub(super) users_marker: UsersMarker,
+    pub(super) takeovers: TakeoverFile,
     pub(super) threads: Arc<IoThreads>,
     pub(super) lock: File,
 }
@@ -141,6 +143,11 @@ pub async fn load(
             return Ok(LoadOutcome::MemberOrderChanged);
         }
     }
+    let identity = recovered.as_ref().or(stored.as_ref()).map(|it| it.identity.0);
+    let followed = follow_takeovers(&options, &tls, opened, identity);
+    let Some((opened, takeovers)) = ports.during(&mode, followed).await?? else {
+        return Ok(LoadOutcome::MemberOrderChanged);
+    };
     tracing::info!(
         node = node.name,
         cluster = options.config.cluster.id,
@@ -162,10 +169,38 @@ pub async fn load(
         protected_mode,
         user_seed,
         users_marker,
+        takeovers,
         threads,
         lock,
     };
     Ok(LoadOutcome::Ready(Box::new(loaded)))
+}
+
+/// Asks the standby whether it has taken over from the cluster `identity`. Returns `None` if a takeover has
+/// replaced the node's files instead.
+async fn follow_takeovers(
+    options: &ServerOptions,
+    tls: &NodeTls,
+    mut opened: OpenedNode,
+    identity: Option<u128>,
+) -> anyhow::Result<Option<(OpenedNode, TakeoverFile)>> {
+    let file = takeover::open_file(&options.node().dir)?;
+    let Some(identity) = identity else { return Ok(Some((opened, file))) };
+    if let Some(step) = file.step(identity)? {
+        let options = options.clone();
+        let done = spawn_blocking(move || takeover::run_step(&options, &file, opened, identity, step));
+        return done.await?.map(|()| None);
+    }
+    if file.fence_of(identity).is_none() {
+        for heard in ask_standby(&options.membership, tls.peers.as_ref()).await {
+            file.learn(Some(identity), &heard).context("cannot record a takeover")?;
+        }
+    }
+    file.restrict(identity, &mut opened.start.serving);
+    if opened.start.serving.is_fenced {
+        tracing::error!("the standby has taken over, so this node serves nothing; run `arakoon standby return`");
+    }
+    Ok(Some((opened, file)))
 }
 
 /// Creates and locks the data directory, and completes what an earlier run has begun in it.

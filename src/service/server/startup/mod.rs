@@ -33,7 +33,7 @@ use tokio::sync::mpsc;
 use self::callbacks::{ClusterListeners, MasterEvents};
 pub use self::load::{LoadOutcome, LoadedNode, load};
 use self::mode::{Mode, RedisMode};
-use self::peer_links::PeerLinks;
+use self::peer_links::{PeerLinks, RestartNeeded};
 use self::supervision::Supervision;
 pub use self::temporary::TemporaryServer;
 use crate::config::{Config, Settings};
@@ -43,6 +43,7 @@ use crate::net::tasks;
 use crate::node::backup::Source;
 use crate::node::runtime::Fatal;
 use crate::node::snapshot::SnapshotDirectory;
+use crate::node::takeover::Agent;
 use crate::node::{
     EarlyStop, Ended, Handle, Node, Outbox, PeerMessage, PeerOutbox, Status, clock, take_use_report,
 };
@@ -154,7 +155,7 @@ impl Server {
         let LoadedNode { options, opened, user_seed, threads, mut ports, .. } = loaded;
         let (incarnation, snapshots) =
             (opened.start.settings.incarnation, opened.snapshots.clone());
-        let log = opened.log.reader();
+        let (log, is_fenced) = (opened.log.reader(), opened.start.serving.is_fenced);
         let replayed = opened.start.applied.index.0..opened.start.recovered.chosen.0;
         let users = Users::new(options.config.auth.clone(), user_seed.clone());
         let shared =
@@ -168,6 +169,10 @@ impl Server {
 
         let ClusterListeners { peers, master_events, file, members } = listeners;
         let (proxy_links, from_proxies) = mpsc::channel(PROXY_LINKS_QUEUED_MAX);
+        let restart = Arc::<RestartNeeded>::default();
+        let (signal, driver) = (restart.clone(), (node.handle().clone(), node.inbox()));
+        let agent = Agent::new(loaded.takeovers, is_fenced, driver, log.clone(), Box::new(move || signal.set()));
+        shared.takeovers.get_or_init(|| Arc::new(agent));
         let links = PeerLinks {
             at_start: options.membership.clone(),
             address: options.node().peer_listening().to_owned(),
@@ -181,7 +186,7 @@ impl Server {
             proxy_links,
             reports: Arc::default(),
             file,
-            restart: Arc::default(),
+            restart,
             runtime: threads.driver().clone(),
         };
         links.connect(&options.membership).await?;
@@ -592,8 +597,8 @@ fn accept_clients(
     for socket in sockets {
         listener.add_socket(socket, make_handler.clone()).context("cannot listen for clients")?;
     }
-    let backend = backend.clone();
-    listener.answer_probes_when_full(move || probe::reply(&*backend, false));
+    let (backend, agent) = (backend.clone(), shared.takeovers.get().cloned());
+    listener.answer_probes_when_full(move || probe::reply(&*backend, agent.as_deref(), false));
     let shared = shared.clone();
     tasks::spawn_on(&threads.clients()[0], async move { shared.pubsub.wake_subscribers().await });
     Ok(listener)

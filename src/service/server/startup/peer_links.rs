@@ -24,7 +24,7 @@ use crate::server::{Shared, events};
 const PEER_QUEUE_BYTES: usize = 64 << 20;
 
 /// A signal that the node must restart, because its member id or its role differs from the one that it
-/// was started with.
+/// was started with, or because of a takeover.
 #[derive(Default)]
 pub(super) struct RestartNeeded {
     is_set: AtomicBool,
@@ -32,7 +32,7 @@ pub(super) struct RestartNeeded {
 }
 
 impl RestartNeeded {
-    fn set(&self) {
+    pub(super) fn set(&self) {
         self.is_set.store(true, Ordering::SeqCst);
         self.notify.notify_one();
     }
@@ -91,6 +91,7 @@ impl PeerLinks {
             proxy_links: self.proxy_links.clone(),
             profile: self.profile.clone(),
             standing: Arc::new(standing),
+            takeovers: self.shared.takeovers.get().map(|it| it.clone() as _),
         };
         let (links, address) = (self.clone(), self.address.clone());
         let started = self.runtime.spawn(async move {

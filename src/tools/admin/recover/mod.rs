@@ -9,7 +9,7 @@ mod survivors;
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::{Context, bail};
 
@@ -21,14 +21,11 @@ use crate::config::Config;
 use crate::directory::ServerOptions;
 use crate::directory::{ClusterIdentity, data_directory, lost_log, open};
 use crate::disk::{Disk, RealDisk};
-use crate::node::disaster_recovery::{self, NewCluster, Progress, Recovered, Survivor};
+use crate::node::disaster_recovery::{self, NewCluster, Recovered, Survivor, log_progress};
 use crate::node::startup::STAGING;
-use crate::paxos::Index;
 use crate::terminal::print;
 use crate::terminal::progress::Unit;
 
-/// How often progress is logged.
-const PROGRESS_EVERY: Duration = Duration::from_secs(2);
 /// The last second that RFC 3339 can express, in ms since the epoch.
 const TIME_MS_MAX: u64 = 253_402_300_799_000;
 
@@ -186,21 +183,4 @@ fn describe(name: &str, own: &Survivor) -> String {
         Unit::Items("further entries").amount(own.rank.index.0 - own.chosen.0),
         survivors::rank_text(own.rank),
     )
-}
-
-/// Logs the start of each phase, and its progress every [`PROGRESS_EVERY`].
-fn log_progress(last: Index) -> impl FnMut(Progress) {
-    let mut logged = None;
-    move |progress| {
-        let phase = std::mem::discriminant(&progress);
-        if logged.is_some_and(|(of, at): (_, Instant)| of == phase && at.elapsed() < PROGRESS_EVERY)
-        {
-            return;
-        }
-        logged = Some((phase, Instant::now()));
-        match progress {
-            Progress::Replayed(index) => tracing::info!(%index, %last, "replaying the log"),
-            Progress::Written(bytes) => tracing::info!(bytes, "writing the snapshot"),
-        }
-    }
 }

@@ -1,6 +1,9 @@
 //! `arakoon standby`: the nodes in another region, which follow the log without a vote.
 
+pub mod returning;
+mod survey;
 pub mod switch;
+pub mod takeover;
 
 use super::members::{change, listing};
 use crate::client::Master;

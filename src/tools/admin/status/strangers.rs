@@ -23,7 +23,7 @@ impl Reference {
         let is_candidate = |it: &&NodeInfo| it.cluster_identity.is_some() && it.cluster_id == id;
         let best = nodes.iter().copied().filter(is_candidate).max_by_key(|node| {
             let size = nodes.iter().filter(|it| it.cluster_identity == node.cluster_identity);
-            (size.count(), node.list_epoch, node.applied_index)
+            (!node.health.is_fenced(), size.count(), node.list_epoch, node.applied_index)
         });
         let unknown = || Reference { id: id.to_owned(), identity: None };
         best.and_then(Reference::of).unwrap_or_else(unknown)
@@ -49,6 +49,9 @@ impl Reference {
                  stop that node if a recovery or restore has replaced its cluster",
                 status.name, status.cluster_id
             ));
+        }
+        if status.health.is_fenced() && !self.includes(status) {
+            return status.health.trouble.clone();
         }
         let origin = describe_origin(status).map_or(String::new(), |it| format!(", {it}"));
         (!self.includes(status)).then(|| {

@@ -8,6 +8,7 @@ use crate::command::parse::{SYNTAX, is};
 use crate::command::users::needs_no_password;
 use crate::config::{NodeConfig, check_address, check_name};
 use crate::node::ChangeError;
+use crate::node::takeover::protocol::Request;
 use crate::paxos::{Member, MemberChange, MemberRole};
 use crate::server::session::context::{Context, Wait};
 use crate::server::session::parked::Parking;
@@ -37,6 +38,8 @@ const HELP: &[&str] = &[
     "    Return this node's settings and ports as JSON. Used by `arakoon init --from`.",
     "BOOTSTRAP",
     "    Let this node, if it is empty, form a cluster in the next seconds. Used by `arakoon bootstrap`.",
+    "TAKEOVER <request> [<arg> ...]",
+    "    Take part in a takeover or a return. Used by `arakoon standby takeover` and `return`.",
     "HELP",
     "    Print this help.",
 ];
@@ -54,6 +57,7 @@ pub fn run(cx: Context, parking: &mut Parking, args: &[Bytes]) -> Result<Reply, 
             cx.backend.request_bootstrap();
             Ok(Reply::OK)
         }
+        [word, request @ ..] if is(word, "TAKEOVER") => Ok(takeover(cx, request)),
         _ if cx.shared.dumps.get().is_some() => Ok(Reply::error(
             "ERR a node in the mode `redis-server` stays alone; grow it with `arakoon init --from`, as \
              in docs/replace-redis.md",
@@ -110,6 +114,11 @@ fn join(cx: Context, parking: &mut Parking, name: &str) -> Result<Reply, Wait> {
             name.escape_debug()
         )),
     })
+}
+
+fn takeover(cx: Context, args: &[Bytes]) -> Reply {
+    let Some((request, agent)) = Request::parse(args).zip(cx.shared.takeovers.get()) else { return SYNTAX };
+    agent.serve(request).map_or_else(|why| Reply::error(format!("ERR {why}")), Reply::bulk)
 }
 
 fn describe(cx: Context) -> Reply {

@@ -58,7 +58,8 @@ pub fn handle(
 pub fn probe(cx: Context) -> Reply {
     PROBE_NAME.clone_into(&mut cx.client.labels().name);
     cx.shared.pubsub.note_proxy();
-    discovery::probe::reply(cx.backend, cx.rights.user().is_some())
+    let takeovers = cx.shared.takeovers.get().map(|it| &**it);
+    discovery::probe::reply(cx.backend, takeovers, cx.rights.user().is_some())
 }
 
 /// Passes the report that a proxy may have appended to its probe on to the diagnosis.

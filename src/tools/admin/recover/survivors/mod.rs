@@ -129,7 +129,8 @@ fn nothing(reason: &str) -> Found {
 fn read_report(report: &NodeInfo) -> (Found, Option<String>) {
     let found = match report.log_rank {
         Some(rank) if rank.index > Index(0) => {
-            Found::Log(Log { rank, base: Index(report.log_base_index), can_vote: report.votes })
+            let can_vote = report.votes && !report.health.is_fenced();
+            Found::Log(Log { rank, base: Index(report.log_base_index), can_vote })
         }
         _ if report.state == Some(NodeState::Joining) && report.last_index == 0 => {
             nothing("running, but has no data")

@@ -1,0 +1,188 @@
+//! `arakoon standby return`: lists the writes that only the fenced nodes have, and lets those nodes join the
+//! successor as its standby.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail, ensure};
+
+use super::survey::{Node, Survey, Waiting, names};
+use crate::admin::members::change;
+use crate::client::{ClientError, Cluster, Connector};
+use crate::directory::takeover::lost_writes_file;
+use crate::node::startup::KEPT;
+use crate::node::takeover::lost_writes::Page;
+use crate::node::takeover::protocol::{Request, State};
+use crate::paxos::{Index, MemberRole, Takeover};
+use crate::status::MemberInfo;
+use crate::terminal::print;
+use crate::terminal::progress::{Unit, print_line};
+
+/// How long a silent member is awaited. It may be restarting, because it has just been fenced.
+const SILENCE_MAX: Duration = Duration::from_secs(3);
+/// How long a running node may take to hear from the successor, and a returned one to answer again.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Prints the lost writes on stdout, and all else on stderr. Unless it `only_lists`, it then makes the
+/// old nodes the standby, and waits until they have caught up.
+pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Result<()> {
+    let (connector, mut waiting) = (&cluster.connector, Waiting::start(timeout));
+    cluster.announce();
+    let survey = await_fences(cluster, &mut waiting)?;
+    let mut old: Vec<&Node> = survey.nodes.iter().filter(|it| it.state.is_fenced).collect();
+    // The best log goes last, so that a command which is interrupted still finds it.
+    old.sort_by_key(|it| it.status.log_rank);
+    for identity in old.iter().map(|it| it.identity).collect::<BTreeSet<_>>() {
+        let nodes: Vec<&Node> = old.iter().copied().filter(|it| it.identity == identity).collect();
+        let takeover = survey.fence_of(identity).context("a fenced node names no takeover")?;
+        list(connector, &nodes, takeover)?;
+    }
+    if only_lists {
+        ensure!(!old.is_empty(), "no fenced node answers{}", survey.describe_failures());
+        return Ok(());
+    }
+    let master = survey.current().find(|it| it.is_working_master());
+    let master = master.context("the successor has no master, so nothing was changed; see `arakoon status`")?;
+    for node in &old {
+        if master.status.members.iter().all(|it| it.name != node.name()) {
+            add(cluster, master, node)?;
+        }
+        let asked_at = Instant::now();
+        while let Err(error) = node.ask::<State>(connector, &Request::Return(node.identity)) {
+            ensure!(asked_at.elapsed() < HANDSHAKE_TIMEOUT, "{error:#}; check the peer ports between the regions");
+            waiting.pause(&format!("{error:#}"))?;
+        }
+    }
+    let is_standby = |it: &&MemberInfo| it.role() == MemberRole::Standby.name();
+    let standby: Vec<&str> = master.status.members.iter().filter(is_standby).map(|it| &*it.name).collect();
+    let (present, missing): (Vec<&str>, Vec<&str>) = standby.into_iter().partition(|it| survey.node(it).is_some());
+    let returning: BTreeSet<&str> = old.iter().map(|it| it.name()).chain(present).collect();
+    ensure!(!returning.is_empty(), "no old node answers; start them first:{}", survey.describe_failures());
+    await_standby(connector, &survey, master, &returning, &mut waiting)?;
+    let file = survey.latest().map(lost_writes_file).unwrap_or_default();
+    print_line(&format!(
+        "{} are the standby now, and have caught up. Each keeps its old files in {KEPT} of its directory,\n\
+         and the writes that only it had in {file}, until you delete them.",
+        Vec::from_iter(returning).join(", ")
+    ));
+    if !missing.is_empty() {
+        let (missing, failures) = (missing.join(", "), survey.describe_failures());
+        print_line(&format!("WARNING: run this command again for {missing}, or remove what is lost:{failures}"));
+    }
+    if let Some(witness) = survey.nodes.iter().find(|it| it.status.is_witness) {
+        print_line(&format!("The witness {} is no member of the successor; stop it.", witness.name()));
+    }
+    Ok(())
+}
+
+/// Asks all nodes until each running node of an old cluster is fenced.
+fn await_fences(cluster: &Cluster, waiting: &mut Waiting) -> anyhow::Result<Survey> {
+    let (mut settled_at, mut busy_at) = (Instant::now(), Instant::now());
+    loop {
+        let survey = Survey::of_all(cluster)?;
+        let is_unaware = |it: &&Node| survey.fence_of(it.identity).is_some() && !it.state.is_fenced && !it.status.is_witness;
+        let reason = match (survey.loading.first(), survey.nodes.iter().find(is_unaware)) {
+            (Some(address), _) => {
+                (settled_at, busy_at) = (Instant::now(), Instant::now());
+                format!("the node at {address} is loading its data")
+            }
+            (None, Some(node)) if settled_at.elapsed() > HANDSHAKE_TIMEOUT => bail!(
+                "{} has not heard of the takeover, and may still serve; stop its clients, and open the peer ports \
+                 between the regions. Nothing was changed",
+                node.name()
+            ),
+            (None, Some(node)) => {
+                busy_at = Instant::now();
+                format!("{} has not heard of the takeover yet", node.name())
+            }
+            _ if survey.failures.is_empty() || busy_at.elapsed() > SILENCE_MAX => {
+                let is_known = survey.nodes.iter().any(|it| !it.state.takeovers.is_empty());
+                ensure!(is_known, "no node knows of a takeover, so none has to return{}", survey.describe_failures());
+                return Ok(survey);
+            }
+            _ => "some nodes do not answer".to_owned(),
+        };
+        waiting.pause(&reason)?;
+    }
+}
+
+/// Prints the lost writes of one old cluster, whose `nodes` are ordered by rank.
+fn list(connector: &Connector, nodes: &[&Node], takeover: &Takeover) -> anyhow::Result<()> {
+    let Some(&best) = nodes.last() else { return Ok(()) };
+    // Another node may still have the chosen entries that the best one has compacted.
+    let longest = nodes.iter().copied().min_by_key(|it| it.status.log_base_index).unwrap_or(best);
+    let parts = [(longest, best.status.log_base_index.min(longest.status.chosen_index)), (best, best.status.last_index)];
+    let (mut from, mut count, mut gap_before) = (takeover.chosen.next(), 0, None);
+    for (node, to) in parts {
+        while from.0 <= to {
+            let page: Page = node.ask(connector, &Request::Writes(node.identity, from, Index(to)))?;
+            ensure!(page.next > from, "the log of {} has changed; run this command again", node.name());
+            print(&page.text)?;
+            (from, count) = (page.next, count + page.text.lines().count() as u64);
+            gap_before = page.has_gap.then_some(from).or(gap_before);
+        }
+    }
+    print_line(&format!(
+        "The logs of {} have {} that the successor lacks. Each line has the time, index, user and database.\n\
+         A command may have failed or changed nothing, and an uncertain one may never have run.",
+        names(nodes.iter().copied()),
+        Unit::Items("commands").amount(count),
+    ));
+    if let Some(index) = gap_before {
+        print_line(&format!(
+            "INCOMPLETE: the logs no longer have all writes from index {} to {}. The old backup may list them \
+             with `arakoon history`, and the kept files have their result.",
+            takeover.chosen.next().0,
+            index.0 - 1
+        ));
+    }
+    let votes = |it: &&MemberInfo| matches!(MemberRole::parse(it.role()), Some(MemberRole::Voter | MemberRole::Witness));
+    let voters: Vec<&str> = best.status.members.iter().filter(votes).map(|it| &*it.name).collect();
+    let unread: Vec<&str> = voters.iter().copied().filter(|it| nodes.iter().all(|node| node.name() != *it)).collect();
+    if 2 * unread.len() > voters.len() {
+        print_line(&format!("INCOMPLETE unless an earlier run has read them: {} may have further writes.", unread.join(", ")));
+    }
+    Ok(())
+}
+
+/// Adds an old node again that the operator has removed from the successor.
+fn add(cluster: &Cluster, master: &Node, node: &Node) -> anyhow::Result<()> {
+    let own = node.status.members.iter().find(|it| it.name == node.name());
+    let MemberInfo { name, client, peer, zone, .. } = own.context("a node does not list itself")?;
+    let mut command = vec!["ADD", name, "CLIENT", client, "PEER", peer, "ROLE", "standby"];
+    command.extend(zone.iter().flat_map(|it| ["ZONE", it.as_str()]));
+    let mut cluster = cluster.clone();
+    cluster.servers.truncate(1);
+    cluster.servers[0].address.clone_from(&master.address);
+    change(&mut cluster.master()?, &command).with_context(|| format!("cannot add {name} again"))
+}
+
+/// Waits until the nodes `returning` have applied what the master had chosen before.
+fn await_standby(
+    connector: &Connector,
+    first: &Survey,
+    master: &Node,
+    returning: &BTreeSet<&str>,
+    waiting: &mut Waiting,
+) -> anyhow::Result<()> {
+    for name in returning {
+        let (address, mut heard_at) = (Vec::from_iter(first.address_of(name)), Instant::now());
+        loop {
+            let survey = Survey::of(connector, &address);
+            let is_done = |Node { identity, status, .. }: &Node| {
+                *identity == master.identity
+                    && status.master_address.is_some()
+                    && status.applied_index >= master.status.chosen_index
+            };
+            if survey.nodes.iter().any(is_done) {
+                break;
+            }
+            if !survey.failures.values().any(|it| matches!(it, ClientError::Unreachable(_))) {
+                heard_at = Instant::now();
+            }
+            ensure!(heard_at.elapsed() < HANDSHAKE_TIMEOUT, "{name} has stopped; see its log, and start it again");
+            waiting.pause(&format!("{name} copies the successor's data"))?;
+        }
+    }
+    Ok(())
+}
