@@ -407,10 +407,9 @@ impl Replica {
 
     /// Ends this node's part in its cluster, which has a successor. It neither leads, votes nor follows again.
     pub fn fence(&mut self) {
-        if !plants(Bug::FencedNodeVotes) {
-            self.step_down("the standby has taken over");
-            (self.role, self.is_fenced) = (Role::Follower, true);
-        }
+        self.step_down("the standby has taken over");
+        (self.role, self.is_fenced) = (Role::Follower, true);
+        clear_if_planted(Bug::FencedNodeVotes, &mut self.is_fenced);
     }
 
     /// Returns whether [`Replica::fence`] has been called.

@@ -129,7 +129,9 @@ impl Proposal {
 impl Takeover {
     /// Returns whether a source could have made this record.
     pub fn is_valid(&self) -> bool {
-        self.successor.is_valid() && self.tail.len() <= TAIL_MAX && self.old != self.successor.identity
+        self.successor.is_valid()
+            && self.tail.len() <= TAIL_MAX
+            && self.old != self.successor.identity
     }
 
     /// Returns whether an entry of the old cluster is not lost: the successor has applied it, or another

@@ -8,7 +8,10 @@
 
 use std::sync::Arc;
 
-use arakoon_replication::node::disaster_recovery::{self, NewCluster, Survivor};
+use arakoon_replication::node::disaster_recovery::{
+    self, NewCluster, RecoverError, Recovered, Survivor,
+};
+use arakoon_replication::node::startup::OpenedNode;
 use arakoon_replication::paxos::{Ballot, Incarnation, Index, NodeId, Rank, Value};
 use arakoon_replication::transaction_log::Options;
 use arakoon_state::disk::Disk;
@@ -19,6 +22,9 @@ use crate::world::{Event, World};
 
 /// How often the survivors' logs are compared while waiting for a deposed master.
 const POLL_US: u64 = 2_000;
+
+type Recovery<'a> =
+    dyn Fn(&Arc<dyn Disk>, OpenedNode, &NewCluster) -> Result<Recovered, RecoverError> + 'a;
 
 impl World {
     /// Runs the simulation for up to two thirds of the fault period. During that time a majority of
@@ -66,7 +72,9 @@ impl World {
         let Some((best, _)) = ranks.iter().rev().find(|(_, rank)| accepted(*rank)).copied() else {
             return self.violate("recovery", "recover refuses every survivor".to_owned());
         };
-        self.recover(best);
+        self.recover_with(best, &|disk, opened, cluster| {
+            disaster_recovery::recover(disk, &directory(), opened, cluster, &mut |_| ())
+        });
         self.tally("cluster recovered");
         let origin = self.applied.last().map_or(Ballot::ZERO, |(ballot, _)| *ballot);
         survivors.retain(|node| *node != best);
@@ -165,7 +173,9 @@ impl World {
             let process = self.machines.get(node)?.process.as_ref()?;
             process.applier.applied().cluster.map(|(identity, _)| identity)
         };
+        let is_replaced = |node: usize| self.machines.get(node).is_some_and(|it| it.is_replaced);
         self.current <= self.disaster_at
+            || is_replaced(from) != is_replaced(to)
             || identity(from).zip(identity(to)).is_some_and(|(from, to)| from != to)
     }
 
@@ -189,7 +199,7 @@ impl World {
 
     /// Returns whether the node is running and its log durably holds the last entry that any node
     /// has applied.
-    fn holds_all(&self, node: usize) -> bool {
+    pub fn holds_all(&self, node: usize) -> bool {
         let (index, process) = (Index(self.applied.len() as u64), &self.machines[node].process);
         let (Some(process), Some((ballot, _))) = (process, self.applied.last()) else {
             return false;
@@ -227,7 +237,7 @@ impl World {
         (0..self.plan.member_count).find(|node| last(*node) > last(holder) && differs(*node))
     }
 
-    fn survey(&mut self, node: usize) -> Option<Survivor> {
+    pub fn survey(&mut self, node: usize) -> Option<Survivor> {
         let disk: Arc<dyn Disk> = Arc::new(self.machines[node].disk.clone());
         disaster_recovery::survey(&disk, &directory(), "simulated", &format!("n{}", node + 1))
             .unwrap_or_else(|error| {
@@ -237,7 +247,7 @@ impl World {
     }
 
     /// Runs `recover` until it succeeds. Up to three attempts are interrupted by disk failures.
-    fn recover(&mut self, node: usize) {
+    pub fn recover_with(&mut self, node: usize, recover: &Recovery) {
         let fresh =
             Incarnation(self.machines[node].wall_ms(self.now_us) * 1000 + self.rng.u64(..1000));
         let identity = self.rng.u128(..);
@@ -271,7 +281,7 @@ impl World {
             if interruptions > 0 {
                 machine.disk.fail_from_change(machine.disk.changes() + self.rng.u64(..80));
             }
-            match disaster_recovery::recover(&disk, &directory(), opened, &cluster, &mut |_| ()) {
+            match recover(&disk, opened, &cluster) {
                 Err(error) if interruptions == 0 && !error.to_string().contains("damaged") => {
                     return self.violate("recovery", error.to_string());
                 }

@@ -141,6 +141,10 @@ pub struct Machine {
     pub stored_list: Option<MemberList>,
     /// Whether the machine has been switched off for ever, after its removal from the cluster.
     pub is_retired: bool,
+    /// The data directory's file `takeovers`.
+    pub takeovers: MemoryFile,
+    /// Whether the data is that of a cluster from which the standby has taken over.
+    pub is_replaced: bool,
 }
 
 /// A log write that is in the page cache but has not been synced.
@@ -229,6 +233,8 @@ impl Machine {
             users_marker: Arc::default(),
             stored_list: None,
             is_retired: false,
+            takeovers: MemoryFile::new(),
+            is_replaced: false,
         }
     }
 
@@ -314,6 +320,9 @@ impl Machine {
         let marked = *self.users_marker.lock();
         let users_needed = opened.users_needed(marked.unwrap_or_default());
         let OpenedNode { log, snapshots, store, mut applier, mut start, .. } = opened;
+        if let Some(list) = &start.recovered.state.member_list {
+            self.takeover_file().restrict(list.identity, &mut start.serving);
+        }
         start.user_seed = crate::users::seed_of(plan);
         let users = Users::new(AuthConfig::default(), start.user_seed.clone());
         if self.version < V2 {
@@ -419,6 +428,7 @@ fn settings_with_list(plan: &Plan, node: usize, list: Option<&MemberList>) -> No
         serving: ServingSettings {
             has_replica_reads: plan.replica_readers > 0,
             preferred_zone: plan.preferred_zone.clone(),
+            ..ServingSettings::default()
         },
         store: StoreOptions {
             memtable_bytes: plan.memtable_bytes,

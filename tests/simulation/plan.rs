@@ -115,6 +115,8 @@ pub struct Plan {
     pub member_change_us_max: Option<u64>,
     /// The size of the standby. If there is one, the operator only adds it and switches.
     pub standbys: usize,
+    /// Whether the standby is still to take over. The operator switches only afterwards.
+    pub takes_over: bool,
     /// The number of additional clients that only read, on any node. If there are any, replicas
     /// serve consistent reads.
     pub replica_readers: usize,
@@ -217,6 +219,7 @@ impl Plan {
             preferred_zone: None,
             member_change_us_max: None,
             standbys: 0,
+            takes_over: false,
             replica_readers: 0,
             lease_us,
             faults_us: rng.u64(15_000_000..40_000_000),

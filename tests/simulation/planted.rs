@@ -27,6 +27,8 @@ pub const BUGS: &[Bug] = &[
     Bug::GateIgnoresLearner,
     Bug::SwitchGivesVotesAtOnce,
     Bug::VoterYieldsEarly,
+    Bug::FencedNodeVotes,
+    Bug::RestartLiftsFence,
     Bug::GateTrustsClosedLink,
     Bug::ScriptBypassesVersionGate,
     Bug::OldNodeLoadsNewSnapshot,
@@ -541,6 +543,7 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
             plan.only(&[(Fault::Partition, 2.0), (Fault::HandOver, 4.0), (Fault::Pause, 1.0)])
         }
         Bug::SwitchGivesVotesAtOnce | Bug::VoterYieldsEarly => crate::members::switch::plan(seed),
+        Bug::FencedNodeVotes | Bug::RestartLiftsFence => crate::members::takeover::plan(seed),
         // A scenario in `failover.rs` finds these.
         Bug::ReadsWithoutReadLease | Bug::ReadIndexWithoutReadLease => plan,
         // `tests/paxos_simulation` searches for these bugs in changes of the members.

@@ -40,8 +40,9 @@ pub fn run_step(
     step: Step,
 ) -> anyhow::Result<()> {
     match step {
-        Step::Succeed(proposal) => succeed(options, file, opened, old, proposal)
-            .context("the takeover failed, but no data was lost; fix the cause and start this node again")?,
+        Step::Succeed(proposal) => succeed(options, file, opened, old, proposal).context(
+            "the takeover failed, but no data was lost; fix the cause and start this node again",
+        )?,
         Step::Join(list) => join(options, opened, file.fence_of(old), list)
             .context("cannot join the successor; fix the cause and start this node again")?,
     }
@@ -67,9 +68,11 @@ fn succeed(
         list: Some(list),
         ..open::new_cluster(options)
     };
-    let (disk, mut progress): (Arc<dyn Disk>, _) = (Arc::new(RealDisk), log_progress(opened.log.last().index));
+    let (disk, mut progress): (Arc<dyn Disk>, _) =
+        (Arc::new(RealDisk), log_progress(opened.log.last().index));
     let place = (&disk, options.node().dir.as_path());
-    let done = takeover::succeed(place, file, opened, (old, proposal, epoch), &cluster, &mut progress)?;
+    let done =
+        takeover::succeed(place, file, opened, (old, proposal, epoch), &cluster, &mut progress)?;
     tracing::warn!("the successor is ready; the old files are in {}", done.kept.display());
     Ok(())
 }
@@ -92,20 +95,32 @@ fn join(
     drop(opened);
     switch::begin(&RealDisk, &node.dir)?;
     let kept = switch::commit(&RealDisk, &node.dir, &ClusterIdentity::of_list(list, id).encode())?;
-    tracing::warn!("joining the successor of this cluster; the old files are in {}", kept.display());
+    tracing::warn!(
+        "joining the successor of this cluster; the old files are in {}",
+        kept.display()
+    );
     Ok(())
 }
 
 fn write_lost(opened: &OpenedNode, fence: &Takeover, path: &Path) -> io::Result<()> {
     let (reader, start) = (opened.log.reader(), &opened.start);
-    let listing = Listing { reader: &reader, chosen: start.recovered.chosen, ahead_ms: start.applied.ahead_ms };
-    let mut file = File::options().create(true).truncate(true).write(true).mode(0o600).open(path)?;
+    let listing = Listing {
+        reader: &reader,
+        chosen: start.recovered.chosen,
+        ahead_ms: start.applied.ahead_ms,
+    };
+    let mut file =
+        File::options().create(true).truncate(true).write(true).mode(0o600).open(path)?;
     let mut from = fence.chosen.next();
     while from <= reader.last().index {
         let page = listing.lost(fence, from, Index(u64::MAX));
         file.write_all(page.text.as_bytes())?;
         if page.has_gap {
-            writeln!(file, "INCOMPLETE: the log no longer has all writes before index {}", page.next.0)?;
+            writeln!(
+                file,
+                "INCOMPLETE: the log no longer has all writes before index {}",
+                page.next.0
+            )?;
         }
         from = page.next;
     }

@@ -28,8 +28,9 @@ pub enum Refusal {
 
 impl Refusal {
     /// The error of a node whose cluster has a successor.
-    pub const FENCED: Refusal =
-        Refusal::ClusterDown("this node is fenced, because the standby has taken over; use the other region");
+    pub const FENCED: Refusal = Refusal::ClusterDown(
+        "this node is fenced, because the standby has taken over; use the other region",
+    );
 
     /// The error of a successor's first node, until most of its voters have the data.
     pub const AWAITS_HEIRS: Refusal = Refusal::Loading("the takeover is not complete yet");

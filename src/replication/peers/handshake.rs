@@ -234,7 +234,8 @@ pub(super) async fn receive_hello(
         let reason =
             format!("peer protocol version {version} is not supported; expected {VERSION}");
         let verdict = Verdict::Refused(reason.clone());
-        reply(stream, &Reply { verdict, description: None, introduction: None, takeovers: None }).await?;
+        reply(stream, &Reply { verdict, description: None, introduction: None, takeovers: None })
+            .await?;
         return Err(invalid(reason));
     }
     let frame = read_frame(stream, buffer, HELLO_BYTES_MAX).await?;

@@ -210,7 +210,7 @@ impl Inbound {
             && version >= SERVING_VERSION
             && !tls.is_some_and(|tls| tls.names_a_removed_member(&stream, &membership));
         let identity = self.handshake_state.identity();
-        let heard = hello.takeovers.as_deref().filter(|_| is_believed && !is_stranger);
+        let heard = hello.takeovers.as_deref().filter(|_| is_believed);
         self.config.hear_takeovers(identity, heard, hello.description.as_ref());
         if let Some(theirs) = hello.description.as_ref().filter(|_| is_believed)
             && self.handshake_state.has_newer_list(theirs)
@@ -245,13 +245,21 @@ impl Inbound {
         let description = Some(description);
         if let Some(reason) = reason {
             let verdict = Verdict::Refused(reason.clone());
-            reply(&mut stream, &Reply { verdict, description, introduction: None, takeovers }).await?;
-            let kind = if is_question { io::ErrorKind::ConnectionReset } else { io::ErrorKind::PermissionDenied };
+            reply(&mut stream, &Reply { verdict, description, introduction: None, takeovers })
+                .await?;
+            let kind = if is_question {
+                io::ErrorKind::ConnectionReset
+            } else {
+                io::ErrorKind::PermissionDenied
+            };
             return Err(io::Error::new(kind, reason));
         }
         let introduction = Some(introduction(&self.config, *self.incarnation.borrow()));
-        reply(&mut stream, &Reply { verdict: Verdict::Accepted, description, introduction, takeovers })
-            .await?;
+        reply(
+            &mut stream,
+            &Reply { verdict: Verdict::Accepted, description, introduction, takeovers },
+        )
+        .await?;
         Ok((stream, hello))
     }
 

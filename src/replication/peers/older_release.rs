@@ -29,8 +29,10 @@ pub async fn reason_not_to_start(
     tls: Option<&Arc<PeerTls>>,
 ) -> Option<String> {
     let has_data = |id: &NodeId| membership.get(*id).is_some_and(|it| !it.is_witness());
-    let replies = ask_each(membership, tls, membership.other_ids().filter(has_data), ANSWER_TIMEOUT).await;
-    let (version, node) = replies.iter().map(|(it, node)| (version_of(it.description.as_ref()), *node)).max()?;
+    let replies =
+        ask_each(membership, tls, membership.other_ids().filter(has_data), ANSWER_TIMEOUT).await;
+    let (version, node) =
+        replies.iter().map(|(it, node)| (version_of(it.description.as_ref()), *node)).max()?;
     (version < SERVING_VERSION).then(|| runs_older_release(membership.name(node), version))
 }
 

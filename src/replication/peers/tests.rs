@@ -14,7 +14,7 @@ use super::handshake::{Hello, Reply, Verdict, receive_hello, reply, send_hello};
 use super::handshake_state::{HandshakeState, introduction};
 use super::*;
 use crate::keyspace::SERVING_VERSION;
-use crate::paxos::{Incarnation, Member, Membership, NodeId};
+use crate::paxos::{Incarnation, Member, MemberList, Membership, NodeId, Proposal, Takeover};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -56,7 +56,12 @@ fn accepted() -> Reply {
         members: vec![],
         list: None,
     };
-    Reply { verdict: Verdict::Accepted, description: Some(description), introduction: None, takeovers: None }
+    Reply {
+        verdict: Verdict::Accepted,
+        description: Some(description),
+        introduction: None,
+        takeovers: None,
+    }
 }
 
 async fn wait_for(condition: impl Fn() -> bool) {
@@ -224,6 +229,37 @@ async fn mismatched_handshakes_are_refused_with_a_reason() {
     let mut stream = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
     assert_eq!(refusal(&mut stream, &hello).await, None);
     drop(nodes);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn takeovers_pass_in_refused_handshakes_but_only_within_one_cluster_name() {
+    struct News(parking_lot::Mutex<Vec<Takeover>>);
+    impl TakeoverNews for News {
+        fn known(&self) -> Vec<Takeover> {
+            self.0.lock().clone()
+        }
+        fn hear(&self, _: Option<u128>, heard: &[Takeover], _: Option<&MemberList>) {
+            *self.0.lock() = heard.to_vec();
+        }
+    }
+    let (mut listeners, config) = listeners(2).await;
+    let news = Arc::new(News(Default::default()));
+    let old = PeersConfig { identity: Some(5), takeovers: Some(news.clone()), ..config.clone() };
+    let _node = start(&old, 0, listeners.remove(0));
+    let successor = Proposal { identity: 6, source: "n2".into(), heirs: vec!["n2".into()] };
+    let (chosen, tail) = (Default::default(), Vec::new());
+    let told =
+        vec![Takeover { old: 5, successor, made_ms: 1, first_served_epoch: 2, chosen, tail }];
+    let heir = PeersConfig { identity: Some(6), ..config_of(&config, 1) };
+    let hello = Hello { takeovers: Some(told.clone()), ..hello(&heir, NodeId(0), Channel::Bulk) };
+    for (hello, reason, heard) in [
+        (Hello { cluster_id: "other".into(), ..hello.clone() }, "belongs to the cluster", &[][..]),
+        (hello, "n1 is fenced", &told),
+    ] {
+        let mut stream = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
+        assert!(refusal(&mut stream, &hello).await.is_some_and(|it| it.contains(reason)));
+        assert_eq!(news.known(), heard);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -461,7 +497,8 @@ async fn a_connection_carries_frames_until_its_successor_is_ready() {
     let acceptor = listeners.pop().expect("two listeners");
     let node = start(&config, 0, listeners.pop().expect("two listeners"));
     let description = Some(HandshakeState::new(&config).description(&config));
-    let accepted = Reply { verdict: Verdict::Accepted, description, introduction: None, takeovers: None };
+    let accepted =
+        Reply { verdict: Verdict::Accepted, description, introduction: None, takeovers: None };
     let next_hello = async || {
         let (mut stream, _) = acceptor.accept().await.expect("a connection");
         let hello = receive_hello(&mut stream, &mut BytesMut::new()).await.expect("a hello");

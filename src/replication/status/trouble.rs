@@ -40,7 +40,9 @@ pub fn trouble(
         );
     }
     if status.refusal == Refusal::AWAITS_HEIRS {
-        return Some("has taken over, and serves once most nodes of its region have its data".to_owned());
+        return Some(
+            "has taken over, and serves once most nodes of its region have its data".to_owned(),
+        );
     }
     if status.refusal == Refusal::Empty {
         let found = refusal().unwrap_or_else(|| match names(silent()).as_str() {

@@ -124,9 +124,10 @@ impl Answer {
     pub fn decode(reply: &Reply) -> Result<Answer, String> {
         match reply {
             Reply::Bulk(bytes) => match postcard::take_from_bytes::<(Answer, [u8; 2])>(bytes) {
-                Ok(((answer, OFFERS), rest)) => {
-                    Ok(Answer { replaced: postcard::from_bytes(rest).unwrap_or_default(), ..answer })
-                }
+                Ok(((answer, OFFERS), rest)) => Ok(Answer {
+                    replaced: postcard::from_bytes(rest).unwrap_or_default(),
+                    ..answer
+                }),
                 _ => Err(OUTDATED_NODE.into()),
             },
             Reply::Error(text) if !text.starts_with("ERR unknown command") => {

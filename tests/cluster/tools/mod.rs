@@ -17,6 +17,7 @@ mod securing;
 mod setting_up;
 pub mod standby;
 mod usage;
+mod takeover;
 mod warnings;
 
 use std::process::Command;

@@ -7,6 +7,7 @@ mod handshakes;
 mod lists;
 mod operator;
 pub mod switch;
+pub mod takeover;
 mod zone_loss;
 
 use std::collections::BTreeMap;
@@ -76,6 +77,9 @@ impl World {
         if self.plan.member_change_us_max.is_some() {
             self.after(0, Event::Dial);
             self.after(500_000, Event::ChangeMembers);
+        }
+        if self.plan.takes_over {
+            self.run_with_takeover();
         }
     }
 

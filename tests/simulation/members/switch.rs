@@ -57,6 +57,9 @@ impl World {
             let new = Member { role: MemberRole::Standby, ..member(list.members.len()) };
             return Some(MemberChange::Add(new));
         }
+        if self.plan.takes_over {
+            return None;
+        }
         let any = &list.members[self.rng.usize(..list.members.len())];
         let change = MemberChange::Switch(any.name.clone());
         (!is_switching(list) || self.rng.u8(..10) == 0).then_some(change)

@@ -133,6 +133,31 @@ fn a_new_identity_is_accepted_only_with_old_data_and_after_the_old_one_has_been_
 }
 
 #[test]
+fn a_successor_is_followed_at_once_and_its_predecessor_never_again() {
+    let origin = arakoon_state::keyspace::ClusterOrigin::INDEX_MIN;
+    let old = answer(1, Some(origin));
+    let successor = |index| Answer { identity: Some(2), replaced: vec![1], ..answer(2, index) };
+    let running = &mut router(&["old", "new"]);
+    assert_eq!(hear(running, "old", old.clone(), 0), Some(1));
+    assert_eq!(hear(running, "new", successor(None), 1), None);
+    assert_eq!(hear(running, "old", old.clone(), 2), None);
+    assert_eq!(hear(running, "new", successor(Some(origin + 9)), 3), Some(2));
+    assert_eq!(tell(running, "new", Outcome::Silent, 4), None);
+    assert_eq!((hear(running, "old", old.clone(), 60_000), running.replacements()), (None, 1));
+
+    let starting = &mut starting_router(&["old", "new"]);
+    assert_eq!(hear(starting, "old", old.clone(), 0), None);
+    assert_eq!(hear(starting, "new", successor(Some(origin + 9)), 1), Some(1));
+    assert_eq!(starting.target().address, "new");
+
+    // A fenced node also warns of the old master, which may not have heard yet.
+    let warned = &mut router(&["old", "fenced"]);
+    hear(warned, "old", old.clone(), 0);
+    hear(warned, "fenced", Answer { replaced: vec![1], ..answer(3, None) }, 1);
+    assert_eq!(hear(warned, "old", old, 2), None);
+}
+
+#[test]
 fn a_full_master_stays_known_and_its_index_advances() {
     let router = &mut router(&["a"]);
     hear(router, "a", answer(1, Some(1)), 0);

@@ -118,7 +118,9 @@ impl Source {
         };
         // A backup of the successor would end at this node's identity.
         if status.refusal == crate::node::Refusal::FENCED {
-            return Reply::error("TRYAGAIN this node is fenced, because the standby has taken over");
+            return Reply::error(
+                "TRYAGAIN this node is fenced, because the standby has taken over",
+            );
         }
         let served = match (request, self.obstacle(&status, self.is_master(&status, u64::MAX))) {
             (Request::Status, _) => Ok(self.status(&status).encode()),

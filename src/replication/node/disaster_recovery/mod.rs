@@ -340,7 +340,8 @@ pub fn stage(
 
 /// Returns the Paxos state of the first node of `cluster`, whose log begins under `origin`.
 fn first_state(cluster: &NewCluster, origin: Ballot) -> DurableState {
-    let ids = (0..=u8::MAX).map(NodeId).take(cluster.list.as_ref().map_or(0, |it| it.members.len()));
+    let ids =
+        (0..=u8::MAX).map(NodeId).take(cluster.list.as_ref().map_or(0, |it| it.members.len()));
     let admitted = |id| if id == origin.node { origin.incarnation } else { Incarnation(0) };
     DurableState {
         promised: origin,

@@ -32,7 +32,11 @@ impl Driver {
 
     /// Returns whether this cluster is a successor in which a minority of the former standby has the data.
     fn awaits_heirs(&self) -> bool {
-        self.replica.state().member_list.as_ref().is_some_and(|it| it.epoch < self.first_served_epoch)
+        self.replica
+            .state()
+            .member_list
+            .as_ref()
+            .is_some_and(|it| it.epoch < self.first_served_epoch)
     }
 
     pub(super) fn serves(&self) -> bool {

@@ -49,7 +49,8 @@ impl Agent {
             true => Ok(()),
             false => Err("this node belongs to another cluster"),
         };
-        let listing = Listing { reader: &self.log, chosen: status.chosen, ahead_ms: status.ahead_ms };
+        let listing =
+            Listing { reader: &self.log, chosen: status.chosen, ahead_ms: status.ahead_ms };
         let page = match request {
             Request::State => None,
             Request::Last => {
@@ -80,13 +81,15 @@ impl Agent {
                 expect(old)?;
                 self.fence(old)?;
                 let list = self.successor_with(&status.membership.own().name);
-                let list = list.ok_or("this node has not heard that it is a member of the successor")?;
+                let list =
+                    list.ok_or("this node has not heard that it is a member of the successor")?;
                 self.restart_with(old, Step::Join(list)).map(|()| None)?
             }
         };
         let vote = identity.map(|it| self.file.vote(it)).unwrap_or_default();
         let state = State { takeovers: self.known(), vote, is_fenced: self.is_fenced };
-        let encoded = page.map_or_else(|| postcard::to_stdvec(&state), |it| postcard::to_stdvec(&it));
+        let encoded =
+            page.map_or_else(|| postcard::to_stdvec(&state), |it| postcard::to_stdvec(&it));
         encoded.map_err(|error| error.to_string())
     }
 

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::node::driver::ServingSettings;
 use crate::paxos::{MemberList, Proposal, Takeover, Vote};
-use crate::planted::{Bug, plants};
+use crate::planted::{Bug, clear_if_planted};
 use crate::store::SmallFile;
 
 const FORMAT: u8 = 1;
@@ -59,7 +59,8 @@ impl TakeoverFile {
         let mut changed = contents.clone();
         let result = change(&mut changed);
         if changed != *contents {
-            let mut bytes = postcard::to_extend(&changed, vec![FORMAT]).map_err(io::Error::other)?;
+            let mut bytes =
+                postcard::to_extend(&changed, vec![FORMAT]).map_err(io::Error::other)?;
             bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
             self.file.replace(&bytes)?;
             *contents = changed;
@@ -81,12 +82,15 @@ impl TakeoverFile {
     pub fn restrict(&self, identity: u128, serving: &mut ServingSettings) {
         let own = self.takeovers().into_iter().find(|it| it.successor.identity == identity);
         serving.first_served_epoch = own.map_or(0, |it| it.first_served_epoch);
-        serving.is_fenced = self.fence_of(identity).is_some() && !plants(Bug::RestartLiftsFence);
+        serving.is_fenced = self.fence_of(identity).is_some();
+        clear_if_planted(Bug::RestartLiftsFence, &mut serving.is_fenced);
     }
 
     /// Adds the takeovers that a peer knows, unless they do not concern the cluster `identity`.
     pub fn learn(&self, identity: Option<u128>, heard: &[Takeover]) -> io::Result<()> {
-        let names = |it: &Takeover| identity.is_none_or(|own| [it.old, it.successor.identity].contains(&own));
+        let names = |it: &Takeover| {
+            identity.is_none_or(|own| [it.old, it.successor.identity].contains(&own))
+        };
         if !heard.iter().any(names) {
             return Ok(());
         }
@@ -116,7 +120,11 @@ impl TakeoverFile {
     }
 
     /// Replaces that vote by the result of `next`. Returns false if there is none.
-    pub fn cast(&self, identity: u128, next: impl FnOnce(&Vote) -> Option<Vote>) -> io::Result<bool> {
+    pub fn cast(
+        &self,
+        identity: u128,
+        next: impl FnOnce(&Vote) -> Option<Vote>,
+    ) -> io::Result<bool> {
         self.change(|contents| {
             let next = next(&vote_in(contents, identity));
             next.map(|vote| contents.vote = Some((identity, vote))).is_some()
@@ -138,7 +146,12 @@ impl TakeoverFile {
 }
 
 fn vote_in(contents: &Contents, identity: u128) -> Vote {
-    contents.vote.clone().filter(|(of, _)| *of == identity).map(|(_, vote)| vote).unwrap_or_default()
+    contents
+        .vote
+        .clone()
+        .filter(|(of, _)| *of == identity)
+        .map(|(_, vote)| vote)
+        .unwrap_or_default()
 }
 
 /// Drops the oldest takeovers, but never one that names the node's own cluster.
@@ -170,7 +183,8 @@ mod tests {
         file.learn(Some(1), &[takeover(1)]).expect("written");
         let bytes = disk.read().expect("readable").expect("written");
         assert_eq!(bytes[..bytes.len() - 4], *b"\x01\x01\x01\x02\x01s\x01\x01s\x01\x04\x05\0\0\0");
-        (2..30).for_each(|old| file.learn(Some(1), &[takeover(1), takeover(old)]).expect("written"));
+        (2..30)
+            .for_each(|old| file.learn(Some(1), &[takeover(1), takeover(old)]).expect("written"));
         let file = open().expect("intact");
         assert_eq!((file.fence_of(1), file.takeovers().len()), (Some(takeover(1)), TAKEOVERS_MAX));
         disk.set(Some(bytes[1..].to_vec()));

@@ -48,7 +48,11 @@ impl Listing<'_> {
     pub fn lost(&self, takeover: &Takeover, from: Index, to: Index) -> Page {
         let (base, to) = (self.reader.base(), to.min(self.reader.last().index));
         if from <= base.index {
-            return Page { next: base.index.next(), has_gap: !takeover.covers(base), ..Page::default() };
+            return Page {
+                next: base.index.next(),
+                has_gap: !takeover.covers(base),
+                ..Page::default()
+            };
         }
         let mut page = Page { next: from, ..Page::default() };
         match self.reader.read(from, to, PAGE_BYTES) {
@@ -72,11 +76,16 @@ impl Listing<'_> {
         for index in indexes.take(SEARCHED_ENTRIES_MAX).map(Index) {
             let entry = self.reader.read(index, index, 1)?.pop();
             if let Some(Value::Batch(payload)) = entry.map(|it| it.value)
-                && let (Ok(batch), Ok(writes)) = (Batch::open(&payload), positioned_writes_of(&payload))
+                && let (Ok(batch), Ok(writes)) =
+                    (Batch::open(&payload), positioned_writes_of(&payload))
                 && let Some((_, write)) = writes.last()
             {
                 let mut text = write.command.to_ascii_uppercase();
-                write.keys.iter().take(1).for_each(|key| push_word(&mut text, &key[..key.len().min(200)]));
+                write
+                    .keys
+                    .iter()
+                    .take(1)
+                    .for_each(|key| push_word(&mut text, &key[..key.len().min(200)]));
                 return Ok(Some(format!("{text} at {}, index {index}", self.time(&batch))));
             }
         }

@@ -47,7 +47,8 @@ pub fn succeed(
     drop(reader);
     // The record comes first, because a successor without it would fence nothing.
     let made_ms = cluster.now_ms;
-    let recorded = file.record(Takeover { old, successor, made_ms, first_served_epoch, chosen, tail });
+    let recorded =
+        file.record(Takeover { old, successor, made_ms, first_served_epoch, chosen, tail });
     recorded.map_err(|error| StartError::Io { path: directory.to_owned(), error })?;
     disaster_recovery::recover(disk, directory, opened, cluster, progress)
 }

@@ -69,7 +69,8 @@ impl Request {
             [word, old, ballot, new, source, heirs @ ..] if is(word, "ACCEPT") => {
                 let heirs = heirs.iter().map(|it| parse(it)).collect::<Option<_>>()?;
                 let proposal = Proposal { identity: identity(new)?, source: parse(source)?, heirs };
-                let old = identity(old).filter(|it| proposal.is_valid() && *it != proposal.identity)?;
+                let old =
+                    identity(old).filter(|it| proposal.is_valid() && *it != proposal.identity)?;
                 Request::Accept(old, parse(ballot)?, proposal)
             }
             [word, old, new] if is(word, "BEGIN") => Request::Begin(identity(old)?, identity(new)?),

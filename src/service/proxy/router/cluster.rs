@@ -157,8 +157,12 @@ impl ClusterChoice {
         if chosen.includes(answer) {
             return Ok(());
         }
-        if answer.identity.is_some() && chosen.identity.is_some_and(|it| answer.replaced.contains(&it)) {
-            tracing::warn!("the standby has taken over; the proxy closes its clients, and uses the successor");
+        if answer.identity.is_some()
+            && chosen.identity.is_some_and(|it| answer.replaced.contains(&it))
+        {
+            tracing::warn!(
+                "the standby has taken over; the proxy closes its clients, and uses the successor"
+            );
             (self.chosen, self.replacements) = (Some(Cluster::of(answer)), self.replacements + 1);
             return Ok(());
         }

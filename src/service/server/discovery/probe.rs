@@ -28,7 +28,10 @@ pub fn reply(backend: &dyn Backend, takeovers: Option<&Agent>, names_members: bo
         node: xxh3_64(format!("{} {}", node.name, node.incarnation).as_bytes()),
         knows_master: node.master_address.is_some(),
         lease_ms: node.lease_ms,
-        replaced: takeovers.iter().map(|it| xxh3_64(Identity(it.old).to_string().as_bytes())).collect(),
+        replaced: takeovers
+            .iter()
+            .map(|it| xxh3_64(Identity(it.old).to_string().as_bytes()))
+            .collect(),
     };
     answer.reply()
 }

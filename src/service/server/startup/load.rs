@@ -188,7 +188,8 @@ async fn follow_takeovers(
     let Some(identity) = identity else { return Ok(Some((opened, file))) };
     if let Some(step) = file.step(identity)? {
         let options = options.clone();
-        let done = spawn_blocking(move || takeover::run_step(&options, &file, opened, identity, step));
+        let done =
+            spawn_blocking(move || takeover::run_step(&options, &file, opened, identity, step));
         return done.await?.map(|()| None);
     }
     if file.fence_of(identity).is_none() {
@@ -198,7 +199,9 @@ async fn follow_takeovers(
     }
     file.restrict(identity, &mut opened.start.serving);
     if opened.start.serving.is_fenced {
-        tracing::error!("the standby has taken over, so this node serves nothing; run `arakoon standby return`");
+        tracing::error!(
+            "the standby has taken over, so this node serves nothing; run `arakoon standby return`"
+        );
     }
     Ok(Some((opened, file)))
 }

@@ -171,7 +171,13 @@ impl Server {
         let (proxy_links, from_proxies) = mpsc::channel(PROXY_LINKS_QUEUED_MAX);
         let restart = Arc::<RestartNeeded>::default();
         let (signal, driver) = (restart.clone(), (node.handle().clone(), node.inbox()));
-        let agent = Agent::new(loaded.takeovers, is_fenced, driver, log.clone(), Box::new(move || signal.set()));
+        let agent = Agent::new(
+            loaded.takeovers,
+            is_fenced,
+            driver,
+            log.clone(),
+            Box::new(move || signal.set()),
+        );
         shared.takeovers.get_or_init(|| Arc::new(agent));
         let links = PeerLinks {
             at_start: options.membership.clone(),

@@ -24,8 +24,10 @@ pub struct TakeoverArgs {
 
 /// Arguments of `arakoon standby return`.
 #[derive(Args, Debug)]
-#[command(after_help = "Stdout has one line for each lost command: its time, index, user and database, \
-    the word committed or uncertain, and the command as redis-cli reads it.")]
+#[command(
+    after_help = "Stdout has one line for each lost command: its time, index, user and database, \
+    the word committed or uncertain, and the command as redis-cli reads it."
+)]
 pub struct ReturnArgs {
     /// Only list the writes that the successor lacks, and change nothing.
     #[arg(long)]

@@ -42,22 +42,32 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
         return Ok(());
     }
     let master = survey.current().find(|it| it.is_working_master());
-    let master = master.context("the successor has no master, so nothing was changed; see `arakoon status`")?;
+    let master = master
+        .context("the successor has no master, so nothing was changed; see `arakoon status`")?;
     for node in &old {
         if master.status.members.iter().all(|it| it.name != node.name()) {
             add(cluster, master, node)?;
         }
         let asked_at = Instant::now();
         while let Err(error) = node.ask::<State>(connector, &Request::Return(node.identity)) {
-            ensure!(asked_at.elapsed() < HANDSHAKE_TIMEOUT, "{error:#}; check the peer ports between the regions");
+            ensure!(
+                asked_at.elapsed() < HANDSHAKE_TIMEOUT,
+                "{error:#}; check the peer ports between the regions"
+            );
             waiting.pause(&format!("{error:#}"))?;
         }
     }
     let is_standby = |it: &&MemberInfo| it.role() == MemberRole::Standby.name();
-    let standby: Vec<&str> = master.status.members.iter().filter(is_standby).map(|it| &*it.name).collect();
-    let (present, missing): (Vec<&str>, Vec<&str>) = standby.into_iter().partition(|it| survey.node(it).is_some());
+    let standby: Vec<&str> =
+        master.status.members.iter().filter(is_standby).map(|it| &*it.name).collect();
+    let (present, missing): (Vec<&str>, Vec<&str>) =
+        standby.into_iter().partition(|it| survey.node(it).is_some());
     let returning: BTreeSet<&str> = old.iter().map(|it| it.name()).chain(present).collect();
-    ensure!(!returning.is_empty(), "no old node answers; start them first:{}", survey.describe_failures());
+    ensure!(
+        !returning.is_empty(),
+        "no old node answers; start them first:{}",
+        survey.describe_failures()
+    );
     await_standby(connector, &survey, master, &returning, &mut waiting)?;
     let file = survey.latest().map(lost_writes_file).unwrap_or_default();
     print_line(&format!(
@@ -67,10 +77,15 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
     ));
     if !missing.is_empty() {
         let (missing, failures) = (missing.join(", "), survey.describe_failures());
-        print_line(&format!("WARNING: run this command again for {missing}, or remove what is lost:{failures}"));
+        print_line(&format!(
+            "WARNING: run this command again for {missing}, or remove what is lost:{failures}"
+        ));
     }
     if let Some(witness) = survey.nodes.iter().find(|it| it.status.is_witness) {
-        print_line(&format!("The witness {} is no member of the successor; stop it.", witness.name()));
+        print_line(&format!(
+            "The witness {} is no member of the successor; stop it.",
+            witness.name()
+        ));
     }
     Ok(())
 }
@@ -80,7 +95,9 @@ fn await_fences(cluster: &Cluster, waiting: &mut Waiting) -> anyhow::Result<Surv
     let (mut settled_at, mut busy_at) = (Instant::now(), Instant::now());
     loop {
         let survey = Survey::of_all(cluster)?;
-        let is_unaware = |it: &&Node| survey.fence_of(it.identity).is_some() && !it.state.is_fenced && !it.status.is_witness;
+        let is_unaware = |it: &&Node| {
+            survey.fence_of(it.identity).is_some() && !it.state.is_fenced && !it.status.is_witness
+        };
         let reason = match (survey.loading.first(), survey.nodes.iter().find(is_unaware)) {
             (Some(address), _) => {
                 (settled_at, busy_at) = (Instant::now(), Instant::now());
@@ -97,7 +114,11 @@ fn await_fences(cluster: &Cluster, waiting: &mut Waiting) -> anyhow::Result<Surv
             }
             _ if survey.failures.is_empty() || busy_at.elapsed() > SILENCE_MAX => {
                 let is_known = survey.nodes.iter().any(|it| !it.state.takeovers.is_empty());
-                ensure!(is_known, "no node knows of a takeover, so none has to return{}", survey.describe_failures());
+                ensure!(
+                    is_known,
+                    "no node knows of a takeover, so none has to return{}",
+                    survey.describe_failures()
+                );
                 return Ok(survey);
             }
             _ => "some nodes do not answer".to_owned(),
@@ -111,12 +132,20 @@ fn list(connector: &Connector, nodes: &[&Node], takeover: &Takeover) -> anyhow::
     let Some(&best) = nodes.last() else { return Ok(()) };
     // Another node may still have the chosen entries that the best one has compacted.
     let longest = nodes.iter().copied().min_by_key(|it| it.status.log_base_index).unwrap_or(best);
-    let parts = [(longest, best.status.log_base_index.min(longest.status.chosen_index)), (best, best.status.last_index)];
+    let parts = [
+        (longest, best.status.log_base_index.min(longest.status.chosen_index)),
+        (best, best.status.last_index),
+    ];
     let (mut from, mut count, mut gap_before) = (takeover.chosen.next(), 0, None);
     for (node, to) in parts {
         while from.0 <= to {
-            let page: Page = node.ask(connector, &Request::Writes(node.identity, from, Index(to)))?;
-            ensure!(page.next > from, "the log of {} has changed; run this command again", node.name());
+            let page: Page =
+                node.ask(connector, &Request::Writes(node.identity, from, Index(to)))?;
+            ensure!(
+                page.next > from,
+                "the log of {} has changed; run this command again",
+                node.name()
+            );
             print(&page.text)?;
             (from, count) = (page.next, count + page.text.lines().count() as u64);
             gap_before = page.has_gap.then_some(from).or(gap_before);
@@ -136,11 +165,17 @@ fn list(connector: &Connector, nodes: &[&Node], takeover: &Takeover) -> anyhow::
             index.0 - 1
         ));
     }
-    let votes = |it: &&MemberInfo| matches!(MemberRole::parse(it.role()), Some(MemberRole::Voter | MemberRole::Witness));
+    let votes = |it: &&MemberInfo| {
+        matches!(MemberRole::parse(it.role()), Some(MemberRole::Voter | MemberRole::Witness))
+    };
     let voters: Vec<&str> = best.status.members.iter().filter(votes).map(|it| &*it.name).collect();
-    let unread: Vec<&str> = voters.iter().copied().filter(|it| nodes.iter().all(|node| node.name() != *it)).collect();
+    let unread: Vec<&str> =
+        voters.iter().copied().filter(|it| nodes.iter().all(|node| node.name() != *it)).collect();
     if 2 * unread.len() > voters.len() {
-        print_line(&format!("INCOMPLETE unless an earlier run has read them: {} may have further writes.", unread.join(", ")));
+        print_line(&format!(
+            "INCOMPLETE unless an earlier run has read them: {} may have further writes.",
+            unread.join(", ")
+        ));
     }
     Ok(())
 }
@@ -180,7 +215,10 @@ fn await_standby(
             if !survey.failures.values().any(|it| matches!(it, ClientError::Unreachable(_))) {
                 heard_at = Instant::now();
             }
-            ensure!(heard_at.elapsed() < HANDSHAKE_TIMEOUT, "{name} has stopped; see its log, and start it again");
+            ensure!(
+                heard_at.elapsed() < HANDSHAKE_TIMEOUT,
+                "{name} has stopped; see its log, and start it again"
+            );
             waiting.pause(&format!("{name} copies the successor's data"))?;
         }
     }

@@ -52,8 +52,13 @@ impl Node {
         self.status.is_master() && self.status.has_quorum
     }
 
-    pub fn ask<T: DeserializeOwned>(&self, connector: &Connector, request: &Request) -> anyhow::Result<T> {
-        ask(connector, &self.address, request, REQUEST_TIMEOUT).with_context(|| self.name().to_owned())
+    pub fn ask<T: DeserializeOwned>(
+        &self,
+        connector: &Connector,
+        request: &Request,
+    ) -> anyhow::Result<T> {
+        ask(connector, &self.address, request, REQUEST_TIMEOUT)
+            .with_context(|| self.name().to_owned())
     }
 }
 
@@ -79,7 +84,8 @@ fn fetch(connector: &Connector, address: &str) -> Result<Option<Node>, ClientErr
     if status.state == Some(NodeState::Loading) {
         return Ok(None);
     }
-    let identity = status.cluster_identity.as_ref().and_then(|it| protocol::identity(it.as_bytes()));
+    let identity =
+        status.cluster_identity.as_ref().and_then(|it| protocol::identity(it.as_bytes()));
     let identity = identity.ok_or_else(|| ClientError::Other("it has no data yet".to_owned()))?;
     let state = match status.is_witness {
         true => State::default(),
@@ -98,7 +104,9 @@ impl Survey {
             survey.add(&cluster.connector, &next);
             asked.append(&mut next);
             let members = survey.nodes.iter().flat_map(|it| &it.status.members);
-            next.extend(members.filter(|it| survey.node(&it.name).is_none()).map(|it| it.client.clone()));
+            next.extend(
+                members.filter(|it| survey.node(&it.name).is_none()).map(|it| it.client.clone()),
+            );
             next.retain(|it| !asked.contains(it));
             next.sort();
             next.dedup();
@@ -106,7 +114,11 @@ impl Survey {
         let first = survey.nodes.first().map(|it| &it.status.cluster_id);
         let id = cluster.config.as_ref().map(|it| &it.cluster.id).or(first);
         if let Some(other) = survey.nodes.iter().find(|it| Some(&it.status.cluster_id) != id) {
-            bail!("{} belongs to another cluster, {:?}; correct that address", other.address, other.status.cluster_id);
+            bail!(
+                "{} belongs to another cluster, {:?}; correct that address",
+                other.address,
+                other.status.cluster_id
+            );
         }
         Ok(survey)
     }
@@ -120,7 +132,8 @@ impl Survey {
 
     fn add(&mut self, connector: &Connector, addresses: &[String]) {
         std::thread::scope(|scope| {
-            let threads: Vec<_> = addresses.iter().map(|it| scope.spawn(|| fetch(connector, it))).collect();
+            let threads: Vec<_> =
+                addresses.iter().map(|it| scope.spawn(|| fetch(connector, it))).collect();
             for (address, thread) in addresses.iter().zip(threads) {
                 match thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
                     // A node that answers at two addresses must not count twice.
@@ -158,7 +171,8 @@ impl Survey {
         let is_current = |it: &&Takeover| {
             let identity = it.successor.identity;
             self.fence_of(identity).is_none()
-                && (self.current().next().is_none() || self.current().any(|it| it.identity == identity))
+                && (self.current().next().is_none()
+                    || self.current().any(|it| it.identity == identity))
         };
         self.takeovers().filter(is_current).max_by_key(|it| it.made_ms)
     }

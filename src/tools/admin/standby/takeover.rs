@@ -71,7 +71,11 @@ pub fn run(cluster: &Cluster, yes: bool, timeout: Duration) -> anyhow::Result<bo
         master.status.address,
     ))?;
     let is_importing = master.status.import.sources.is_some();
-    master.status.origin.iter().try_for_each(|it| print(&new_cluster::warnings(it, is_importing)))?;
+    master
+        .status
+        .origin
+        .iter()
+        .try_for_each(|it| print(&new_cluster::warnings(it, is_importing)))?;
     Ok(true)
 }
 
@@ -83,10 +87,14 @@ fn assess(cluster: &Cluster, timeout: Duration) -> anyhow::Result<(Survey, Situa
         let survey = Survey::of_all(cluster)?;
         let lease_ms = survey.nodes.iter().map(|it| it.status.lease_ms).max().unwrap_or(0);
         let reason = match (judge(&survey), survey.loading.first()) {
-            (Ok(decided @ Situation::Decided(_)), _) | (Ok(decided), None) => return Ok((survey, decided)),
+            (Ok(decided @ Situation::Decided(_)), _) | (Ok(decided), None) => {
+                return Ok((survey, decided));
+            }
             (Err(error), loading)
                 if survey.current().any(Node::is_working_master)
-                    || loading.is_none() && settled_at.elapsed() > PATIENCE + 2 * Duration::from_millis(lease_ms) =>
+                    || loading.is_none()
+                        && settled_at.elapsed()
+                            > PATIENCE + 2 * Duration::from_millis(lease_ms) =>
             {
                 return Err(error);
             }
@@ -115,7 +123,8 @@ fn regions(members: &[MemberInfo]) -> ([Vec<String>; 2], bool) {
 }
 
 fn judge(survey: &Survey) -> anyhow::Result<Situation> {
-    let newest = survey.current().filter(|it| !it.status.is_witness).max_by_key(|it| it.status.list_epoch);
+    let newest =
+        survey.current().filter(|it| !it.status.is_witness).max_by_key(|it| it.status.list_epoch);
     let ([standby, voters], is_switching) = regions(newest.map_or(&[], |it| &it.status.members));
     let answering = |names: &[String]| -> Vec<Node> {
         let is_heir = |it: &&Node| {
@@ -126,7 +135,8 @@ fn judge(survey: &Survey) -> anyhow::Result<Situation> {
         survey.current().filter(is_heir).cloned().collect()
     };
     // Until the other region has returned, only the latest takeover can be meant.
-    if let Some(latest) = survey.latest().filter(|_| answering(&standby).is_empty() && !is_switching)
+    if let Some(latest) =
+        survey.latest().filter(|_| answering(&standby).is_empty() && !is_switching)
         && (voters.is_empty() || voters.contains(&latest.successor.source))
     {
         return Ok(Situation::Decided(latest.successor.clone()));
@@ -186,18 +196,36 @@ fn lost_source(source: &str) -> anyhow::Error {
 }
 
 /// Says what the successor will have, and what the takeover risks.
-fn describe(connector: &Connector, survey: &Survey, nodes: &[Node], heirs: &[String]) -> anyhow::Result<String> {
+fn describe(
+    connector: &Connector,
+    survey: &Survey,
+    nodes: &[Node],
+    heirs: &[String],
+) -> anyhow::Result<String> {
     let votes: Vec<_> = nodes.iter().map(|it| (it, it.state.clone())).collect();
     let source = choose(&votes, heirs)?.source;
     let node = survey.node(&source).ok_or_else(|| lost_source(&source))?;
     let last = match node.ask::<Page>(connector, &Request::Last)?.text {
         text if !text.is_empty() => format!("Its last write is {text}"),
-        _ => format!("Its recent log has no write, and its snapshot is of {}", format_time(node.status.snapshot_stamp_ms)),
+        _ => format!(
+            "Its recent log has no write, and its snapshot is of {}",
+            format_time(node.status.snapshot_stamp_ms)
+        ),
     };
-    let silent: Vec<&str> = heirs.iter().filter(|it| nodes.iter().all(|node| node.name() != *it)).map(String::as_str).collect();
-    let mut text = format!("No master answers. Of {}, the log of {source} is the most complete.\n{last}.\n", names(nodes));
+    let silent: Vec<&str> = heirs
+        .iter()
+        .filter(|it| nodes.iter().all(|node| node.name() != *it))
+        .map(String::as_str)
+        .collect();
+    let mut text = format!(
+        "No master answers. Of {}, the log of {source} is the most complete.\n{last}.\n",
+        names(nodes)
+    );
     if !silent.is_empty() {
-        text += &format!("WARNING: {} cannot take part, and may have later writes.\n", silent.join(", "));
+        text += &format!(
+            "WARNING: {} cannot take part, and may have later writes.\n",
+            silent.join(", ")
+        );
     }
     Ok(text
         + "A takeover loses all later writes. `arakoon standby return` lists them if the old nodes come back.\n\
@@ -243,11 +271,18 @@ fn await_successor(
         let joined = || survey.nodes.iter().filter(|it| it.identity == *identity);
         let master = joined().find(|it| it.is_working_master());
         let voting = joined().filter(|it| it.status.votes).count();
-        let is_starting = |error: &ClientError| matches!(error, ClientError::Loading(_) | ClientError::Other(_));
-        let running = survey.nodes.len() + survey.loading.len() + survey.failures.values().filter(|it| is_starting(it)).count();
+        let is_starting =
+            |error: &ClientError| matches!(error, ClientError::Loading(_) | ClientError::Other(_));
+        let running = survey.nodes.len()
+            + survey.loading.len()
+            + survey.failures.values().filter(|it| is_starting(it)).count();
         let is_busy = match master {
             Some(_) => running > voting,
-            None => joined().next().is_some() || survey.node(source).is_some() || !survey.loading.is_empty(),
+            None => {
+                joined().next().is_some()
+                    || survey.node(source).is_some()
+                    || !survey.loading.is_empty()
+            }
         };
         if is_busy {
             busy_at = Instant::now();
@@ -263,8 +298,13 @@ fn await_successor(
                 format!("{voting} of its {} nodes vote", heirs.len())
             }
             None if busy_at.elapsed() > SOURCE_SILENCE_MAX => return Err(lost_source(source)),
-            None if joined().next().is_none() => format!("{source} writes and loads the successor's snapshot"),
-            None => format!("the successor serves once most of {} run and have its data", heirs.join(", ")),
+            None if joined().next().is_none() => {
+                format!("{source} writes and loads the successor's snapshot")
+            }
+            None => format!(
+                "the successor serves once most of {} run and have its data",
+                heirs.join(", ")
+            ),
         };
         waiting.pause(&reason)?;
     }

@@ -117,7 +117,9 @@ fn join(cx: Context, parking: &mut Parking, name: &str) -> Result<Reply, Wait> {
 }
 
 fn takeover(cx: Context, args: &[Bytes]) -> Reply {
-    let Some((request, agent)) = Request::parse(args).zip(cx.shared.takeovers.get()) else { return SYNTAX };
+    let Some((request, agent)) = Request::parse(args).zip(cx.shared.takeovers.get()) else {
+        return SYNTAX;
+    };
     agent.serve(request).map_or_else(|why| Reply::error(format!("ERR {why}")), Reply::bulk)
 }
 

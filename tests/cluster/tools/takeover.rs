@@ -1,0 +1,270 @@
+//! The loss of a region: the standby's takeover, the fence for the old nodes, and their return.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use resp::Reply;
+use test_support::{Cluster, Proxy, eventually, run, text};
+
+use super::standby::{start, switch};
+use super::{PASSWORD, arakoon, command, secured_settings, write};
+use crate::operations::recover::{recover, set};
+
+const TAKEOVER: &str = "standby takeover --config cluster.toml --yes --timeout 3m";
+const RETURN: &str = "standby return --config cluster.toml --timeout 3m";
+
+fn call(cluster: &Cluster, node: usize, line: &str) -> String {
+    eventually("the node replies", || {
+        let reply = text::of(&cluster.call(node, &Vec::from_iter(line.split(' '))).ok()?);
+        let reply = reply.trim_matches(['+', ':', '"']).to_owned();
+        (!reply.contains("LOADING")).then_some(reply)
+    })
+}
+
+fn identity(cluster: &Cluster, node: usize) -> String {
+    eventually("the node has an identity", || {
+        Some(cluster.report(node)?.text("cluster_identity").to_owned()).filter(|it| !it.is_empty())
+    })
+}
+
+fn wait_for_entries(cluster: &Cluster, node: usize) {
+    let mut chosen = None;
+    eventually("the node has all entries", || {
+        cluster.has_applied(&cluster.report(node)?, &mut chosen)?.then_some(())
+    });
+}
+
+fn wait_for_fence(cluster: &Cluster, node: usize) {
+    eventually("the node has restarted behind its fence", || {
+        cluster.log(node).contains("so this node serves nothing").then_some(())
+    });
+    for line in ["GET before", "SET before no"] {
+        assert!(call(cluster, node, line).contains("CLUSTERDOWN this node is fenced"));
+    }
+}
+
+fn start_with(settings: &str, first: usize, second: usize) -> Cluster {
+    let mut cluster = Cluster::stopped((first + second) as u16, settings).without_bootstrap();
+    cluster.set_each_node_settings(&[vec![""; first], vec!["role = \"standby\""; second]].concat());
+    if settings.contains("[tls]") {
+        write(&cluster, "password.txt", PASSWORD);
+        cluster.tls_init(&[]);
+        cluster.set_access(cluster.tls_access().with_login("default", PASSWORD));
+    }
+    cluster.start_all();
+    cluster.bootstrap();
+    set(&cluster, "before");
+    (first..first + second).for_each(|node| wait_for_entries(&cluster, node));
+    cluster
+}
+
+#[test]
+fn the_best_log_takes_over_once_and_the_return_lists_what_it_lacks() {
+    let mut cluster = start_with(&secured_settings("password.txt"), 3, 3);
+    let refusal = arakoon(&cluster, TAKEOVER);
+    refusal.fails_with(&["is a working master, so nothing was changed"]);
+    arakoon(&cluster, RETURN).fails_with(&["no node knows of a takeover"]);
+    let old = identity(&cluster, 0);
+    assert!(
+        call(&cluster, 0, &format!("AK.MEMBER TAKEOVER PREPARE {old} 1")).contains("no standby")
+    );
+    assert!(call(&cluster, 3, &format!("AK.MEMBER TAKEOVER RETURN {old}")).contains("not fenced"));
+    [4, 5].into_iter().for_each(|node| cluster.kill(node));
+    set(&cluster, "kept");
+    wait_for_entries(&cluster, 3);
+    cluster.kill(3);
+    let mut client = cluster.connect(cluster.master()).expect("connect");
+    let value = "it's \"a\"\r\n\\ é";
+    let lost: [&[&str]; 7] = [
+        &["INCRBY", "ledger", "5"],
+        &["SET", "odd key", value],
+        &["MULTI"],
+        &["INCR", "ledger"],
+        &["XADD", "stream", "*", "field", ""],
+        &["EXEC"],
+        &["EVAL", "return redis.call('incrby', KEYS[1], 10)", "1", "ledger"],
+    ];
+    lost.iter()
+        .for_each(|it| assert!(!matches!(client.call(it).expect("a reply"), Reply::Error(_))));
+    let last_index = cluster.report(cluster.master()).and_then(|it| it.number("last_index"));
+    (0..3).for_each(|node| cluster.kill(node));
+
+    cluster.start_node(3);
+    cluster.wait_until_loaded(3);
+    arakoon(&cluster, TAKEOVER).fails_with(&["needs most nodes of the standby (n4, n5, n6)"]);
+    cluster.start_node(4);
+    cluster.wait_until_loaded(4);
+    let question = [
+        "log of n4",
+        "last write is SET kept at 20",
+        "n6 cannot take part",
+        "until the link returns",
+    ];
+    arakoon(&cluster, "standby takeover --config cluster.toml").fails_with(&question);
+    assert_eq!(identity(&cluster, 3), old);
+    std::thread::scope(|scope| {
+        for _ in 0..3 {
+            scope.spawn(|| {
+                arakoon(&cluster, TAKEOVER).succeeds_with(&["the data of n4", "Begin a new backup"])
+            });
+        }
+    });
+    assert!(identity(&cluster, 3) != old && identity(&cluster, 3) == identity(&cluster, 4));
+    set(&cluster, "after");
+    let master = cluster.master();
+    assert_eq!(
+        ["kept", "ledger"].map(|key| call(&cluster, master, &format!("EXISTS {key}"))),
+        ["1", "0"]
+    );
+    assert!(cluster.report(master).and_then(|it| it.number("log_base_index")) > last_index);
+
+    // The heir that was down joins by itself, and the old nodes ask before they serve.
+    [5, 0, 1, 2].into_iter().for_each(|node| cluster.start_node(node));
+    (0..3).for_each(|node| wait_for_fence(&cluster, node));
+    cluster.wait_until_caught_up(5);
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["have taken over"]);
+    eventually("the status names the fence", || {
+        let status = arakoon(&cluster, "status --config cluster.toml");
+        (status.succeeded && status.has(&["FENCED", "standby return"])).then_some(())
+    });
+
+    let output = run(&mut command(&cluster, RETURN));
+    let [list, notes] =
+        [output.stdout, output.stderr].map(|it| String::from_utf8(it).expect("text"));
+    assert!(output.status.success() && !notes.contains("INCOMPLETE"), "{notes}");
+    let commands: Vec<&str> = list.lines().filter_map(|it| it.splitn(6, ' ').last()).collect();
+    assert_eq!((commands.len(), commands[0]), (lost.len(), "INCRBY ledger 5"), "{list}");
+    let master = cluster.master();
+    let mut repeat = Command::new("redis-cli");
+    repeat.args(cluster.access().redis_cli_options()).args(["-p", cluster.port(master)]);
+    let mut repeat =
+        repeat.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("start redis-cli");
+    writeln!(repeat.stdin.take().expect("a pipe"), "{}", commands.join("\n")).expect("write");
+    assert!(repeat.wait().expect("redis-cli ends").success());
+    for node in 0..3 {
+        let kept =
+            std::fs::read_dir(cluster.dir(node).join("before-recovery/log")).expect("a directory");
+        assert!(kept.count() > 0 && identity(&cluster, node) == identity(&cluster, master));
+    }
+    arakoon(&cluster, RETURN).succeeds_with(&["n1, n2, n3 are the standby"]);
+
+    switch(&cluster, "n1");
+    let master = cluster.master();
+    assert!(master < 3);
+    assert_eq!(
+        ["GET ledger", "GET after", "XLEN stream"].map(|it| call(&cluster, master, it)),
+        ["16", "yes", "1"]
+    );
+    assert_eq!(cluster.call(master, &["GET", "odd key"]).expect("a reply"), Reply::bulk(value));
+}
+
+#[test]
+fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() {
+    let mut cluster = start_with("", 1, 1);
+    let proxy = Proxy::start_with(&["--connect", cluster.address(0), "--timeout", "1s"]);
+    let through_proxy =
+        |key| proxy.connect().call(&["SET", key, "yes"]).is_ok_and(|it| it == Reply::OK);
+    eventually("the proxy works", || through_proxy("before").then_some(()));
+    cluster.kill(0);
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["n2 at"]);
+    eventually("the proxy follows", || through_proxy("after").then_some(()));
+
+    // A silent standby does not keep the old node from starting.
+    cluster.stall(1);
+    cluster.start_node(0);
+    eventually("the old node serves", || (call(&cluster, 0, "SET late yes") == "OK").then_some(()));
+    assert!(!through_proxy("astray"));
+    assert_eq!(call(&cluster, 0, "EXISTS astray after"), "0");
+    cluster.resume(1);
+    wait_for_fence(&cluster, 0);
+    arakoon(&cluster, &format!("{RETURN} --list"))
+        .succeeds_with(&[" default 0 committed SET late yes\n"]);
+
+    cluster.kill_all();
+    cluster.start_node(0);
+    assert!(call(&cluster, 0, "GET before").contains("fenced"));
+    arakoon(&cluster, RETURN).fails_with(&["the successor has no master"]);
+    cluster.stop(0);
+    let (is_done, output) = recover(&cluster, 0, &["--without", "n2", "--yes"]);
+    assert!(is_done, "{output}");
+    cluster.start_node(0);
+    assert_eq!(call(&cluster, cluster.master(), "GET late"), "yes");
+}
+
+#[test]
+fn a_rerun_completes_the_recorded_successor_and_the_old_region_can_take_over_again() {
+    let mut cluster = start_with("log_segment = \"256KiB\"\nlog_keep = \"0B\"", 1, 3);
+    (1..4).for_each(|node| cluster.kill(node));
+    let number = |cluster: &Cluster, field| cluster.report(0)?.number(field);
+    let cut_at = eventually("the node reports", || number(&cluster, "last_index"));
+    eventually("the log is compacted", || {
+        cluster.call(0, &["SET", "filler", &"x".repeat(100_000)]).ok()?;
+        (number(&cluster, "log_base_index")? > cut_at + 1).then_some(())
+    });
+    cluster.kill(0);
+    (1..4).for_each(|node| cluster.start_node(node));
+
+    // An earlier command has reached a majority, and the source is killed just after it has been told.
+    let (old, new) = (identity(&cluster, 1), format!("{:032x}", 0xabc));
+    let send = |cluster: &Cluster, node, request: &str| {
+        let reply = call(cluster, node, &format!("AK.MEMBER TAKEOVER {request}"));
+        assert!(!reply.contains("ERR"), "{reply}");
+    };
+    [1, 2]
+        .into_iter()
+        .for_each(|node| send(&cluster, node, &format!("ACCEPT {old} 7 {new} n2 n2 n3 n4")));
+    (1..4).for_each(|node| cluster.kill(node));
+    cluster.start_node(1);
+    cluster.wait_until_loaded(1);
+    // The node may close the connection before it replies.
+    let _ = cluster.call(1, &["AK.MEMBER", "TAKEOVER", "BEGIN", &old, &new]);
+    cluster.wait_for_log(1, "taking over");
+    cluster.kill(1);
+    cluster.start_node(1);
+    eventually("the source serves nothing alone", || {
+        let is_waiting = cluster.report(1)?.text("trouble").contains("serves once most nodes");
+        is_waiting
+            .then(|| assert_ne!(cluster.call(1, &["SET", "early", "yes"]).ok(), Some(Reply::OK)))
+    });
+    [2, 3].into_iter().for_each(|node| cluster.start_node(node));
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["with the data of n2"]);
+    assert_eq!(identity(&cluster, cluster.master()), new);
+
+    // The operator has given the old node up, but it comes back.
+    arakoon(&cluster, "member remove n1 --config cluster.toml").succeeds_with(&[]);
+    cluster.start_node(0);
+    wait_for_fence(&cluster, 0);
+    arakoon(&cluster, RETURN)
+        .succeeds_with(&["INCOMPLETE: the logs no longer have all writes", "n1 are the standby"]);
+    set(&cluster, "second");
+    wait_for_entries(&cluster, 0);
+    (1..4).for_each(|node| cluster.kill(node));
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["SET second", "with the data of n1"]);
+    assert_eq!(call(&cluster, 0, "EXISTS before second filler"), "2");
+    (1..4).for_each(|node| cluster.start_node(node));
+    (1..4).for_each(|node| wait_for_fence(&cluster, node));
+    arakoon(&cluster, RETURN).succeeds_with(&["n2, n3, n4 are the standby"]);
+}
+
+#[test]
+fn a_rerun_keeps_a_successor_that_may_be_chosen_also_in_the_middle_of_a_switch() {
+    let mut cluster = start(3, 3);
+    set(&cluster, "before");
+    cluster.kill(5);
+    eventually("the switch begins", || {
+        (call(&cluster, cluster.master(), "AK.MEMBER SWITCH n4") == "OK").then_some(())
+    });
+    [3, 4].into_iter().for_each(|node| cluster.wait_until_caught_up(node));
+    (0..3).for_each(|node| cluster.kill(node));
+    let (old, new) = (identity(&cluster, 3), format!("{:032x}", 0xdef));
+    eventually("the node accepts", || {
+        let request = format!("AK.MEMBER TAKEOVER ACCEPT {old} 7 {new} n4 n4 n5 n6");
+        (!call(&cluster, 3, &request).contains("ERR")).then_some(())
+    });
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["n4, n5, n6 have taken over with the data of n4"]);
+    let master = cluster.master();
+    assert_eq!(
+        (identity(&cluster, master), call(&cluster, master, "GET before")),
+        (new, "yes".into())
+    );
+}
