@@ -254,7 +254,7 @@ async fn takeovers_pass_in_refused_handshakes_but_only_within_one_cluster_name()
     let hello = Hello { takeovers: Some(told.clone()), ..hello(&heir, NodeId(0), Channel::Bulk) };
     for (hello, reason, heard) in [
         (Hello { cluster_id: "other".into(), ..hello.clone() }, "belongs to the cluster", &[][..]),
-        (hello, "n1 is fenced", &told),
+        (hello, "n1 is fenced", &told[..]),
     ] {
         let mut stream = TcpStream::connect(address(&config, 0)).await.expect("the node listens");
         assert!(refusal(&mut stream, &hello).await.is_some_and(|it| it.contains(reason)));
