@@ -16,8 +16,8 @@ mod restore;
 mod securing;
 mod setting_up;
 pub mod standby;
-mod usage;
 mod takeover;
+mod usage;
 mod warnings;
 
 use std::process::Command;

@@ -98,6 +98,8 @@ fn await_fences(cluster: &Cluster, waiting: &mut Waiting) -> anyhow::Result<Surv
         let is_unaware = |it: &&Node| {
             survey.fence_of(it.identity).is_some() && !it.state.is_fenced && !it.status.is_witness
         };
+        let is_slow = survey.failures.keys().any(|it| survey.is_listening(it));
+        let patience = if is_slow { HANDSHAKE_TIMEOUT } else { SILENCE_MAX };
         let reason = match (survey.loading.first(), survey.nodes.iter().find(is_unaware)) {
             (Some(address), _) => {
                 (settled_at, busy_at) = (Instant::now(), Instant::now());
@@ -112,7 +114,7 @@ fn await_fences(cluster: &Cluster, waiting: &mut Waiting) -> anyhow::Result<Surv
                 busy_at = Instant::now();
                 format!("{} has not heard of the takeover yet", node.name())
             }
-            _ if survey.failures.is_empty() || busy_at.elapsed() > SILENCE_MAX => {
+            _ if survey.failures.is_empty() || busy_at.elapsed() > patience => {
                 let is_known = survey.nodes.iter().any(|it| !it.state.takeovers.is_empty());
                 ensure!(
                     is_known,

@@ -182,6 +182,13 @@ impl Survey {
         self.nodes.iter().filter(|it| self.fence_of(it.identity).is_none())
     }
 
+    /// Returns whether a process at `address` has accepted the connection, but has not reported.
+    pub fn is_listening(&self, address: &str) -> bool {
+        let is_absent =
+            |it: &ClientError| matches!(it, ClientError::Unreachable(_) | ClientError::Closed);
+        self.failures.get(address).is_some_and(|it| !is_absent(it))
+    }
+
     /// Describes why the addresses without an answer have given none, each on a further line.
     pub fn describe_failures(&self) -> String {
         self.failures.iter().map(|(address, error)| format!("\n  {address}: {error}")).collect()

@@ -282,6 +282,7 @@ fn await_successor(
                 joined().next().is_some()
                     || survey.node(source).is_some()
                     || !survey.loading.is_empty()
+                    || first.address_of(source).is_some_and(|it| survey.is_listening(&it))
             }
         };
         if is_busy {
