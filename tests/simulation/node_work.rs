@@ -429,6 +429,9 @@ impl World {
             SnapshotWork::Job(SnapshotJob::MarkDisputed(by)) => {
                 process.snapshots.mark_disputed(by)?
             }
+            SnapshotWork::Job(SnapshotJob::MarkBegun { origin, members }) => {
+                process.snapshots.mark_begun(origin, &members)?;
+            }
             SnapshotWork::Job(SnapshotJob::MarkDiverged { name, report }) => {
                 process.snapshots.mark_diverged(name, &report)?;
             }

@@ -96,6 +96,13 @@ pub enum SnapshotJob {
     ConfirmCopy,
     /// Records durably which node disputes this node's data, if any.
     MarkDisputed(Option<NodeId>),
+    /// Records durably that a restored or recovered cluster has begun.
+    MarkBegun {
+        /// The index of the cluster's first snapshot.
+        origin: Index,
+        /// The incarnation of each member, by member id.
+        members: Vec<Incarnation>,
+    },
 }
 
 /// An input to the consensus loop: a message, a request, or the result of a job.

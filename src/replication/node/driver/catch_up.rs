@@ -9,7 +9,7 @@ use crate::node::environment::{Environment, SnapshotJob};
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::snapshot::{Fetch, SnapshotInfo, SnapshotSize};
 use crate::node::status::CatchUp;
-use crate::paxos::NodeId;
+use crate::paxos::{Index, NodeId};
 
 /// The pause before a snapshot that did not fit on the disk is fetched again.
 const NO_ROOM_PAUSE_US: u64 = 5_000_000;
@@ -21,9 +21,15 @@ pub(super) struct CatchUpState {
     /// A fetched snapshot that is already loaded into the store. The log still has to be reset to
     /// start after it.
     installed: Option<SnapshotInfo>,
+    /// See [`super::DriverSetup::origin`].
+    origin: Option<Index>,
 }
 
 impl CatchUpState {
+    pub fn new(origin: Option<Index>) -> CatchUpState {
+        CatchUpState { origin, ..CatchUpState::default() }
+    }
+
     pub fn installing(&self) -> bool {
         self.installed.is_some() || self.fetch.as_ref().is_some_and(Fetch::is_complete)
     }
@@ -118,15 +124,21 @@ impl Driver {
         }
         // The fetched snapshot now counts as one of this node's own.
         self.snapshots.written(installed.name, installed.size);
-        if installed.is_origin() {
-            self.snapshots.logged(u64::MAX);
-        }
+        self.catch_up.origin = installed.is_origin().then_some(installed.name.index);
         self.divergence.copied(installed.name);
         self.applied.index = installed.position.index;
         self.applied.stamp_ms = installed.stamp_ms;
         self.apply_queue.continue_after(installed.position.index);
         self.catch_up.installed = Some(installed);
         self.install_snapshot_in_log();
+    }
+
+    /// Records that a restored or recovered cluster has begun, once this node has applied one of its entries.
+    pub(super) fn mark_begun(&mut self, environment: &mut dyn Environment) {
+        if let Some(origin) = self.catch_up.origin.take_if(|it| *it < self.applied.index) {
+            let members = self.replica.state().members.clone();
+            environment.snapshot(SnapshotJob::MarkBegun { origin, members });
+        }
     }
 
     /// Resets the log so that it starts after the snapshot that the store has loaded, as soon as

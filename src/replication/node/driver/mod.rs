@@ -119,6 +119,8 @@ pub struct DriverSetup {
     pub peak_bytes: u64,
     /// The index of the newest snapshot, if the data is a copy that not all nodes have confirmed.
     pub copied_at: Option<Index>,
+    /// The index of the newest snapshot, if that is the first of a cluster that is not known to have begun.
+    pub origin: Option<Index>,
     /// The number of bytes that are appended to the log between two snapshots.
     pub snapshot_every_bytes: u64,
     /// The number of bytes appended to the log since the newest snapshot.
@@ -320,7 +322,7 @@ impl Driver {
                 start.snapshot_every_bytes,
                 start.log_bytes_since_snapshot,
             ),
-            catch_up: CatchUpState::default(),
+            catch_up: CatchUpState::new(start.origin),
             log_pins: LogPins::default(),
             skips: SkipState::default(),
             conditions: Conditions::default(),
@@ -523,7 +525,10 @@ impl Driver {
             Input::Read(ReadPurpose::Apply { from, .. }, entries) => {
                 self.on_entries_read(from, entries, environment);
             }
-            Input::Applied(applied) => self.on_applied(applied, environment),
+            Input::Applied(applied) => {
+                self.on_applied(applied, environment);
+                self.mark_begun(environment);
+            }
             Input::SnapshotWritten { name, size } => {
                 self.on_snapshot_written(name, size, environment);
             }

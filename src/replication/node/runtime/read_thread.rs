@@ -80,6 +80,12 @@ fn read(
                 tracing::warn!(%error, "cannot record whether this node's data is disputed");
             }
         }
+        ReadJob::MarkBegun { origin, members } => {
+            // The next start tries again.
+            if let Err(error) = context.snapshots.mark_begun(origin, &members) {
+                tracing::warn!(%error, "cannot record that the new cluster has begun; check the disk");
+            }
+        }
         ReadJob::MarkDiverged { name, report } => {
             context.snapshots.mark_diverged(name, &report).map_err(|error| error.to_string())?;
         }

@@ -16,7 +16,7 @@ use crate::node::load_ahead::LoadAhead;
 use crate::node::message::{SnapshotChunk, SnapshotId};
 use crate::node::snapshot::{FrozenState, SnapshotDirectory, SnapshotSize};
 use crate::node::timings::Timings;
-use crate::paxos::{NodeId, Position};
+use crate::paxos::{Incarnation, Index, NodeId, Position};
 use crate::store::{MemtableUsage, Store};
 
 /// How long the housekeeping and flush threads sleep when idle. Free disk space is checked at this
@@ -46,6 +46,7 @@ pub(super) enum ReadJob {
     MarkDiverged { name: SnapshotId, report: String },
     ConfirmCopy,
     MarkDisputed(Option<NodeId>),
+    MarkBegun { origin: Index, members: Vec<Incarnation> },
     SnapshotWritten(SnapshotId, SnapshotSize),
 }
 

@@ -140,6 +140,9 @@ impl Environment for ThreadEnvironment {
             SnapshotJob::KeepNewest => self.context.snapshot_work.replace(SnapshotWork::KeepNewest),
             SnapshotJob::ConfirmCopy => self.context.read_jobs.push(ReadJob::ConfirmCopy),
             SnapshotJob::MarkDisputed(by) => self.context.read_jobs.push(ReadJob::MarkDisputed(by)),
+            SnapshotJob::MarkBegun { origin, members } => {
+                self.context.read_jobs.push(ReadJob::MarkBegun { origin, members });
+            }
         }
     }
 

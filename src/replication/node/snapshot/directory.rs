@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::begun::BEGUN;
 use super::damage::OpenSnapshot;
 use super::divergence::{COPIED, DISPUTED_PREFIX, DIVERGED};
 use super::error::{SnapshotFileError, io_at, snapshot_at};
@@ -79,9 +80,8 @@ pub struct SnapshotInfo {
 }
 
 impl SnapshotInfo {
-    /// Returns whether this is the first state of a restored or recovered cluster. Another snapshot is
-    /// then due at once: a node that has only this one, and loses its log, cannot tell that its cluster has
-    /// begun.
+    /// Returns whether this is the first state of a restored or recovered cluster, which is not known to
+    /// have begun; see `begun.rs`.
     pub(in crate::node) fn is_origin(&self) -> bool {
         self.members.is_empty()
     }
@@ -151,9 +151,10 @@ impl SnapshotDirectory {
             served: Arc::default(),
             findings: Arc::default(),
         };
-        let mut snapshots = Vec::new();
+        let (mut snapshots, mut has_begun) = (Vec::new(), false);
         for name in this.disk.list(directory).map_err(at)? {
-            if name == DIVERGED || name == COPIED || name.starts_with(DISPUTED_PREFIX) {
+            has_begun |= name == BEGUN;
+            if [BEGUN, DIVERGED, COPIED].contains(&&*name) || name.starts_with(DISPUTED_PREFIX) {
                 continue;
             }
             if !name.ends_with(".head") {
@@ -171,6 +172,9 @@ impl SnapshotDirectory {
             }
         }
         snapshots.sort_by_key(|snapshot: &SnapshotInfo| snapshot.name.index);
+        if has_begun {
+            this.read_begun(&mut snapshots)?;
+        }
         *this.snapshots.lock() = snapshots;
         Ok(this)
     }

@@ -3,6 +3,7 @@
 //! The file format is in the top-level `snapshot` module. The consensus driver's part in a transfer
 //! is in `driver/catch_up.rs` (receiver) and `driver/log_pins.rs` (sender).
 
+mod begun;
 mod comparison;
 mod damage;
 mod directory;

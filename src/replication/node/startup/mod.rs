@@ -168,6 +168,7 @@ pub fn open(
         copied_at: snapshots
             .is_unconfirmed_copy()?
             .then(|| newest.as_ref().map_or(Index(0), |it| it.name.index)),
+        origin: newest.filter(SnapshotInfo::is_origin).map(|it| it.name.index),
         snapshot_every_bytes: settings.snapshot_every_bytes,
         versions: settings.versions,
         user_seed: Arc::default(),
@@ -309,7 +310,6 @@ fn paxos_state(
 /// Returns how much the log, which begins after `base`, has grown since the `newest` snapshot.
 fn bytes_since_snapshot(log: &TransactionLog, base: Index, newest: Option<&SnapshotInfo>) -> u64 {
     match newest {
-        Some(snapshot) if snapshot.is_origin() => u64::MAX,
         Some(snapshot) if snapshot.position.index >= base => {
             log.bytes_since(snapshot.position.index.next())
         }

@@ -252,8 +252,10 @@ fn a_node_that_loses_its_log_does_not_begin_the_restored_cluster_again() {
     operator.restore(0, "");
     operator.cluster.start_all();
     operator.assert_ends_with("saved");
-    // n2 has fetched the first snapshot, so this is a later one.
-    operator.cluster.wait_for_log(1, "snapshot written");
+    eventually("n2 records that the cluster has begun", || {
+        operator.cluster.dir(1).join("heads/begun").exists().then_some(())
+    });
+    assert!(!operator.cluster.log(1).contains("snapshot written"));
     operator.cluster.kill_all();
     std::fs::remove_dir_all(operator.cluster.dir(1).join("log")).expect("remove the log");
     operator.start(1);
