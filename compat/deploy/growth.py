@@ -109,8 +109,11 @@ def from_redis(site: Site) -> None:
     machine.shell("test ! -e /var/lib/redis/dump.rdb")
     output = at(machine, "! runuser -u redis -- arakoon redis-server /etc/redis/redis.conf --port 6380")
     expect("moved the data" in output, f"the old command prints {output}")
-    output = at(site.managers[3].machine, from_manual("install.md", "--dir trial"))
-    expect("hello" in output.splitlines(), f"the trial restore lacks the key: {output}")
+    at(site.managers[3].machine, "until arakoon backup --verify /var/lib/arakoon-backup; do sleep 1; done")
+    output = at(site.managers[3].machine, from_manual("install.md", "--trial"))
+    expect("The backup can be restored." in output, f"the trial restore prints {output}")
+    at(site.managers[3].machine, "arakoon export --from /var/lib/arakoon-backup --file /run/x.rdb --drop-unsupported")
+    at(site.managers[3].machine, "grep -q greeting /run/x.rdb && rm /run/x.rdb")
 
     # The first node loses its disk, and gets the data from the others.
     first.execute("stop", "arakoon")

@@ -262,7 +262,9 @@ impl World {
 
     /// Checks the times that the backup and its node claim to cover, and what a master claims to be the latest entry.
     fn check_claims(&mut self, backup: &BackupTest, step: &Step) {
-        if step.status.master.is_none() && step.status.chosen.0 < self.applied.len() as u64 {
+        step.status.obstacle.iter().for_each(|_| self.tally("node without a master used"));
+        let is_master = step.status.master.is_none() && step.status.obstacle.is_none();
+        if is_master && step.status.chosen.0 < self.applied.len() as u64 {
             let what = format!("a master names {} as the latest entry", step.status.chosen);
             self.violate("backup is current", what);
         }
@@ -280,7 +282,8 @@ impl World {
         }
     }
 
-    /// Restores onto a new machine, at first with a disk that fails.
+    /// Restores onto a new machine. The power is cut during a first attempt, after the second, and during the
+    /// first start.
     fn check_restore(&mut self, backup: &Backup, replayed: &Replayed) {
         let mut machine = Machine::new(0, &self.plan, &mut self.rng);
         let disk: Arc<dyn Disk> = Arc::new(machine.disk.clone());
@@ -307,16 +310,33 @@ impl World {
             machine.wipe();
             disk.create_directory(&directory()).expect("the disk works");
             restore::begin(&*disk, &directory()).expect("the disk works");
+            let open_store = |machine: &Machine, plan: &Plan| {
+                let opened = Store::open(StoreOptions::default(), machine.store_location(plan));
+                opened.expect("the store is in memory")
+            };
+            let cut_power = |machine: &mut Machine| {
+                machine.disk.crash(true);
+                machine.engine.lose_unsynced(0);
+                machine.boots += 1;
+            };
+            let own = backup.replay(None, open_store(&machine, &self.plan).0, false, &mut |_| ());
+            let own = own.expect("the replay has worked before");
             if is_interrupted {
-                machine.disk.fail_from_change(machine.disk.changes() + self.rng.u64(..60));
+                machine.disk.fail_from_change(machine.disk.changes() + self.rng.u64(..24));
             }
-            let written = restore::write(&disk, &directory(), replayed, &destination, &mut |_| ());
+            let written = restore::write(&disk, &directory(), &own, &destination, &mut |_| ());
             if !is_interrupted {
-                written
-                    .and_then(|_| restore::finish(&*disk, &directory()))
-                    .expect("the disk works");
+                let origin = written.expect("the disk works");
+                restore::finish(&*disk, &directory()).expect("the disk works");
+                cut_power(&mut machine);
+                let opened = open_store(&machine, &self.plan).1;
+                if opened.applied != origin.index || opened.rebuild_reason.is_some() {
+                    return self.violate("restore", format!("the store is not kept: {opened:?}"));
+                }
+                machine.disk.fail_from_change(machine.disk.changes() + self.rng.u64(..8));
+                drop(machine.open(&self.plan, Incarnation(1), 0, self.now_us));
             }
-            machine.disk.crash(true);
+            cut_power(&mut machine);
             let node = match machine.open(&self.plan, Incarnation(1), 0, self.now_us) {
                 Err(StartError::UnfinishedRestore(_)) if is_interrupted => continue,
                 Ok(node) if !is_interrupted => node,
@@ -442,6 +462,7 @@ impl BackupTest {
             Some(archiver) => archiver,
             None => {
                 let mut opened = Archiver::closed(self.storage(), options(seed));
+                opened.uses_masterless_nodes = seed.is_multiple_of(4);
                 // A repair must not hide that the backup has destroyed one of its own files.
                 let lost = opened.reopen()?.lost;
                 assert!(self.has_losses || lost.is_empty(), "{lost:?} are lost without a cause");
@@ -522,6 +543,7 @@ fn a_backup_gives_the_states_of_the_cluster() {
         "losses checked",
         "restored",
         "replica confirmed",
+        "node without a master used",
     ] {
         assert!(counts.contains_key(what), "never: {what}");
     }

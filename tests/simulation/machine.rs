@@ -275,6 +275,19 @@ impl Machine {
         self.lost_snapshots = false;
     }
 
+    /// Returns the place of the node's store.
+    pub fn store_location(&self, plan: &Plan) -> StoreLocation {
+        let ingests = plan.ingests && (self.node as u64 + plan.seed) % 2 == 1;
+        self.engine.set_ingests(ingests.then_some(60_000));
+        StoreLocation {
+            engine: EngineChoice::Memory(self.engine.clone()),
+            journal: Box::new(MemoryFile::new()),
+            control_file: Box::new(self.trust.clone()),
+            boot_id: format!("boot-{}", self.boots),
+            boot_clock_ms: || 0,
+        }
+    }
+
     /// Opens the node's log, snapshots and store, running the usual startup recovery.
     pub fn open(
         &mut self,
@@ -283,15 +296,7 @@ impl Machine {
         seed: u64,
         now_us: u64,
     ) -> Result<OpenedNode, StartError> {
-        let ingests = plan.ingests && (self.node as u64 + plan.seed) % 2 == 1;
-        self.engine.set_ingests(ingests.then_some(60_000));
-        let location = StoreLocation {
-            engine: EngineChoice::Memory(self.engine.clone()),
-            journal: Box::new(MemoryFile::new()),
-            control_file: Box::new(self.trust.clone()),
-            boot_id: format!("boot-{}", self.boots),
-            boot_clock_ms: || 0,
-        };
+        let location = self.store_location(plan);
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let mut settings = settings_with_list(plan, self.node, self.stored_list.as_ref());
         settings.versions.highest = self.version;

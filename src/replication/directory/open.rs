@@ -10,7 +10,7 @@ use super::disk_plan::DiskPlan;
 use super::memory_plan::MemoryPlan;
 pub use super::memory_plan::usable_bytes;
 use super::{ClusterIdentity, data_directory, lost_log};
-use crate::config::{Engine, OnZoneLoss, ReplicaReads};
+use crate::config::{Engine, NodeConfig, OnZoneLoss, ReplicaReads};
 use crate::directory::ServerOptions;
 use crate::disk::{Disk, RealDisk};
 use crate::keyspace::{CLUSTER_VERSION, Identity, SERVING_VERSION, V10};
@@ -98,7 +98,32 @@ pub fn temporary_store(directory: &Path, memory_bytes: u64) -> anyhow::Result<St
         boot_id: String::new(),
         boot_clock_ms: || 0,
     };
-    Ok(Store::open(memory.store, location)?.0)
+    open_for_replay(memory.store, location)
+}
+
+/// Creates the node's own store for a restore. The directory `log` must exist.
+pub fn store_to_restore(options: &ServerOptions) -> anyhow::Result<Store> {
+    let memory = MemoryPlan::for_node(&options.config, options.node());
+    let location = store_location(options.node(), &memory)?;
+    open_for_replay(memory.store, location)
+}
+
+fn open_for_replay(options: StoreOptions, location: StoreLocation) -> anyhow::Result<Store> {
+    // A flush to sled holds a copy of its rows.
+    let has_tables = matches!(location.engine, EngineChoice::Tables { .. });
+    let store = Store::open(if has_tables { options.for_replay() } else { options }, location)?.0;
+    store.keep_garbage()?;
+    Ok(store)
+}
+
+fn store_location(node: &NodeConfig, memory: &MemoryPlan) -> anyhow::Result<StoreLocation> {
+    Ok(StoreLocation {
+        engine: engine(node.engine, &node.dir, memory),
+        journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
+        control_file: Box::new(RealFile::new(node.dir.join("log/store.trust"))),
+        boot_id: boot_id().context("cannot read the machine's boot id")?,
+        boot_clock_ms,
+    })
 }
 
 /// Opens the data of a stopped node. It uses the member list stored in that data, even if the
@@ -205,18 +230,10 @@ fn open_on(
     let log_directory = node.dir.join("log");
     disk.create_directory(&log_directory)
         .with_context(|| format!("cannot create {}", log_directory.display()))?;
-    let location = || {
-        Ok::<_, anyhow::Error>(StoreLocation {
-            engine: engine(node.engine, &node.dir, &memory),
-            journal: Box::new(RealFile::new(node.dir.join("store.journal"))),
-            control_file: Box::new(RealFile::new(log_directory.join("store.trust"))),
-            boot_id: boot_id().context("cannot read the machine's boot id")?,
-            boot_clock_ms,
-        })
-    };
     // A witness applies no entries, so its store stays empty and needs no files.
     let is_witness = options.membership.own().is_witness();
-    let location = if is_witness { StoreLocation::in_memory() } else { location()? };
+    let location =
+        if is_witness { StoreLocation::in_memory() } else { store_location(node, &memory)? };
     let settings = NodeSettings { is_copy, ..settings(options, memory.store, early_stop) };
     let (fresh, seed, now_us) = (new_incarnation(), fastrand::u64(..), clock::boot_us());
     Ok(startup::open(disk, &node.dir, location, settings, fresh, above, seed, now_us)?)

@@ -161,6 +161,23 @@ impl<F: ReadAt> SnapshotReader<F> {
     /// Reads the whole file and verifies every checksum, the row order, the totals, the index and
     /// the hash.
     pub fn verify(&self) -> Result<(), SnapshotError> {
+        self.verify_blocks(&mut |_| true)
+    }
+
+    /// Like [`SnapshotReader::verify`], and passes each row and value to `visit` meanwhile. If that returns
+    /// false, the rest of the file is not verified.
+    pub fn verify_rows(
+        &self,
+        visit: &mut dyn FnMut(Bytes, Bytes) -> bool,
+    ) -> Result<(), SnapshotError> {
+        self.verify_blocks(&mut |raw| {
+            let mut block = Bytes::from(raw);
+            std::iter::from_fn(|| (!block.is_empty()).then(|| split_row(&mut block)))
+                .all(|(row, value)| visit(row, value))
+        })
+    }
+
+    fn verify_blocks(&self, visit: &mut dyn FnMut(Vec<u8>) -> bool) -> Result<(), SnapshotError> {
         let index = self.read_index()?;
         let (mut entries, mut hasher, mut bytes) = (Fields(&index), blake3::Hasher::new(), 0);
         let mut rows = self.rows();
@@ -172,6 +189,9 @@ impl<F: ReadAt> SnapshotReader<F> {
             // A block contains nothing but rows.
             hasher.update(&block.raw);
             bytes += (block.raw.len() - count as usize * LENGTHS_BYTES) as u64;
+            if !visit(block.raw) {
+                return Ok(());
+            }
         }
         if !entries.0.is_empty() {
             return damaged("the index lists blocks that do not exist");
@@ -187,6 +207,12 @@ impl<F: ReadAt> SnapshotReader<F> {
         }
         Ok(())
     }
+}
+
+/// Takes the first row and its value off a block that has been checked.
+fn split_row(block: &mut Bytes) -> (Bytes, Bytes) {
+    let (row_bytes, value_bytes) = (block.get_u32_le(), block.get_u32_le());
+    (block.split_to(row_bytes as usize), block.split_to(value_bytes as usize))
 }
 
 /// Decodes the next index entry: the block's offset, its number of rows and its first row.
@@ -226,9 +252,7 @@ impl<F: ReadAt> SnapshotRows<'_, F> {
             let Some(block) = self.next_block()? else { return Ok(None) };
             self.block = block.raw.into();
         }
-        let (row_bytes, value_bytes) = (self.block.get_u32_le(), self.block.get_u32_le());
-        let row = self.block.split_to(row_bytes as usize);
-        Ok(Some((row, self.block.split_to(value_bytes as usize))))
+        Ok(Some(split_row(&mut self.block)))
     }
 
     /// Reads and checks the next block. Returns `None` after the last one.

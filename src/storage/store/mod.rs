@@ -48,6 +48,7 @@ mod portion;
 mod prefix_demand;
 mod range_sizes;
 mod recovery;
+mod replay;
 mod row_cache;
 pub mod rows;
 mod shared;

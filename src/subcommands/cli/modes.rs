@@ -39,6 +39,7 @@ const UNNEEDED: &[Rule] = &[
         "has no effect with --config alone",
     ),
     ("restore", "node", |it| !has(it, "config"), "has no effect without --config"),
+    ("restore", "spool_dir", |it| !has(it, "trial"), "has no effect without --trial"),
     ("backup", CREDENTIALS, |it| !has(it, "to"), "has no effect without --to"),
     ("backup", "commit_every", |it| !has(it, "follow"), "has no effect without --follow"),
     ("export", CREDENTIALS, |it| has(it, "from"), "has no effect with --from"),

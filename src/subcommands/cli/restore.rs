@@ -7,10 +7,11 @@ use std::process::ExitCode;
 use clap::Args;
 
 use super::backup::{KeyArgs, SnapshotArgs, location_parser};
+use super::import::spool_dir;
 use super::{owner, path_parser};
 use crate::admin::{first_start, new_cluster};
-use crate::backup::restore::{self, Restored};
-use crate::backup::{Location, Until};
+use crate::backup::restore::{self, Restored, trial};
+use crate::backup::{BackupState, Location, Replay, Until};
 use crate::config::{Config, parse_memory};
 use crate::directory::ServerOptions;
 use crate::directory::open;
@@ -23,7 +24,10 @@ Examples:
     arakoon restore --from /backups/demo --dir restored
 
   The first node of a cluster, as it was at 14:02 UTC:
-    arakoon restore --from /backups/demo --until 2031-05-17T14:02Z --config cluster.toml --node n1";
+    arakoon restore --from /backups/demo --until 2031-05-17T14:02Z --config cluster.toml --node n1
+
+  A test of the backup, which leaves nothing behind:
+    arakoon restore --from /backups/demo --trial";
 
 /// Arguments of `arakoon restore`.
 #[derive(Args, Debug)]
@@ -51,6 +55,14 @@ pub struct RestoreArgs {
     /// The data directory of a standalone node, as for `arakoon serve`.
     #[arg(long, default_value = "arakoon-data", conflicts_with = "config", value_parser = path_parser())]
     dir: PathBuf,
+    /// Only test the backup: restore it into scratch space, open it, compare the recorded hashes, and
+    /// remove it again.
+    #[arg(long, conflicts_with_all = ["config", "node", "first_start", "dir", "reset_users"])]
+    trial: bool,
+    /// The scratch space of --trial, which needs about twice the size of the data. Defaults to TMPDIR, or
+    /// else /var/tmp.
+    #[arg(long, value_name = "DIR", value_parser = path_parser())]
+    spool_dir: Option<PathBuf>,
     /// The memory that the restore may use, such as 4GiB. Defaults to the node's `memory` in the
     /// config, or else to that of the machine or control group.
     #[arg(long, value_name = "SIZE", value_parser = parse_memory)]
@@ -68,7 +80,9 @@ pub struct RestoreArgs {
 /// Restores the backup into an empty data directory, and says how to start the cluster.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
     let options = options(args)?;
-    owner::keep(&options.node().dir)?;
+    if !args.trial {
+        owner::keep(&options.node().dir)?;
+    }
     if args.first_start
         && let Some(objection) = first_start::objection(&options)?
     {
@@ -76,15 +90,19 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     clean_up_at_signal()?;
-    let Restored { keys, moment, cluster_id, origin, has_users, is_importing } = restore::run(
-        &args.from,
-        &args.private_key.read()?,
-        &options,
-        args.until,
-        args.skip_failed_commands,
-        args.snapshot.accept_wrong_snapshot,
-        args.reset_users,
-    )?;
+    let mut backup = BackupState::open_backup(&args.from, &args.private_key.read()?, args.until)?;
+    backup.accept_wrong_snapshot(args.snapshot.accept_wrong_snapshot);
+    let replay = Replay {
+        until: args.until,
+        skips_failed_commands: args.skip_failed_commands,
+        memory_bytes: open::memory_bytes(&options),
+    };
+    if args.trial {
+        trial::run(&mut backup, replay, &spool_dir(args.spool_dir.clone()))?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let Restored { keys, moment, cluster_id, origin, has_users, is_importing, .. } =
+        restore::run(&mut backup, &options, replay, args.reset_users)?;
     print(&format!(
         "Restored {} as of {moment} into {}{}.\n{}",
         Unit::Items("keys").amount(keys),

@@ -23,6 +23,8 @@ use crate::store::Store;
 /// A time that occurred twice means the later occurrence, unless the last entry before that is older
 /// than this. The clock may then have been set back by mistake, and have jumped over the time later.
 const GAP_MS_MAX: u64 = 3_600_000;
+/// The progress of loading a snapshot is reported after this many rows.
+const ROWS_PER_REPORT: u64 = 64;
 
 /// The progress of a replay.
 #[derive(Clone, Copy, Debug)]
@@ -250,28 +252,41 @@ impl Backup {
         progress: &mut dyn FnMut(ReplayProgress),
     ) -> Result<Position, BackupError> {
         let mut number = snapshot_for(chain, until);
-        let reader = loop {
+        loop {
             self.check_trusted(&chain.snapshots[number])?;
-            match self.verified_snapshot(&chain.snapshots[number]) {
-                Err(error @ (BackupError::Expired(_) | BackupError::Storage(_))) => {
-                    return Err(error);
+            match self.load_verified(&chain.snapshots[number], store, progress) {
+                Err(error @ (BackupError::Damaged { .. } | BackupError::Io { .. }))
+                    if number > 0 =>
+                {
+                    progress(ReplayProgress::SnapshotSkipped(&error));
                 }
-                Err(error) if number > 0 => progress(ReplayProgress::SnapshotSkipped(&error)),
-                verified => break verified?,
+                loaded => return loaded,
             }
             number -= 1;
-        };
-        let OpenSnapshot::Readable(reader) = reader else { return Err(self.missing_key()) };
-        let footer = reader.footer();
-        let name = chain.snapshots[number].name();
-        let path = self.path(&name);
-        let mut rebuild = store.rebuild()?;
-        for row in reader.rows() {
-            let (row, value) =
-                row.map_err(|error| self.unless_expired(&name, in_snapshot(&path)(error)))?;
-            rebuild.push(row, &value)?;
-            progress(ReplayProgress::Loaded { rows: rebuild.rows(), of: footer.rows });
         }
+    }
+
+    /// Replaces the contents of `store` by a snapshot, which is verified in the same pass.
+    fn load_verified(
+        &self,
+        listed: &SnapshotFile,
+        store: &Store,
+        progress: &mut dyn FnMut(ReplayProgress),
+    ) -> Result<Position, BackupError> {
+        let OpenSnapshot::Readable(reader) = self.open_snapshot(listed)? else {
+            return Err(self.missing_key());
+        };
+        let (footer, name) = (reader.footer(), listed.name());
+        let (mut rebuild, mut pushed) = (store.rebuild()?, Ok(()));
+        let verified = reader.verify_rows(&mut |row, value| {
+            pushed = rebuild.push(row, &value);
+            if rebuild.rows() % ROWS_PER_REPORT == 0 {
+                progress(ReplayProgress::Loaded { rows: rebuild.rows(), of: footer.rows });
+            }
+            pushed.is_ok()
+        });
+        pushed?;
+        verified.map_err(|it| self.unless_expired(&name, in_snapshot(&self.path(&name))(it)))?;
         rebuild.finish(footer.meta.index)?;
         Ok(position_of(&footer.meta))
     }

@@ -181,6 +181,8 @@ fn remove(path: &Path) {
         let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
         match removed.map_err(|error| (error.kind(), error)) {
             Ok(()) | Err((ErrorKind::NotFound, _)) => return,
+            // A mount point has been emptied.
+            Err((ErrorKind::ResourceBusy, _)) if path.is_dir() => return,
             // At a signal, a store is still writing files.
             Err((ErrorKind::DirectoryNotEmpty, _)) if attempt < ATTEMPTS_MAX => {}
             Err((_, error)) => {

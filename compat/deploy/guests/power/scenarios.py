@@ -2,7 +2,7 @@
 
 import shlex
 import shutil
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from deploy.guests.power.disk import Cut
 from deploy.guests.power.guest import Guest
@@ -243,21 +243,12 @@ class Tool(Scenario):
             guest.run(f"arakoon {shlex.join(self.arguments)} >output 2>&1 || ! cat output")
             self.finished = guest.now()
         flushes = range(began, self.finished)
-        return [
-            Stage(f"`{self.arguments[0]}`", flushes),
-            Stage("the writing of the new files", flushes, self.is_staging),
-            Stage("the switch to the new files", flushes, self.is_switching),
-        ]
+        parts = [Stage(name, flushes, is_inside) for name, is_inside in self.parts().items()]
+        return [Stage(f"`{self.arguments[0]}`", flushes), *parts]
 
-    def may_rebuild(self, flush: int) -> bool:
-        """The new cluster begins with a snapshot."""
-        return True
-
-    def is_staging(self) -> bool:
-        return bool(self.files("recovering/heads/*")) and not self.is_switching()
-
-    def is_switching(self) -> bool:
-        return bool(self.files("recovering/move-out") or self.files("recovering/move-in"))
+    def parts(self) -> dict[str, Callable[[], bool]]:
+        """Names the parts of the tool's work, each with a test of whether the files show it in progress."""
+        raise NotImplementedError
 
     def repeat(self, flush: int) -> None:
         if flush >= self.finished:
@@ -281,6 +272,12 @@ class Restore(Tool):
         self.cluster.kill()
         shutil.rmtree(self.data / "n1")
         return self.run_tool()
+
+    def parts(self) -> dict[str, Callable[[], bool]]:
+        return {
+            "the writing of the store": lambda: bool(self.files("store/*")) and not self.files("heads/*"),
+            "the writing of the other files": lambda: bool(self.files("heads/*") and self.files("restore-incomplete")),
+        }
 
     def check(self, flush: int, counts: Counts) -> None:
         if self.files("restore-incomplete"):
@@ -306,6 +303,19 @@ class Recover(Tool):
         self.old_identity = status("n1")["cluster_identity"]
         self.cluster.kill()
         return self.run_tool()
+
+    def parts(self) -> dict[str, Callable[[], bool]]:
+        return {"the writing of the new files": self.is_staging, "the switch to the new files": self.is_switching}
+
+    def is_staging(self) -> bool:
+        return bool(self.files("recovering/heads/*")) and not self.is_switching()
+
+    def is_switching(self) -> bool:
+        return bool(self.files("recovering/move-out") or self.files("recovering/move-in"))
+
+    def may_rebuild(self, flush: int) -> bool:
+        """The new cluster begins with a snapshot."""
+        return True
 
     def check(self, flush: int, counts: Counts) -> None:
         # After the reboot, either the operator repeats the command at once, or a supervisor starts the node first.

@@ -22,6 +22,10 @@ pub const NO_SNAPSHOT: &str = "NOSNAPSHOT ";
 pub const DISPUTED: &str = "its data differs from another node's, and no majority says which is right; \
      see SNAPSHOT MISMATCH in `arakoon status`";
 
+/// The only [`SourceStatus::obstacle`] with which a node still serves its snapshot and the entries that it
+/// knows to be chosen. Those never change, but the node cannot tell whether later ones exist.
+pub const NO_MASTER: &str = "this node is not in contact with a master";
+
 /// The arguments of `AK.BACKUP`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
@@ -114,7 +118,7 @@ pub struct SourceStatus {
     pub cluster_id: String,
     /// The cluster's identity. A cluster of version 0 has none.
     pub identity: Option<String>,
-    /// The reason why the node cannot serve a backup now, or `None` if it can.
+    /// The reason why the node cannot serve a backup now, or `None` if it can; see [`NO_MASTER`].
     pub obstacle: Option<String>,
     /// The last entry that the node serves.
     pub available: Index,

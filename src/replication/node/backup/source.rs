@@ -15,12 +15,13 @@ use super::confirmation::Confirmations;
 use super::followers::{ALL_REPORTED_US, Followers};
 use super::protocol::real_ms;
 use super::protocol::{
-    self, CHUNK_BYTES, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text, hash_text,
+    self, CHUNK_BYTES, DISPUTED, NO_MASTER, NO_SNAPSHOT, Offer, Request, SourceStatus, ballot_text,
+    hash_text,
 };
 use super::records;
 use crate::node::clock::wall_ms;
 use crate::node::snapshot::{OpenSnapshot, SnapshotDirectory, SnapshotInfo};
-use crate::node::{Handle, SnapshotId, Status};
+use crate::node::{Handle, Role, SnapshotId, Status};
 use crate::paxos::{Ballot, Index, NodeId};
 use crate::planted::{Bug, plants};
 use crate::store::DiskBudget;
@@ -122,7 +123,8 @@ impl Source {
                 "TRYAGAIN this node is fenced, because the standby has taken over",
             );
         }
-        let served = match (request, self.obstacle(&status, self.is_master(&status, u64::MAX))) {
+        let obstacle = self.obstacle(&status, self.is_master(&status, u64::MAX));
+        let served = match (request, obstacle.filter(|it| *it != NO_MASTER)) {
             (Request::Status, _) => Ok(self.status(&status).encode()),
             (Request::Saved(time_ms), _) => {
                 // A time in the future would silence the alert about old backups.
@@ -189,9 +191,11 @@ impl Source {
             Some("this node runs on an outdated directory")
         } else if is_master {
             None
+        } else if status.role == Role::Joining || available(status) == Index(0) {
+            Some("this node has no data of a cluster that has begun")
         } else if master_address(status).is_none() || self.handle.silent_us() > DRIVER_SILENT_US_MAX
         {
-            Some("this node is not in contact with a master")
+            Some(NO_MASTER)
         } else if !status.has_caught_up || status.catch_up.is_some() {
             Some("this node has not caught up with the master yet")
         } else {

@@ -4,6 +4,7 @@
 //! while a large snapshot is copied. Chosen entries are the same on all nodes, so any step may go
 //! to another node. What the steps have fetched becomes part of the backup at [`Archiver::commit`].
 
+mod gaps;
 mod recovery;
 mod refetch;
 mod refuted;
@@ -12,6 +13,7 @@ mod retention;
 mod strays;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use resp::Reply;
 
@@ -26,8 +28,8 @@ use super::replay::Marks;
 use super::snapshot_file::NewSnapshot;
 use super::tail::Tail;
 use crate::node::backup::protocol::{
-    self, CLOCK_TOLERANCE_MS, DISPUTED, NO_SNAPSHOT, Offer, Request, SourceStatus, hash_text,
-    real_ms,
+    self, CLOCK_TOLERANCE_MS, DISPUTED, NO_MASTER, NO_SNAPSHOT, Offer, Request, SourceStatus,
+    hash_text, real_ms,
 };
 use crate::node::backup::records::Records;
 use crate::paxos::Index;
@@ -36,6 +38,9 @@ use crate::snapshot::{SnapshotMeta, SnapshotReader, SnapshotWriter};
 /// The most files that one commit removes. Each takes a request to an object store, during which the
 /// log is not followed.
 const REMOVED_PER_COMMIT_MAX: usize = 64;
+/// A new chain gets a further snapshot if the log that the node had kept exceeds the usual limit divided by
+/// this number. Otherwise every restore and undo would replay that log until the next snapshot is due.
+const FIRST_LOG_DIVISOR: u64 = 64;
 
 /// Sends a command to a node. An error is the reason why no reply came.
 pub type Call<'a> = &'a mut dyn FnMut(&[String]) -> Result<Reply, String>;
@@ -99,6 +104,12 @@ pub struct Archiver {
     warnings: Vec<String>,
     /// The retention that commits record; see [`Archiver::settle_retention`].
     chosen_keep_ms: Option<u64>,
+    /// The retentions that the names of files record; see `retention.rs`.
+    marked_keeps_ms: BTreeSet<u64>,
+    /// The gaps that the stored manifest had when this archiver first read it.
+    known_gaps: Option<Vec<Range<u64>>>,
+    /// Whether a step also fetches from a node that has no master, and whose entries may end early.
+    pub uses_masterless_nodes: bool,
     fetching: Fetching,
 }
 
@@ -115,6 +126,8 @@ struct Fetching {
     /// Whether a node's older snapshot was chosen, and the backup has not caught up since. The node
     /// compacts the log after that snapshot first, so a second attempt takes the newest.
     has_tried_older: bool,
+    /// The node's last entry when the last chain began, until a commit has included it.
+    first_log_end: Option<Index>,
     refetch: Refetch,
     /// Whether the last chain has ended at a gap, so that the next snapshot begins a new one.
     has_gap: bool,
@@ -195,10 +208,14 @@ impl Archiver {
     /// Fetches the next entries and the next part of a snapshot from one node.
     pub fn step(&mut self, call: Call) -> Result<Step, BackupError> {
         let status = SourceStatus::decode(&ask(call, &Request::Status)?).ok_or_else(malformed)?;
-        if let Some(obstacle) = &status.obstacle {
-            return Err(BackupError::Node(obstacle.clone()));
+        match status.obstacle.as_deref() {
+            None => self.check_cluster(call, &status)?,
+            // Such a node may be left over from the cluster before a restore, which must not end the backup.
+            Some(NO_MASTER) if self.uses_masterless_nodes => self
+                .check_cluster(call, &status)
+                .map_err(|_| BackupError::Node(NO_MASTER.into()))?,
+            Some(obstacle) => return Err(BackupError::Node(obstacle.to_owned())),
         }
-        self.check_cluster(call, &status)?;
         if !status.refuted.is_empty() {
             self.handle_refuted(&status);
         }
@@ -253,7 +270,11 @@ impl Archiver {
         }
         let mut complete = self.manifest.clone();
         complete.chains.retain(|chain| !chain.snapshots.is_empty());
-        if !complete.chains.is_empty() && (!self.is_stored || self.committed.manifest != complete) {
+        let has_backup = !complete.chains.is_empty();
+        if has_backup {
+            self.mark_retention()?;
+        }
+        if has_backup && (!self.is_stored || self.committed.manifest != complete) {
             let tail = self.fetching.tail.as_ref().map(Tail::first);
             let open_from =
                 tail.into_iter().chain(self.fetching.transfer.as_ref().map(|it| it.offer.index));
@@ -262,8 +283,31 @@ impl Archiver {
             self.is_stored = true;
         }
         self.has_news = false;
+        self.unmark_other_retentions();
+        self.shorten_first_log();
         self.release_strays(now_ms, REMOVED_PER_COMMIT_MAX)?;
         self.remove_unlisted(REMOVED_PER_COMMIT_MAX)
+    }
+
+    /// Requests a snapshot if a new chain has begun with a long log. That snapshot makes the node drop its
+    /// older one and that log, so both must have been committed.
+    fn shorten_first_log(&mut self) {
+        let reached = self.restorable().filter(|_| !self.is_taking_snapshot());
+        if self.fetching.first_log_end.take_if(|end| Some(*end) <= reached).is_some()
+            && let Some(chain) = self.manifest.chains.last()
+            && let Some(newest) = chain.base()
+            && self.is_log_long(chain, newest, FIRST_LOG_DIVISOR)
+        {
+            self.fetching.awaited = reached;
+        }
+    }
+
+    /// Returns whether the log after `snapshot` exceeds its limit divided by `divisor`; see
+    /// [`ArchiverOptions::snapshot_every_bytes`].
+    fn is_log_long(&self, chain: &Chain, snapshot: &SnapshotFile, divisor: u64) -> bool {
+        let since = chain.segments.iter().filter(|it| it.first_index > snapshot.index);
+        let bytes_max = self.options.snapshot_every_bytes.max(snapshot.bytes.saturating_mul(4));
+        since.map(|segment| segment.bytes).sum::<u64>() > bytes_max / divisor
     }
 
     /// Fails unless the node belongs to the cluster that this backup is of.
@@ -351,12 +395,9 @@ impl Archiver {
         if newest.wrong {
             return Some(Index(newest.index).next());
         }
-        let since = chain.segments.iter().filter(|it| it.first_index > newest.index);
-        let bytes: u64 = since.map(|segment| segment.bytes).sum();
         // The snapshot's time is in the future if the cluster's clock was ahead when it was taken.
         let age_ms = chain.end_ms().abs_diff(newest.time_ms);
-        let is_due = bytes > self.options.snapshot_every_bytes.max(newest.bytes.saturating_mul(4))
-            || age_ms >= self.options.snapshot_every_ms;
+        let is_due = self.is_log_long(chain, newest, 1) || age_ms >= self.options.snapshot_every_ms;
         (is_due && chain.last_index > newest.index).then_some(Index(chain.last_index))
     }
 
@@ -380,7 +421,8 @@ impl Archiver {
 
     /// Requests a snapshot if one is due, and begins its transfer once the node offers it.
     fn begin_snapshot(&mut self, call: Call, status: &SourceStatus) -> Result<(), BackupError> {
-        if self.fetching.transfer.is_some() || self.pauses_snapshots {
+        let can_wait = status.obstacle.is_some() && self.restorable().is_some();
+        if self.fetching.transfer.is_some() || self.pauses_snapshots || can_wait {
             return Ok(());
         }
         // Repeat the same request until it is met. On a busy cluster, a snapshot would never
@@ -428,6 +470,7 @@ impl Archiver {
         let offset_bytes = fetched.len() as u64;
         if self.fetching.has_gap || self.manifest.chains.is_empty() {
             self.close_tail()?;
+            self.fetching.first_log_end = Some(status.available);
             self.manifest.chains.push(Chain {
                 last_index: offer.index.0,
                 last_ballot: offer.ballot.clone(),

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use super::gaps::gaps;
+use super::retention::marked_keep_ms;
 use super::{Archiver, ArchiverOptions, Fetching, strays};
 use crate::backup::encryption::{Recipients, is_encrypted};
 use crate::backup::error::{BackupError, at};
@@ -42,7 +44,8 @@ fn read_contents(storage: &dyn Storage) -> Result<(Listing, Found), BackupError>
             Found::Damaged(stored, _) => stored.has_heading(),
             Found::Intact(_) => true,
         };
-    let foreign = names.into_iter().find(|name| !is_ours && ![LOCK, "lost+found"].contains(name));
+    let is_harmless = |name| [LOCK, "lost+found"].contains(&name) || marked_keep_ms(name).is_some();
+    let foreign = names.into_iter().find(|name| !is_ours && !is_harmless(*name));
     match foreign {
         None => Ok((listing, found)),
         Some(name) => Err(BackupError::Refused(format!(
@@ -96,6 +99,9 @@ impl Archiver {
             pauses_snapshots: false,
             warnings: Vec::new(),
             chosen_keep_ms: None,
+            marked_keeps_ms: BTreeSet::new(),
+            known_gaps: None,
+            uses_masterless_nodes: false,
             fetching: Fetching::default(),
         }
     }
@@ -138,6 +144,8 @@ impl Archiver {
                 storage.location().display()
             )));
         }
+        self.known_gaps.get_or_insert_with(|| gaps(&stored.manifest));
+        self.marked_keeps_ms = listing.names().into_iter().filter_map(marked_keep_ms).collect();
         let names: Vec<String> =
             listing.names().into_iter().filter(|it| is_data_file(it)).map(str::to_owned).collect();
         let is_first_run = stored.file.is_none() && listing.contains(INCOMPLETE);

@@ -1,15 +1,18 @@
 //! Writes the data directory of the first node of a new cluster from a backup. This file prepares the
-//! directory and replays the backup, and `node.rs` writes the node's files.
+//! directory and replays the backup into the node's store, and `node.rs` writes the node's other files. So
+//! the data is written twice, as a store and as a snapshot. [`trial`] tests a backup with a restore.
 
 mod node;
+pub mod trial;
 
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 
 pub use self::node::{Destination, begin, finish, reached, write};
-use super::{BackupState, Location, Moment, PrivateKeys, Replay, Until};
+use super::state::{replay_showing_progress, with_retries};
+use super::{Backup, Moment, Replay};
 use crate::directory::ServerOptions;
 use crate::directory::{data_directory, expect_users, open};
 use crate::disk::{Disk, RealDisk};
@@ -20,12 +23,10 @@ use crate::paxos::Index;
 use crate::terminal::progress::{Progress, Unit};
 use crate::terminal::temporary::Temporary;
 
-/// The subdirectory for the store into which the backup is replayed.
-const SCRATCH: &str = "restoring";
-/// The subdirectories that a restore needs only while it runs.
-const TEMPORARY: [&str; 3] = [SCRATCH, STAGING, KEPT];
 /// The files and directories that a restore writes for the node.
-const WRITTEN: [&str; 4] = ["log", "heads", CLUSTER_FILE, "has-users"];
+const WRITTEN: [&str; 5] = ["log", "heads", "store", CLUSTER_FILE, "has-users"];
+/// The further subdirectories that an interrupted restore of an earlier release leaves.
+const EARLIER: [&str; 3] = ["restoring", STAGING, KEPT];
 /// The names that an empty data directory may hold.
 const HARMLESS: [&str; 2] = ["lock", "lost+found"];
 
@@ -43,16 +44,16 @@ pub struct Restored {
     pub has_users: bool,
     /// Whether an import was open at that moment.
     pub is_importing: bool,
+    /// Whether an older snapshot had to stand in for a damaged one.
+    pub has_skipped_snapshot: bool,
 }
 
-/// Restores the backup at `from` into the empty directory of the node that `options` selects.
+/// Restores `backup` into the empty directory of the node that `options` selects. The store gets the
+/// memory of that node.
 pub fn run(
-    from: &Location,
-    keys: &PrivateKeys,
+    backup: &mut Backup,
     options: &ServerOptions,
-    until: Option<Until>,
-    skips_failed_commands: bool,
-    accepts_wrong_snapshot: bool,
+    replay: Replay,
     resets_users: bool,
 ) -> anyhow::Result<Restored> {
     if options.membership.own().is_witness() {
@@ -61,45 +62,54 @@ pub fn run(
             options.node().name
         );
     }
-    let mut backup = BackupState::open_backup(from, keys, until)?;
-    backup.accept_wrong_snapshot(accepts_wrong_snapshot);
     let (disk, directory): (Arc<dyn Disk>, _) = (Arc::new(RealDisk), &options.node().dir);
     data_directory::create(&*disk, directory)?;
     check_empty(directory)?;
     let _lock = data_directory::lock(directory)?;
     check_empty(directory)?;
-    remove(directory, TEMPORARY.iter().chain(&WRITTEN))?;
+    for path in WRITTEN.iter().chain(&EARLIER).map(|name| directory.join(name)) {
+        remove(&path).with_context(|| format!("cannot remove {}", path.display()))?;
+    }
     begin(&*disk, directory)?;
-    let own = TEMPORARY.iter().chain(&WRITTEN).filter(|name| **name != SCRATCH);
-    let unfinished: Vec<_> = own.map(|name| Temporary::adopt(directory.join(name))).collect();
+    let unfinished = WRITTEN.map(|name| Temporary::adopt(directory.join(name)));
 
-    let (scratch, memory_bytes) = (directory.join(SCRATCH), open::memory_bytes(options));
-    let replay = Replay { until, skips_failed_commands, memory_bytes };
-    let state = BackupState::replay(&mut backup, replay, &scratch)?;
-    let (moment, has_users) = (state.replayed.moment(), state.replayed.applied.has_users);
-    let meta = Meta::read(&state.replayed.store.read())?;
+    let store = open::store_to_restore(options)?;
+    let (replayed, has_skipped_snapshot) = with_retries(backup, replay, |backup| {
+        Ok(replay_showing_progress(backup, replay, store.clone())?)
+    })?;
+    let (moment, has_users) = (replayed.moment(), replayed.applied.has_users);
+    let meta = Meta::read(&store.read())?;
     let destination = Destination {
         cluster_id: options.config.cluster.id.clone(),
-        reached: reached(&backup, &state.replayed),
+        reached: reached(backup, &replayed),
         cluster: NewCluster { resets_users, ..open::new_cluster(options) },
     };
     let progress = Progress::start("writing the snapshot", Unit::Bytes, None);
-    let origin = write(&disk, directory, &state.replayed, &destination, &mut |step| {
-        if let disaster_recovery::Progress::Written(bytes) = step {
+    let mut shown_bytes = 0;
+    let origin = write(&disk, directory, &replayed, &destination, &mut |step| {
+        if let disaster_recovery::Progress::Written(bytes) = step
+            && bytes >> 20 > shown_bytes >> 20
+        {
+            shown_bytes = bytes;
             progress.set(bytes);
         }
     })?;
-    drop((progress, state));
+    drop((progress, replayed, store));
     if has_users && !resets_users {
         expect_users(directory, Index(origin.index))
             .context("cannot write the file `has-users`")?;
     }
-    remove(directory, TEMPORARY.iter())?;
     unfinished.into_iter().for_each(Temporary::keep);
     finish(&*disk, directory)?;
-    let keys = meta.databases.iter().map(|database| database.keys).sum();
-    let cluster_id = backup.manifest.cluster_id.clone();
-    Ok(Restored { keys, moment, cluster_id, origin, has_users, is_importing: meta.is_importing })
+    Ok(Restored {
+        keys: meta.databases.iter().map(|database| database.keys).sum(),
+        moment,
+        cluster_id: backup.manifest.cluster_id.clone(),
+        origin,
+        has_users,
+        is_importing: meta.is_importing,
+        has_skipped_snapshot,
+    })
 }
 
 /// Fails unless `directory` holds nothing, or only what an interrupted restore has left.
@@ -110,16 +120,10 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
         let name = entry.with_context(context)?.file_name();
         let text = name.to_string_lossy();
         if data_directory::is_unused_mount(&directory.join(&name)) {
-            ensure!(
-                TEMPORARY.iter().chain(&WRITTEN).all(|own| *own != text),
-                "{} is a mount point, but a restore writes to one file system; restore into another node, or \
-                 unmount it first. Nothing was changed",
-                directory.join(&name).display()
-            );
             continue;
         }
         // A file that is replaced atomically has a temporary name with a suffix.
-        let mut own = TEMPORARY.iter().chain(&WRITTEN).chain(&[RESTORE_MARKER]);
+        let mut own = WRITTEN.iter().chain(&EARLIER).chain(&[RESTORE_MARKER]);
         let is_left_over = was_interrupted && own.any(|own| text.split('.').next() == Some(own));
         if !is_left_over && !HARMLESS.contains(&&*text) && !data_directory::is_set_aside(&text) {
             bail!(
@@ -133,13 +137,16 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn remove<'a>(directory: &Path, names: impl Iterator<Item = &'a &'a str>) -> anyhow::Result<()> {
-    for path in names.map(|name| directory.join(name)).filter(|path| path.exists()) {
-        let removed = match path.is_dir() {
-            true => std::fs::remove_dir_all(&path),
-            false => std::fs::remove_file(&path),
-        };
-        removed.with_context(|| format!("cannot remove {}", path.display()))?;
+/// Removes a file or a directory, if it exists. A mount point is only emptied.
+fn remove(path: &Path) -> std::io::Result<()> {
+    if !path.is_dir() || path.is_symlink() {
+        return if path.exists() { std::fs::remove_file(path) } else { Ok(()) };
     }
-    Ok(())
+    for entry in std::fs::read_dir(path)? {
+        let entry = entry?;
+        if entry.file_name() != "lost+found" {
+            remove(&entry.path())?;
+        }
+    }
+    if data_directory::is_unused_mount(path) { Ok(()) } else { std::fs::remove_dir_all(path) }
 }

@@ -1,8 +1,8 @@
 //! Writes a replayed backup as the first node of a new cluster.
 //!
 //! From [`begin`] to the end of [`finish`], the directory holds the file [`RESTORE_MARKER`], and no
-//! node starts from it. Without that file, a node would take the directory of an interrupted
-//! restore for an empty one, and bootstrap an empty cluster.
+//! node starts from it. So all files are written in place. Without that file, a node would take the
+//! directory of an interrupted restore for an empty one, or start from a part of the data.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -13,11 +13,9 @@ use crate::backup::replay::Replayed;
 use crate::disk::{Disk, Open};
 use crate::keyspace::{ClusterOrigin, ClusterRecord, OriginKind};
 use crate::node::backup::protocol::real_ms;
-use crate::node::disaster_recovery::{
-    NewCluster, OldState, Progress, Reached, RecoverError, stage,
-};
+use crate::node::disaster_recovery::{NewCluster, OldState, Progress, Reached, stage};
 use crate::node::members_row::members;
-use crate::node::startup::{RESTORE_MARKER, switch};
+use crate::node::startup::{CLUSTER_FILE, RESTORE_MARKER, switch};
 use crate::paxos::{Incarnation, Position};
 use crate::planted::{Bug, plants};
 
@@ -56,7 +54,8 @@ pub fn begin(disk: &dyn Disk, directory: &Path) -> Result<(), BackupError> {
     Ok(())
 }
 
-/// Writes the node's snapshot and log into `directory`, for which [`begin`] was called.
+/// Writes the node's snapshot and log into `directory`, for which [`begin`] was called, and closes the
+/// store. If that is the node's own, its first start needs no rebuild.
 pub fn write(
     disk: &Arc<dyn Disk>,
     directory: &Path,
@@ -78,15 +77,20 @@ pub fn write(
         incarnation: Incarnation(members(&replayed.store.read())?.into_iter().max().unwrap_or(0)),
         unconfirmed: None,
     };
-    let staging = switch::begin(&**disk, directory).map_err(RecoverError::Files)?;
-    let origin = stage(disk, &staging, &old, cluster_id, &cluster, progress)?;
-    switch::commit(&**disk, directory, &cluster.cluster_file).map_err(RecoverError::Files)?;
+    // The snapshot needs the space.
+    replayed.store.drop_garbage()?;
+    let origin = stage(disk, directory, &old, cluster_id, &cluster, progress)?;
+    replayed.store.close_at(origin.index)?;
+    let path = directory.join(CLUSTER_FILE);
+    let file = disk.open(&path, Open::CreateNew).map_err(at(&path))?;
+    file.write_at(&cluster.cluster_file, 0).and_then(|()| file.sync()).map_err(at(&path))?;
     Ok(origin)
 }
 
 /// Lets a node start from `directory`, after [`write()`] has succeeded.
 pub fn finish(disk: &dyn Disk, directory: &Path) -> Result<(), BackupError> {
     let marker = directory.join(RESTORE_MARKER);
+    disk.sync_directory(directory).map_err(at(directory))?;
     disk.remove(&marker).map_err(at(&marker))?;
     disk.sync_directory(directory).map_err(at(directory))
 }

@@ -21,6 +21,7 @@ use super::{Backup, PrivateKeys, Recipients};
 use crate::backup::{Archiver, ArchiverOptions, BackupError, Location, Step, format_time};
 use crate::client::{ClientError, Connector, Nodes};
 use crate::node::backup::SourceStatus;
+use crate::node::backup::protocol::NO_MASTER;
 use crate::node::clock::wall_ms;
 use crate::paxos::Index;
 use crate::terminal::progress::{Progress, Unit, print_line};
@@ -75,6 +76,8 @@ pub struct Written {
     pub fetched_bytes: u64,
     /// Why the backup may lack the latest writes, if it may.
     pub doubt: Option<Doubt>,
+    /// Whether this run has made or found a gap in the backup's history.
+    pub has_new_gap: bool,
     /// Why [`Options::keep`] was not followed, and what to do, if it was not.
     pub refused_keep: Option<String>,
 }
@@ -155,6 +158,8 @@ fn write(
         warned_at: None,
         is_compacted: false,
         is_refused: false,
+        has_made_gap: false,
+        has_masterless_data: false,
         target: None,
         retries: SnapshotRetries::default(),
         snapshot_asked_at: None,
@@ -180,7 +185,9 @@ fn write(
     } else {
         run.write_once(&storage)?
     };
-    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt, refused_keep })
+    // Retention may have removed all that preceded the gap, but a single run has still missed those moments.
+    let has_new_gap = run.archiver.has_new_gap() || run.has_made_gap && !follows;
+    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt, has_new_gap, refused_keep })
 }
 
 fn start_progress() -> Progress {
@@ -192,6 +199,8 @@ fn start_progress() -> Progress {
 pub enum Doubt {
     /// A replica's chosen index had to stand in for the master's.
     MasterUnreachable,
+    /// No node that replied had a master.
+    NoMaster,
     /// The backup was stopped before it had reached the cluster's chosen index.
     NotCaughtUp,
 }
@@ -201,6 +210,7 @@ impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let cause = match self {
             Doubt::MasterUnreachable => "the master could not be reached",
+            Doubt::NoMaster => "no node has a master to confirm them",
             Doubt::NotCaughtUp => "it was stopped before it had caught up",
         };
         write!(f, "may lack the latest writes, because {cause}")
@@ -244,6 +254,9 @@ struct Run {
     is_compacted: bool,
     /// Whether one of the recorded failures is permanent: wrong credentials, or a node that is too old.
     is_refused: bool,
+    has_made_gap: bool,
+    /// Whether the backup has taken all from a node without a master, since the last successful step.
+    has_masterless_data: bool,
     target: Option<Target>,
     retries: SnapshotRetries,
     /// Since when the backup has waited for a node to offer a snapshot.
@@ -299,6 +312,8 @@ impl Run {
                 && step.is_some()
                 && (follows || !awaits_files)
                 && self.commit()?
+                // The first commit can make a snapshot due.
+                && (follows || !self.archiver.is_taking_snapshot())
             {
                 return Ok(goal.doubt);
             }
@@ -308,7 +323,9 @@ impl Run {
             let is_refused = self.is_refused && self.nodes.have_all_failed();
             let waits = never_gives_up || self.served_at.elapsed() < NODES_PATIENCE;
             if step.is_none() && (is_refused || !waits) {
-                self.commit()?;
+                if self.commit()? && self.has_masterless_data && !self.archiver.is_damaged() {
+                    return Ok(Some(Doubt::NoMaster));
+                }
                 bail!("no node serves the backup ({})", describe_failures(self.nodes.failures()));
             }
             if self.retries.is_paused() && self.archiver.restorable().is_none() && !never_gives_up {
@@ -344,12 +361,14 @@ impl Run {
         self.target = None;
         loop {
             let fetched_bytes = self.step()?.map(|step| step.fetched_bytes);
+            let is_late = stopped_at.elapsed() > STOP_PATIENCE;
             if let Some(target) = self.target.filter(|target| self.has_reached(target))
+                && (is_late || !self.archiver.is_refetching())
                 && self.commit()?
             {
                 return Ok(target.doubt);
             }
-            if stopped_at.elapsed() > STOP_PATIENCE || self.pause(fetched_bytes.unwrap_or(0)) {
+            if is_late || self.pause(fetched_bytes.unwrap_or(0)) {
                 break;
             }
         }
@@ -377,6 +396,14 @@ impl Run {
         });
         self.report_damage();
         let reason = match stepped {
+            Ok(step) if step.status.obstacle.is_some() => {
+                if step.fetched_bytes > 0 || step.snapshot.is_some() {
+                    self.advanced(&step);
+                    return Ok(Some(step));
+                }
+                self.has_masterless_data |= self.archiver.restorable().is_some();
+                format!("{NO_MASTER}, and has nothing more to save")
+            }
             Ok(step) => match self.check_lag(&step.status) {
                 Ok(()) => {
                     self.succeeded(&step);
@@ -405,7 +432,13 @@ impl Run {
         if self.nodes.leave(reason) {
             self.note(&line);
         }
-        if self.nodes.have_all_failed() && std::mem::take(&mut self.is_compacted) {
+        if self.nodes.have_all_failed()
+            && self.nodes.failures().values().any(|it| it == NO_MASTER)
+            && !std::mem::replace(&mut self.archiver.uses_masterless_nodes, true)
+        {
+            // No better node is left, so each is asked again for the entries that it knows to be chosen.
+            self.clear_failures();
+        } else if self.nodes.have_all_failed() && std::mem::take(&mut self.is_compacted) {
             self.accept_gap();
         } else if self.served_at.elapsed() > NODES_PATIENCE
             && self.warned_at.is_none_or(|at| at.elapsed() > WARN_EVERY)
@@ -456,6 +489,7 @@ impl Run {
              the snapshot that is taken now cannot be restored. Keep --follow running, or raise log_keep in the config"
         ));
         self.archiver.accept_gap();
+        self.has_made_gap = true;
         self.clear_failures();
     }
 
@@ -491,12 +525,18 @@ impl Run {
         self.is_refused = false;
     }
 
-    /// Clears the record of failed nodes, and shows the progress of a successful step.
+    /// Clears the record of failed nodes after a step with a node that has a master.
     fn succeeded(&mut self, step: &Step) {
         if self.progress.is_none() && !self.nodes.failures().is_empty() {
             self.note(&format!("following the log of {}", self.nodes.address()));
         }
         self.clear_failures();
+        (self.archiver.uses_masterless_nodes, self.has_masterless_data) = (false, false);
+        self.advanced(step);
+    }
+
+    /// Notes that a node has served a step, and shows its progress.
+    fn advanced(&mut self, step: &Step) {
         self.watchdog.note_nodes(&self.nodes);
         self.on_started.take().into_iter().for_each(|report| report());
         (self.served_at, self.warned_at, self.is_compacted) = (Instant::now(), None, false);

@@ -51,7 +51,9 @@ fn a_running_backup_replaces_whatever_it_loses() {
     let first_index = last_index(&cluster);
     for (number, lose) in LOSSES.iter().enumerate() {
         ask(&cluster, &["SAVE"]);
-        let follower = Follower::start(&cluster, &format!("{BACK_UP} --follow --keep 7d"));
+        // A snapshot that is lost while the next one arrives is not replaced.
+        let line = format!("{BACK_UP} --follow --keep 7d --allow-gaps");
+        let follower = Follower::start(&cluster, &line);
         follower.wait_for("following the log");
         lose(&cluster.file().with_file_name("backup"));
         ask(&cluster, &["SET", &number.to_string(), "1"]);
@@ -91,6 +93,23 @@ fn a_first_backup_reaches_back_before_the_newest_snapshot() {
     ask(&cluster, &["SAVE"]);
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     arakoon(&cluster, &format!("restore --from backup --dir restored --until {before}"))
+        .succeeds_with(&["Restored 1 key "]);
+}
+
+#[test]
+fn a_first_backup_with_a_long_log_gets_a_recent_snapshot_too() {
+    let (cluster, value) = (Cluster::single_node(), "v".repeat(1 << 20));
+    let snapshots = |place: &str| {
+        arakoon(&cluster, &format!("backup --config cluster.toml --to {place}")).succeeds_with(&[]);
+        files(&cluster.file().with_file_name(place), "snapshot").len()
+    };
+    ask(&cluster, &["SET", "order", "paid"]);
+    let before = last_index(&cluster);
+    ask(&cluster, &["DEL", "order"]);
+    assert_eq!(snapshots("short"), 1);
+    (0..17).for_each(|_| drop(ask(&cluster, &["SET", "filler", &value])));
+    assert_eq!([snapshots("short"), snapshots("long"), snapshots("long")], [1, 2, 2]);
+    arakoon(&cluster, &format!("restore --from long --dir restored --until {before}"))
         .succeeds_with(&["Restored 1 key "]);
 }
 
@@ -206,8 +225,10 @@ fn a_loss_that_the_nodes_cannot_replace_leaves_a_gap_until_the_file_is_back() {
     scene.remove(&name);
     assert_eq!(scene.ranges_after_reopen(), [(0, 4), (10, 10)]);
     assert_eq!(scene.archiver.coverage()[0].to.time_ms, 1_004_000);
+    assert!(scene.archiver.has_new_gap());
 
     scene.archiver = Scene::open(&scene.disk, u64::MAX, None);
+    assert!(!scene.archiver.has_new_gap());
     scene.disk.put(&Path::new(DIRECTORY).join(name), content);
     assert_eq!(scene.ranges_after_reopen(), [(0, 10)]);
 }
@@ -269,6 +290,7 @@ fn a_rebuilt_manifest_keeps_the_entries_after_a_hole() {
         scene.node.compacted_index = compacted_index;
         scene.back_up().expect("commits");
         assert_eq!(scene.ranges(), ranges);
+        assert_eq!(scene.archiver.has_new_gap(), ranges.len() > 1);
         if compacted_index > 0 {
             scene.disk.put(&Path::new(DIRECTORY).join(name), content);
             assert_eq!(scene.ranges_after_reopen(), [(0, 10)]);

@@ -16,6 +16,7 @@ mod restore_keys;
 mod retention;
 mod scripted;
 mod service;
+mod trial;
 mod unavailable;
 mod undo;
 
@@ -24,6 +25,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
+use arakoon_replication::node::backup::SourceStatus;
 use resp::Reply;
 use rustix::process::{Pid, Signal, kill_process};
 use test_support::{Cluster, eventually};
@@ -133,7 +135,18 @@ fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
         (compacted == Reply::Null && number >= 4).then_some(())
     });
     ask(&cluster, &["SET", "key", "after"]);
-    arakoon(&cluster, BACK_UP).succeeds_with(&["GAP IN THE BACKUP", "cannot be restored"]);
+    let directory = cluster.file().with_file_name("backup");
+    let copy = |name| {
+        Outcome::of(
+            Command::new("cp").arg("-r").arg(&directory).arg(directory.with_file_name(name)),
+        )
+    };
+    ["allowed", "short"].map(copy).iter().for_each(|it| it.succeeds_with(&[]));
+    let to = |options| arakoon(&cluster, &format!("backup --config cluster.toml --to {options}"));
+    to("backup").fails_with(&["GAP IN THE BACKUP", "saved and verified", "a new gap"]);
+    to("backup").succeeds_with(&["between these ranges cannot be restored"]);
+    to("allowed --allow-gaps").succeeds_with(&["GAP IN THE BACKUP"]);
+    to("short --keep 1ms --yes").fails_with(&["a new gap"]);
     let history = "history --from backup --key key";
     arakoon(&cluster, history).fails_with(&["Listed ", "the list may be incomplete"]);
     arakoon(&cluster, &format!("{history} --until {before}")).succeeds_with(&["Listed 1 write."]);
@@ -202,20 +215,55 @@ fn the_service_reports_its_start_only_after_a_login() {
 }
 
 #[test]
-fn a_node_without_a_master_serves_no_backup() {
+fn a_node_without_a_master_gives_what_it_knows_to_be_chosen() {
     let mut cluster = Cluster::start();
-    (1..3).for_each(|member| cluster.kill(member));
+    ask(&cluster, &["SET", "first", "1"]);
+    ask(&cluster, &["SAVE"]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    ask(&cluster, &["SET", "second", "2"]);
+    let (second, survivor) = (last_index(&cluster), cluster.master());
+    let others = [1, 2].map(|step| (survivor + step) % 3);
+    others.into_iter().for_each(|member| cluster.kill(member));
+    // The survivor may log this write, but cannot get it chosen.
+    let _ = cluster.call(survivor, &["SET", "unchosen", "3"]);
+    cluster.stop(survivor);
+    cluster.start_node(survivor);
+    eventually("the node has no master", || {
+        let reply = cluster.call(survivor, &["AK.BACKUP", "STATUS"]).ok()?;
+        let status = SourceStatus::decode(&reply)?;
+        (status.obstacle.is_some() && status.available.0 >= second as u64).then_some(())
+    });
+    let start = |place: &str, options: &str| {
+        let line = format!("backup --connect {} --to {place}{options}", cluster.address(survivor));
+        let log = cluster.file().with_file_name(format!("{place}.log"));
+        Follower::spawn(command(&cluster, &line), log)
+    };
+    let follower = start("followed", " --follow");
+    for (place, running) in ["backup", "new"].map(|place| (place, start(place, ""))) {
+        restore_keys::finish(running).fails_with(&["saved and verified", "no node has a master"]);
+        arakoon(&cluster, &format!("restore --from {place} --trial --spool-dir ."))
+            .succeeds_with(&["opened 2 keys"]);
+    }
+    follower.wait_for("may lack the latest writes");
+    cluster.start_node(others[0]);
+    ask(&cluster, &["SET", "third", "3"]);
+    eventually("the backup goes on", || {
+        arakoon(&cluster, "history --from followed").has(&["third"]).then_some(())
+    });
+}
+
+#[test]
+fn a_restored_node_serves_no_backup_before_its_cluster_has_begun() {
+    // Without users, the node would reply LOADING until it is admitted.
+    let mut cluster = secured();
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    lose_all(&mut cluster);
+    arakoon(&cluster, RESTORE).succeeds_with(&[]);
+    cluster.start_node(0);
     eventually("the node refuses", || {
         let reply = cluster.call(0, &["AK.BACKUP", "SNAPSHOT", "0"]).ok()?;
-        matches!(reply, Reply::Error(text) if text.contains("not in contact")).then_some(())
+        matches!(reply, Reply::Error(text) if text.contains("has no data")).then_some(())
     });
-    let line = format!("backup --connect {} --to backup --follow", cluster.address(0));
-    let follower = Follower::start(&cluster, &line);
-    follower.wait_for("not in contact with a master");
-    arakoon(&cluster, "backup --verify backup").fails_with(&["no complete backup"]);
-    cluster.start_node(1);
-    follower.wait_for("the backup is complete");
-    follower.stop();
 }
 
 /// The restore runs without the planted panic, as a release with a fix would.

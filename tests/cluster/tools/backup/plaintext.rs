@@ -25,7 +25,7 @@ fn backed_up() -> Cluster {
     cluster
 }
 
-fn leftovers(cluster: &Cluster) -> Vec<PathBuf> {
+pub(super) fn leftovers(cluster: &Cluster) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(cluster.file().with_file_name(".")).expect("list").flatten();
     entries.map(|it| it.path()).filter(|it| it.to_string_lossy().contains("-temporary-")).collect()
 }
@@ -94,7 +94,7 @@ fn an_interrupted_restore_leaves_no_data() {
     eventually("a restore is interrupted", || {
         let _ = std::fs::remove_dir_all(&new);
         let mut running = start(&cluster, "--default-signal", line);
-        while !new.join("restoring/store").exists() {
+        while !new.join("store").exists() {
             running.process.try_wait().expect("poll").is_none().then_some(())?;
             std::thread::yield_now();
         }

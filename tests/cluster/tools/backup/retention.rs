@@ -54,3 +54,20 @@ fn a_young_backup_remembers_the_longest_keep() {
     follower.stop();
     keep("20d").fails_with(&["keeping everything."]);
 }
+
+#[test]
+fn the_chosen_keep_outlasts_the_manifest() {
+    let cluster = Cluster::single_node();
+    let keep = |time: &str| {
+        let _ = std::fs::remove_file(cluster.file().with_file_name("backup/manifest"));
+        arakoon(&cluster, &format!("{BACK_UP} --keep {time}"))
+    };
+    keep("20d").succeeds_with(&[]);
+    keep("7d").fails_with(&["is rebuilt", "keeping 20days."]);
+    // This leaves a manifest without the value, as 0.9.0 does.
+    std::fs::remove_file(cluster.file().with_file_name("backup/manifest")).expect("remove");
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    arakoon(&cluster, &format!("{BACK_UP} --keep 7d")).fails_with(&["keeping 20days."]);
+    keep("7d --yes").succeeds_with(&[]);
+    keep("7d").succeeds_with(&[]);
+}

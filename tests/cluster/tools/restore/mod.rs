@@ -2,6 +2,7 @@
 
 mod mistakes;
 mod recurrence;
+mod writing;
 
 use resp::Reply;
 use test_support::{Cluster, eventually};

@@ -90,6 +90,9 @@ fn a_key_returns_from_an_encrypted_backup_that_used_no_local_file() {
     }
     follower.stop();
     tools.run(VERIFY).succeeds_with(&["All files are intact"]);
+    tools
+        .run("restore --from s3://bucket/demo --decrypt-with key0.txt --trial")
+        .succeeds_with(&["opened 4 keys", "gives the recorded hash"]);
     ask(&cluster, &["DEL", "early", "c"]);
     let line = "restore-keys --from s3://bucket/demo --decrypt-with key0.txt --db 0 --yes";
     tools.run(&format!("{line} --config cluster.toml")).succeeds_with(&["Restored 2 keys"]);
