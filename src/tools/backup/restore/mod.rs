@@ -23,8 +23,9 @@ use crate::paxos::Index;
 use crate::terminal::progress::{Progress, Unit};
 use crate::terminal::temporary::Temporary;
 
-/// The files and directories that a restore writes for the node.
-const WRITTEN: [&str; 5] = ["log", "heads", "store", CLUSTER_FILE, "has-users"];
+/// The files and directories that a restore writes for the node. They are removed in this order, because
+/// only a file in `log` shows that the store may be removed.
+const WRITTEN: [&str; 5] = ["store", "log", "heads", CLUSTER_FILE, "has-users"];
 /// The further subdirectories that an interrupted restore of an earlier release leaves.
 const EARLIER: [&str; 3] = ["restoring", STAGING, KEPT];
 /// The names that an empty data directory may hold.
@@ -116,6 +117,7 @@ pub fn run(
 fn check_empty(directory: &Path) -> anyhow::Result<()> {
     let context = || format!("cannot read {}; this user must own it", directory.display());
     let was_interrupted = directory.join(RESTORE_MARKER).exists();
+    let owns_store = directory.join("log").join(RESTORE_MARKER).exists();
     for entry in std::fs::read_dir(directory).with_context(context)? {
         let name = entry.with_context(context)?.file_name();
         let text = name.to_string_lossy();
@@ -124,7 +126,9 @@ fn check_empty(directory: &Path) -> anyhow::Result<()> {
         }
         // A file that is replaced atomically has a temporary name with a suffix.
         let mut own = WRITTEN.iter().chain(&EARLIER).chain(&[RESTORE_MARKER]);
-        let is_left_over = was_interrupted && own.any(|own| text.split('.').next() == Some(own));
+        let is_left_over = was_interrupted
+            && (owns_store || text != "store")
+            && own.any(|own| text.split('.').next() == Some(own));
         if !is_left_over && !HARMLESS.contains(&&*text) && !data_directory::is_set_aside(&text) {
             bail!(
                 "{} is not empty (it holds {name:?}), and a restore never overwrites data; stop the node, and \

@@ -3,6 +3,9 @@
 //! From [`begin`] to the end of [`finish`], the directory holds the file [`RESTORE_MARKER`], and no
 //! node starts from it. So all files are written in place. Without that file, a node would take the
 //! directory of an interrupted restore for an empty one, or start from a part of the data.
+//!
+//! `log` holds such a file for a little longer. It shows that the store is the restore's, and is no older
+//! data that an operator has put back beside the first file.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -42,16 +45,20 @@ pub fn reached(backup: &Backup, replayed: &Replayed) -> Reached {
 
 /// Marks `directory`, which holds no data, as being restored.
 pub fn begin(disk: &dyn Disk, directory: &Path) -> Result<(), BackupError> {
+    mark(disk, directory)?;
+    for part in switch::PARTS.map(|part| directory.join(part)) {
+        disk.create_directory(&part).map_err(at(&part))?;
+    }
+    mark(disk, &directory.join("log"))
+}
+
+fn mark(disk: &dyn Disk, directory: &Path) -> Result<(), BackupError> {
     let marker = directory.join(RESTORE_MARKER);
     match disk.open(&marker, Open::CreateNew) {
         Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => {}
         created => created.and_then(|file| file.sync()).map_err(at(&marker))?,
     }
-    disk.sync_directory(directory).map_err(at(directory))?;
-    for part in switch::PARTS.map(|part| directory.join(part)) {
-        disk.create_directory(&part).map_err(at(&part))?;
-    }
-    Ok(())
+    disk.sync_directory(directory).map_err(at(directory))
 }
 
 /// Writes the node's snapshot and log into `directory`, for which [`begin`] was called, and closes the
@@ -89,8 +96,11 @@ pub fn write(
 
 /// Lets a node start from `directory`, after [`write()`] has succeeded.
 pub fn finish(disk: &dyn Disk, directory: &Path) -> Result<(), BackupError> {
-    let marker = directory.join(RESTORE_MARKER);
     disk.sync_directory(directory).map_err(at(directory))?;
-    disk.remove(&marker).map_err(at(&marker))?;
-    disk.sync_directory(directory).map_err(at(directory))
+    for directory in [directory, &directory.join("log")] {
+        let marker = directory.join(RESTORE_MARKER);
+        disk.remove(&marker).map_err(at(&marker))?;
+        disk.sync_directory(directory).map_err(at(directory))?;
+    }
+    Ok(())
 }

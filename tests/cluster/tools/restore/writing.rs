@@ -63,14 +63,18 @@ fn the_first_start_uses_the_restored_store_of_either_engine() {
 }
 
 #[test]
-fn a_restore_is_repeated_on_a_store_that_is_a_mount_point() {
+fn a_repeated_restore_replaces_only_its_own_store_even_in_a_mount_point() {
     let (mut cluster, Some(disk)) = (backed_up(), SmallDisk::mount(96)) else { return };
     let store = cluster.dir(0).join("store");
     fs::create_dir_all(&store).expect("create the directory");
     assert!(run(Command::new("mount").arg("--bind").arg(disk.path()).arg(&store)).status.success());
     let _mounted = Mounted(store);
     arakoon(&cluster, &format!("{RESTORE} n1")).succeeds_with(&[]);
-    fs::write(cluster.dir(0).join("restore-incomplete"), "").expect("write the marker");
+    let mark = |name| fs::write(cluster.dir(0).join(name), "").expect("write the marker");
+    // This is how it looks if older data was put back after a failed restore.
+    mark("restore-incomplete");
+    arakoon(&cluster, &format!("{RESTORE} n1")).fails_with(&["never overwrites data"]);
+    mark("log/restore-incomplete");
     arakoon(&cluster, &format!("{RESTORE} n1")).succeeds_with(&[]);
     start_with_all_keys(&mut cluster);
     cluster.kill(0);
