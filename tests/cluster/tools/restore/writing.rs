@@ -53,7 +53,8 @@ fn the_first_start_uses_the_restored_store_of_either_engine() {
     let mut cluster = backed_up();
     let config = fs::read_to_string(cluster.file()).expect("read the config");
     for engine in ["sled", "sled-rows"] {
-        let config = config.replace("[[node]]\n", &format!("[[node]]\nengine = \"{engine}\"\n"));
+        let old = config.lines().find(|line| line.starts_with("engine")).expect("an engine");
+        let config = config.replace(old, &format!("engine = \"{engine}\""));
         fs::write(cluster.file(), config).expect("write the config");
         arakoon(&cluster, &format!("{RESTORE} n1")).succeeds_with(&[]);
         start_with_all_keys(&mut cluster);
