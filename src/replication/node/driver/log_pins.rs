@@ -20,7 +20,7 @@ const SILENT_US_MAX: u64 = 30_000_000;
 /// size of the stored data if that is more.
 const LOGGED_BYTES_MAX: u64 = 1 << 30;
 const STATES_LOGGED_MAX: u64 = 2;
-/// After a failed snapshot, this node writes none for a follower, a backup or an export for this long.
+/// After a failed snapshot, this node writes none for a follower or a backup for this long.
 /// Each further failure doubles the time, because an attempt on a nearly full disk uses up the reserve.
 const WRITE_AGAIN_AFTER_US: u64 = 10_000_000;
 const DOUBLINGS_MAX: u32 = 5;
@@ -35,7 +35,7 @@ pub(super) struct LogPins {
     write_at_us: u64,
     /// The number of snapshots that have failed since the last one that was written.
     failures: u32,
-    /// The index of the last snapshot that this node began for a backup or an export, unless a
+    /// The index of the last snapshot that this node began for a backup, unless a
     /// snapshot has failed or was found damaged since.
     requested: Option<Index>,
 }
@@ -123,7 +123,7 @@ impl Driver {
         self.write_own_snapshot(environment);
     }
 
-    /// Handles the request of a backup or an export for a snapshot at or after the index `oldest`.
+    /// Handles the request of a backup for a snapshot at or after the index `oldest`.
     pub(super) fn on_own_snapshot_request(
         &mut self,
         oldest: Index,

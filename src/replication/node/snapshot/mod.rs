@@ -14,7 +14,7 @@ mod file_io;
 mod markers;
 mod schedule;
 mod serve;
-mod state;
+mod spaces;
 #[cfg(test)]
 mod tests;
 
@@ -28,4 +28,3 @@ pub use file_io::FileSource;
 pub use schedule::DataSize;
 pub(super) use schedule::{LARGE_DATA_BYTES, SnapshotSchedule, interval_bytes_min};
 pub use serve::DamagedSnapshot;
-pub use state::SnapshotState;

@@ -82,11 +82,10 @@ impl NodeBackend {
     pub(in crate::server) fn measure_store(&self) {
         self.space.synced.store(self.handle.store().synced(), Ordering::Relaxed);
         let Some(snapshots) = &self.services.snapshots else { return };
-        let Some(index) = snapshots.newest().map(|it| it.name.index) else { return };
-        if self.space.snapshot.lock().0 != index {
-            let state = snapshots.open_state(0).ok().flatten();
-            let spaces = state.map(|it| it.bytes_by_space()).unwrap_or_default();
-            *self.space.snapshot.lock() = (index, spaces);
+        let Some(name) = snapshots.newest().map(|it| it.name) else { return };
+        if self.space.snapshot.lock().0 != name.index {
+            let spaces = snapshots.bytes_by_space(name).unwrap_or_default();
+            *self.space.snapshot.lock() = (name.index, spaces);
         }
     }
 
