@@ -55,7 +55,7 @@ impl<'v, 'a> Excluded<'v, 'a> {
         first: &Elements,
         visit: &mut dyn FnMut(&Member) -> Result<bool, ReadError>,
     ) -> Result<(), ReadError> {
-        first.search_members(&mut |members| {
+        first.search_members(!self.searched.is_empty(), &mut |members| {
             let mut left = Vec::with_capacity(members.len());
             left.extend(members.iter().filter(|it| !self.loaded.contains(it.name())));
             for input in &self.searched {

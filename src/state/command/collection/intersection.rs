@@ -12,7 +12,7 @@ pub(crate) fn intersect(
     // A member has a score for each input, so many inputs make the batches small.
     const SCORES_MAX: usize = 1 << 16;
     let (width, mut scores) = (inputs.len(), Vec::new());
-    inputs[smallest].search_members(&mut |members| {
+    inputs[smallest].search_members(width > 1, &mut |members| {
         for members in members.chunks((SCORES_MAX / width).max(1)) {
             let mut left: Vec<usize> = (0..members.len()).collect();
             scores.resize(scores.len().max(members.len() * width), 0.0);

@@ -109,16 +109,18 @@ impl Elements<'_, '_> {
         Ok(true)
     }
 
-    /// Passes all members of a set or sorted set to `visit`, a leaf at a time, until it returns false. The
-    /// members of one leaf have similar hashes, so another large collection has them in few of its leaves.
+    /// Passes all members of a set or sorted set to `visit`, a leaf at a time, until it returns false.
+    /// With `for_lookups`, the members of a leaf have similar hashes, so that another large collection has them
+    /// in few of its leaves. A sorted set is then walked by its member index, which has more nodes.
     pub(crate) fn search_members(
         &self,
+        for_lookups: bool,
         visit: &mut dyn FnMut(&[Member]) -> Result<bool, ReadError>,
     ) -> Result<(), ReadError> {
         self.view().spend(1)?;
         let is_sorted = self.kind() == Type::SortedSet;
-        let uses_index =
-            is_sorted && self.trees() > 1 && !self.has_stale_entries() && self.batch_size() > 1;
+        let has_exact_index = is_sorted && self.trees() > 1 && !self.has_stale_entries();
+        let uses_index = has_exact_index && for_lookups && self.batch_size() > 1;
         let tree = if uses_index { self.tree(1, HASHED_PAIRS) } else { self.in_order()? };
         let mut visited = 0;
         tree.scan_leaves(|elements| {
