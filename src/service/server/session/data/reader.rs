@@ -157,6 +157,8 @@ pub(super) struct Attempt {
     has_sent_pushes: bool,
     /// Whether the read runs scripts.
     pub has_scripts: bool,
+    /// Whether the read has exceeded [`BRIEF`] and waits for a thread, on which it need not try that again.
+    is_long: bool,
     /// The rows that were loaded from disk for the read.
     loads: Loads,
     /// See [`Reader::seed`].
@@ -339,13 +341,7 @@ impl Reader {
 
     fn view_on_replica<T>(&mut self, cx: Context, read: &mut ReadAt<T>) -> Result<T, NoResult> {
         let required = self.replica.index(cx)?;
-        let result = read_on_suitable_view(
-            cx,
-            required.stamp_ms,
-            &mut self.attempt.loads,
-            self.attempt.has_scripts,
-            read,
-        );
+        let result = read_on_suitable_view(cx, required.stamp_ms, &mut self.attempt, read);
         if !matches!(result, Err(NoResult::Retry(_))) {
             self.attempt.loads = Loads::default();
         }
@@ -380,13 +376,7 @@ impl Reader {
                 Some(refusal) => return Err(NoResult::Refused(refusal.clone())),
             }
         }
-        let result = read_on_suitable_view(
-            cx,
-            now_ms,
-            &mut self.attempt.loads,
-            self.attempt.has_scripts,
-            read,
-        );
+        let result = read_on_suitable_view(cx, now_ms, &mut self.attempt, read);
         match result {
             Err(NoResult::Retry(_)) => self.attempt.retry = retry,
             _ => self.attempt.loads = Loads::default(),
@@ -468,10 +458,10 @@ fn only_stops_writes(refusal: &ClientRefusal) -> bool {
 fn read_on_suitable_view<T>(
     cx: Context,
     now_ms: u64,
-    loads: &mut Loads,
-    has_scripts: bool,
+    attempt: &mut Attempt,
     read: &mut ReadAt<T>,
 ) -> Result<Viewed<T>, NoResult> {
+    let (loads, was_long) = (&mut attempt.loads, std::mem::take(&mut attempt.is_long));
     if loads.is_pending() {
         return Err(await_load(cx, loads));
     }
@@ -495,7 +485,8 @@ fn read_on_suitable_view<T>(
         }
         viewed.map_err(NoResult::Refused)
     };
-    let mut view_index = read_briefly(&mut result, false)?;
+    let was_long = was_long && !cx.client.is_killed();
+    let mut view_index = if was_long { 0 } else { read_briefly(&mut result, false)? };
     let mut is_confirmed = false;
     if matches!(result, Some(Err(StoreError::WouldWait))) {
         is_confirmed = begin_long_step(cx)?;
@@ -509,10 +500,11 @@ fn read_on_suitable_view<T>(
         Some(Ok((_, observed))) => observed.exceeded == Some(Limit::Steps),
         other => matches!(other, Some(Err(StoreError::WouldWait | StoreError::NotInMemory))),
     };
-    if is_too_long(&result) && !cx.client.is_killed() {
-        is_confirmed = begin_long_step(cx)?;
+    if was_long || is_too_long(&result) && !cx.client.is_killed() {
+        let has_many_steps = !matches!(result, Some(Err(_)));
+        is_confirmed = begin_long_step(cx).inspect_err(|_| attempt.is_long = has_many_steps)?;
         let read = &mut |rows: &dyn Rows| result = Some(read(rows, now_ms, LONG));
-        view_index = match long_read::run(cx, has_scripts, read) {
+        view_index = match long_read::run(cx, attempt.has_scripts, read) {
             Err(_) if cx.client.is_killed() => return Err(NoResult::Killed),
             viewed => viewed.map_err(NoResult::Refused)?,
         };
