@@ -1,11 +1,10 @@
 //! Commands on many elements walk each tree once, and reply as they do with single lookups.
 
 use arakoon_state::keyspace::{V9, V10};
+use arakoon_state::planted::Tally;
 use resp::Reply;
 
-use crate::row_costs::measure;
 use crate::support::client::{Client, is_error};
-use crate::support::map::traffic_of;
 
 /// Makes a read run in a log entry, where it follows the rules of the cluster's version.
 const LOGGED: &str = "EVAL redis.call('set','x',1);return(redis.call(unpack(ARGV))) 0";
@@ -90,11 +89,16 @@ fn each_node_is_read_about_once_and_version_9_keeps_its_charges() {
         "SRANDMEMBER s1 -3000",
     ] {
         let request = line.replace('#', &asked);
-        let (_, traffic) = traffic_of(|| clients[0].run(&request));
-        assert!(traffic.read < 6 * asked.len(), "{line}: {traffic:?}");
-        let logged = format!("{LOGGED} {request}");
-        let [old, new] = clients.each_mut().map(|it| measure(it, &logged).expect("runs").1.steps);
-        assert!(old > 3000 && new < 3000 / 2, "{line}: {old} and {new} steps");
+        // Each node that is read costs a step.
+        let [old, new] = clients.each_mut().map(|client| {
+            client.run("MULTI");
+            client.run("SET written 1");
+            client.run(&request);
+            Tally::take_totals();
+            assert!(matches!(client.run("EXEC"), Reply::Array(_)), "{line}");
+            Tally::take_totals()[Tally::Steps as usize]
+        });
+        assert!(old >= 2 * 3000 && new < old / 4, "{line}: {old} and {new} steps");
     }
     let absent = asked.replace("member", "absent");
     assert_eq!(clients[1].run(&format!("SADD s1 {asked} new")), Reply::Integer(1));

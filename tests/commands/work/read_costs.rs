@@ -69,9 +69,13 @@ fn the_length_of_a_value_is_exact_for_all_sizes_of_it_and_of_its_name() {
 #[test]
 fn a_long_read_is_tried_as_a_short_one_only_once() {
     let mut client = Client::new();
-    client.run_with("SET k", &["x".repeat(1000)]);
-    let script = "for n = 1, 6000 do redis.call('GET', 'k') end return 1";
-    let (reply, traffic) = traffic_of(|| client.run_with("EVAL_RO", &[script, "0"]));
-    assert_eq!(reply, Reply::Integer(1));
-    assert!((6_000_000..13_000_000).contains(&traffic.read), "{traffic:?}");
+    client.run_with("RPUSH list", &vec!["x"; 100_000]);
+    let mut views_of = |line: &str| {
+        client.node.0.lock().views = 0;
+        assert!(matches!(client.run(line), Reply::Array(_)), "{line}");
+        let node = client.node.0.lock();
+        (node.views, node.long_reads)
+    };
+    let (of_short_read, _) = views_of("LRANGE list 0 9");
+    assert_eq!(views_of("LRANGE list 0 -1"), (of_short_read + 1, 1));
 }
