@@ -193,7 +193,8 @@ fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() 
 
 #[test]
 fn a_rerun_completes_the_recorded_successor_and_the_old_region_can_take_over_again() {
-    let mut cluster = start_with("log_segment = \"256KiB\"\nlog_keep = \"0B\"", 1, 3);
+    let short_log = "snapshot_every = \"256KiB\"\nlog_segment = \"256KiB\"\nlog_keep = \"0B\"";
+    let mut cluster = start_with(short_log, 1, 3);
     (1..4).for_each(|node| cluster.kill(node));
     let number = |cluster: &Cluster, field| cluster.report(0)?.number(field);
     let cut_at = eventually("the node reports", || number(&cluster, "last_index"));
