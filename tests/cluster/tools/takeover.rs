@@ -122,7 +122,7 @@ fn the_best_log_takes_over_once_and_the_return_lists_what_it_lacks() {
     [5, 0, 1, 2].into_iter().for_each(|node| cluster.start_node(node));
     (0..3).for_each(|node| wait_for_fence(&cluster, node));
     cluster.wait_until_caught_up(5);
-    arakoon(&cluster, TAKEOVER).succeeds_with(&["have taken over"]);
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["has taken over"]);
     eventually("the status names the fence", || {
         let status = arakoon(&cluster, "status --config cluster.toml");
         (status.succeeded && status.has(&["FENCED", "standby return"])).then_some(())
@@ -146,7 +146,7 @@ fn the_best_log_takes_over_once_and_the_return_lists_what_it_lacks() {
             std::fs::read_dir(cluster.dir(node).join("before-recovery/log")).expect("a directory");
         assert!(kept.count() > 0 && identity(&cluster, node) == identity(&cluster, master));
     }
-    arakoon(&cluster, RETURN).succeeds_with(&["n1, n2, n3 are the standby"]);
+    arakoon(&cluster, RETURN).succeeds_with(&["The standby (n1, n2, n3) has caught up"]);
 
     switch(&cluster, "n1");
     let master = cluster.master();
@@ -166,7 +166,8 @@ fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() 
         |key| proxy.connect().call(&["SET", key, "yes"]).is_ok_and(|it| it == Reply::OK);
     eventually("the proxy works", || through_proxy("before").then_some(()));
     cluster.kill(0);
-    arakoon(&cluster, TAKEOVER).succeeds_with(&["n2 at"]);
+    arakoon(&cluster, TAKEOVER)
+        .succeeds_with(&[&format!("n2 at {} is the master", cluster.address(1))]);
     eventually("the proxy follows", || through_proxy("after").then_some(()));
 
     // A silent standby does not keep the old node from starting.
@@ -232,11 +233,13 @@ fn a_rerun_completes_the_recorded_successor_and_the_old_region_can_take_over_aga
     assert_eq!(identity(&cluster, cluster.master()), new);
 
     // The operator has given the old node up, but it comes back.
-    arakoon(&cluster, "member remove n1 --config cluster.toml").succeeds_with(&[]);
+    arakoon(&cluster, "member remove n1 --yes --config cluster.toml").succeeds_with(&[]);
     cluster.start_node(0);
     wait_for_fence(&cluster, 0);
-    arakoon(&cluster, RETURN)
-        .succeeds_with(&["INCOMPLETE: the logs no longer have all writes", "n1 are the standby"]);
+    arakoon(&cluster, RETURN).succeeds_with(&[
+        "INCOMPLETE: the logs no longer have all writes",
+        "The standby (n1) has caught up",
+    ]);
     set(&cluster, "second");
     wait_for_entries(&cluster, 0);
     (1..4).for_each(|node| cluster.kill(node));
@@ -244,7 +247,7 @@ fn a_rerun_completes_the_recorded_successor_and_the_old_region_can_take_over_aga
     assert_eq!(call(&cluster, 0, "EXISTS before second filler"), "2");
     (1..4).for_each(|node| cluster.start_node(node));
     (1..4).for_each(|node| wait_for_fence(&cluster, node));
-    arakoon(&cluster, RETURN).succeeds_with(&["n2, n3, n4 are the standby"]);
+    arakoon(&cluster, RETURN).succeeds_with(&["The standby (n2, n3, n4) has caught up"]);
 }
 
 #[test]
@@ -262,7 +265,7 @@ fn a_rerun_keeps_a_successor_that_may_be_chosen_also_in_the_middle_of_a_switch()
         let request = format!("AK.MEMBER TAKEOVER ACCEPT {old} 7 {new} n4 n4 n5 n6");
         (!call(&cluster, 3, &request).contains("ERR")).then_some(())
     });
-    arakoon(&cluster, TAKEOVER).succeeds_with(&["n4, n5, n6 have taken over with the data of n4"]);
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["(n4, n5, n6) has taken over with the data of n4"]);
     let master = cluster.master();
     assert_eq!(
         (identity(&cluster, master), call(&cluster, master, "GET before")),

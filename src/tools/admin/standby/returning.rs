@@ -71,8 +71,8 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
     await_standby(connector, &survey, master, &returning, &mut waiting)?;
     let file = survey.latest().map(lost_writes_file).unwrap_or_default();
     print_line(&format!(
-        "{} are the standby now, and have caught up. Each keeps its old files in {KEPT} of its directory,\n\
-         and the writes that only it had in {file}, until you delete them.",
+        "The standby ({}) has caught up. Each node keeps its old files in {KEPT} of its directory,\n\
+         and any lost writes from its log in {file}, until you delete them.",
         Vec::from_iter(returning).join(", ")
     ));
     if !missing.is_empty() {

@@ -59,7 +59,7 @@ pub fn run(cluster: &Cluster, yes: bool, timeout: Duration) -> anyhow::Result<bo
     };
     let master = await_successor(connector, &survey, &successor, &mut waiting)?;
     print(&format!(
-        "{} have taken over with the data of {}, and {} at {} is the master.\n\
+        "The standby ({}) has taken over with the data of {}, and {} at {} is the master.\n\
          The old nodes are fenced as soon as they reach this region. Next:\n\
          1. Begin a new backup, because the old one ends with the old cluster. With the package, run\n   \
          `arakoon init --bundles`, and `arakoon install --new-backup` with the bundle of the backup's machine.\n   \
@@ -68,7 +68,7 @@ pub fn run(cluster: &Cluster, yes: bool, timeout: Duration) -> anyhow::Result<bo
         successor.heirs.join(", "),
         successor.source,
         master.name(),
-        master.status.address,
+        master.address,
     ))?;
     let is_importing = master.status.import.sources.is_some();
     master
@@ -218,7 +218,7 @@ fn describe(
         .map(String::as_str)
         .collect();
     let mut text = format!(
-        "No master answers. Of {}, the log of {source} is the most complete.\n{last}.\n",
+        "No master answers. The log of {source} is the most complete in the standby ({}).\n{last}.\n",
         names(nodes)
     );
     if !silent.is_empty() {
