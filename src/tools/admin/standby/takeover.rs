@@ -36,8 +36,19 @@ pub fn run(cluster: &Cluster, yes: bool, timeout: Duration) -> anyhow::Result<bo
     let connector = &cluster.connector;
     cluster.announce();
     let (mut survey, mut situation) = assess(cluster, timeout)?;
-    if let Situation::Open(nodes, heirs) = &situation {
-        print(&describe(connector, &survey, nodes, heirs)?)?;
+    // The source of an earlier run is silent for a moment while it restarts.
+    let mut waiting = Waiting::start(timeout);
+    let description = loop {
+        let Situation::Open(nodes, heirs) = &situation else { break None };
+        match describe(connector, &survey, nodes, heirs) {
+            Ok(text) => break Some(text),
+            Err(error) if waiting.elapsed() > SOURCE_SILENCE_MAX => return Err(error),
+            Err(_) => waiting.pause("the node with the chosen data does not answer")?,
+        }
+        (survey, situation) = assess(cluster, timeout)?;
+    };
+    if let Some(text) = description {
+        print(&text)?;
         if !yes {
             if !confirm("Take over?", "take over")? {
                 return print("Nothing was changed.\n").map(|()| false);
