@@ -33,7 +33,7 @@ impl RunningBackup {
         let log = File::create(self.directory.join("backup.log"))?;
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL"]).arg(program()).current_dir(&self.directory);
-        command.args("backup --config cluster.toml --to backup --follow --allow-gaps".split(' '));
+        command.args("backup --config cluster.toml --to backup --follow".split(' '));
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log);
         self.process = Some(command.spawn().context("cannot start setpriv")?);
         self.await_index(0)

@@ -31,9 +31,9 @@ Examples:
 An object store needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or a role, and AWS_REGION or
 AWS_ENDPOINT_URL.";
 
-const NEW_GAP: &str = "the backup's history has a new gap, whose moments cannot be restored. The latest \
-    moment is intact, and the next run does not fail for this gap. To avoid gaps, keep --follow running, or raise \
-    log_keep in the config; to accept them, pass --allow-gaps";
+const LOST_MOMENTS: &str = "the backup has lost files that the nodes cannot replace, so some earlier \
+    moments can no longer be restored. Put those files back if you have a copy, and check the storage. The \
+    latest moment is intact, and the next run does not fail for this loss";
 
 const RECIPIENTS_VARIABLE: &str = "ARAKOON_ENCRYPT_TO";
 
@@ -67,10 +67,6 @@ pub struct BackupArgs {
     /// Let --keep shorten the backup's history.
     #[arg(long, short = 'y', requires = "keep", conflicts_with_all = ["verify", "list"])]
     yes: bool,
-    /// Exit with 0 even if this run makes or finds a gap, as each nightly run does if the nodes' log
-    /// covers less than a day.
-    #[arg(long, conflicts_with_all = ["verify", "list"])]
-    allow_gaps: bool,
     /// Take a new snapshot when the last one is this old. Much new log also causes one.
     #[arg(
         long,
@@ -277,7 +273,7 @@ fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
         commit_every: args.commit_every,
         on_started: notify::started,
     };
-    let Written { backup, fetched_bytes, doubt, has_new_gap, refused_keep } =
+    let Written { backup, fetched_bytes, doubt, has_lost_moments, refused_keep } =
         write::run_watched(connector, addresses, location, recipients, options, watchdog)?;
     let whole = doubt.map_or_else(
         || Ok(backup.check_last_snapshot()?),
@@ -288,7 +284,7 @@ fn write(args: &BackupArgs, location: &Location) -> anyhow::Result<()> {
         },
     );
     let whole = whole.and_then(|()| {
-        anyhow::ensure!(!has_new_gap || args.allow_gaps, NEW_GAP);
+        anyhow::ensure!(!has_lost_moments, LOST_MOMENTS);
         Ok(())
     });
     let verdict = match (args.follow, whole.is_ok()) {

@@ -1,4 +1,5 @@
-//! Tells the gaps that a run has made or found from those that an earlier run has reported.
+//! Tells a new loss of moments from the other gaps: those that an earlier run has reported, and those
+//! between two runs, which the backup never had.
 
 use std::ops::Range;
 
@@ -7,7 +8,7 @@ use crate::backup::manifest::Manifest;
 
 /// Returns the parts of the manifest's history that cannot be restored, each from the index before it to the
 /// index at which the backup continues or ends.
-pub(super) fn gaps(manifest: &Manifest) -> Vec<Range<u64>> {
+fn gaps(manifest: &Manifest) -> Vec<Range<u64>> {
     let first = manifest.chains.first().and_then(|chain| chain.snapshots.first());
     let (mut reached, mut gaps) = (first.map_or(0, |it| it.index), Vec::new());
     for range in manifest.coverage() {
@@ -19,10 +20,18 @@ pub(super) fn gaps(manifest: &Manifest) -> Vec<Range<u64>> {
     gaps
 }
 
+/// Returns the ranges in which a gap is no new loss. A manifest that was rebuilt does not show which of its
+/// gaps were known.
+pub(super) fn known_gaps(manifest: &Manifest, is_intact: bool) -> Vec<Range<u64>> {
+    let mut known = if is_intact { gaps(manifest) } else { Vec::new() };
+    known.push(manifest.chains.last().map_or(0, |chain| chain.last_index)..u64::MAX);
+    known
+}
+
 impl Archiver {
-    /// Returns whether the committed backup has a gap that its manifest did not show before this archiver
+    /// Returns whether the committed backup has a gap among the moments that it had before this archiver
     /// opened it.
-    pub fn has_new_gap(&self) -> bool {
+    pub fn has_lost_moments(&self) -> bool {
         let mut gaps = gaps(&self.committed.manifest);
         for known in self.known_gaps.iter().flatten() {
             gaps.retain(|gap| gap.start < known.start || gap.end > known.end);

@@ -106,7 +106,7 @@ pub struct Archiver {
     chosen_keep_ms: Option<u64>,
     /// The retentions that the names of files record; see `retention.rs`.
     marked_keeps_ms: BTreeSet<u64>,
-    /// The gaps that the stored manifest had when this archiver first read it.
+    /// What the backup lacked when this archiver first read it.
     known_gaps: Option<Vec<Range<u64>>>,
     /// Whether a step also fetches from a node that has no master, and whose entries may end early.
     pub uses_masterless_nodes: bool,

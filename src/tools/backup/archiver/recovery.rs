@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-use super::gaps::gaps;
+use super::gaps::known_gaps;
 use super::retention::marked_keep_ms;
 use super::{Archiver, ArchiverOptions, Fetching, strays};
 use crate::backup::encryption::{Recipients, is_encrypted};
@@ -144,7 +144,6 @@ impl Archiver {
                 storage.location().display()
             )));
         }
-        self.known_gaps.get_or_insert_with(|| gaps(&stored.manifest));
         self.marked_keeps_ms = listing.names().into_iter().filter_map(marked_keep_ms).collect();
         let names: Vec<String> =
             listing.names().into_iter().filter(|it| is_data_file(it)).map(str::to_owned).collect();
@@ -165,6 +164,7 @@ impl Archiver {
         } else if !is_intact {
             stored.manifest = self.committed.manifest.clone();
         }
+        self.known_gaps.get_or_insert_with(|| known_gaps(&stored.manifest, is_intact));
         self.check_recipients(&stored.manifest, &names)?;
         stored.manifest.recipients.clone_from(&self.files.recipients);
         let has_backup = is_intact || !stored.manifest.chains.is_empty();

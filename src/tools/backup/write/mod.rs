@@ -76,8 +76,9 @@ pub struct Written {
     pub fetched_bytes: u64,
     /// Why the backup may lack the latest writes, if it may.
     pub doubt: Option<Doubt>,
-    /// Whether this run has made or found a gap in the backup's history.
-    pub has_new_gap: bool,
+    /// Whether a single run has found a new loss of moments that the backup had. A service warns when that
+    /// happens, and does not fail for it at its stop.
+    pub has_lost_moments: bool,
     /// Why [`Options::keep`] was not followed, and what to do, if it was not.
     pub refused_keep: Option<String>,
 }
@@ -158,7 +159,6 @@ fn write(
         warned_at: None,
         is_compacted: false,
         is_refused: false,
-        has_made_gap: false,
         has_masterless_data: false,
         target: None,
         retries: SnapshotRetries::default(),
@@ -185,9 +185,8 @@ fn write(
     } else {
         run.write_once(&storage)?
     };
-    // Retention may have removed all that preceded the gap, but a single run has still missed those moments.
-    let has_new_gap = run.archiver.has_new_gap() || run.has_made_gap && !follows;
-    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt, has_new_gap, refused_keep })
+    let has_lost_moments = !follows && run.archiver.has_lost_moments();
+    Ok(Written { backup, fetched_bytes: run.fetched_bytes, doubt, has_lost_moments, refused_keep })
 }
 
 fn start_progress() -> Progress {
@@ -254,7 +253,6 @@ struct Run {
     is_compacted: bool,
     /// Whether one of the recorded failures is permanent: wrong credentials, or a node that is too old.
     is_refused: bool,
-    has_made_gap: bool,
     /// Whether the backup has taken all from a node without a master, since the last successful step.
     has_masterless_data: bool,
     target: Option<Target>,
@@ -489,7 +487,6 @@ impl Run {
              the snapshot that is taken now cannot be restored. Keep --follow running, or raise log_keep in the config"
         ));
         self.archiver.accept_gap();
-        self.has_made_gap = true;
         self.clear_failures();
     }
 

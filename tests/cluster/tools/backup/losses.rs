@@ -51,9 +51,7 @@ fn a_running_backup_replaces_whatever_it_loses() {
     let first_index = last_index(&cluster);
     for (number, lose) in LOSSES.iter().enumerate() {
         ask(&cluster, &["SAVE"]);
-        // A snapshot that is lost while the next one arrives is not replaced.
-        let line = format!("{BACK_UP} --follow --keep 7d --allow-gaps");
-        let follower = Follower::start(&cluster, &line);
+        let follower = Follower::start(&cluster, &format!("{BACK_UP} --follow --keep 7d"));
         follower.wait_for("following the log");
         lose(&cluster.file().with_file_name("backup"));
         ask(&cluster, &["SET", &number.to_string(), "1"]);
@@ -221,14 +219,15 @@ fn a_loss_that_the_nodes_cannot_replace_leaves_a_gap_until_the_file_is_back() {
     let mut scene = Scene::new(u64::MAX, None);
     (0..10).for_each(|_| scene.second().expect("commits"));
     scene.node.compacted_index = 10;
+    scene.archiver = Scene::open(&scene.disk, u64::MAX, None);
     let (name, content) = scene.files(".entries").remove(4);
     scene.remove(&name);
     assert_eq!(scene.ranges_after_reopen(), [(0, 4), (10, 10)]);
     assert_eq!(scene.archiver.coverage()[0].to.time_ms, 1_004_000);
-    assert!(scene.archiver.has_new_gap());
+    assert!(scene.archiver.has_lost_moments());
 
     scene.archiver = Scene::open(&scene.disk, u64::MAX, None);
-    assert!(!scene.archiver.has_new_gap());
+    assert!(!scene.archiver.has_lost_moments());
     scene.disk.put(&Path::new(DIRECTORY).join(name), content);
     assert_eq!(scene.ranges_after_reopen(), [(0, 10)]);
 }
@@ -290,7 +289,7 @@ fn a_rebuilt_manifest_keeps_the_entries_after_a_hole() {
         scene.node.compacted_index = compacted_index;
         scene.back_up().expect("commits");
         assert_eq!(scene.ranges(), ranges);
-        assert_eq!(scene.archiver.has_new_gap(), ranges.len() > 1);
+        assert_eq!(scene.archiver.has_lost_moments(), ranges.len() > 1);
         if compacted_index > 0 {
             scene.disk.put(&Path::new(DIRECTORY).join(name), content);
             assert_eq!(scene.ranges_after_reopen(), [(0, 10)]);

@@ -135,18 +135,16 @@ fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
         (compacted == Reply::Null && number >= 4).then_some(())
     });
     ask(&cluster, &["SET", "key", "after"]);
-    let directory = cluster.file().with_file_name("backup");
-    let copy = |name| {
-        Outcome::of(
-            Command::new("cp").arg("-r").arg(&directory).arg(directory.with_file_name(name)),
-        )
-    };
-    ["allowed", "short"].map(copy).iter().for_each(|it| it.succeeds_with(&[]));
-    let to = |options| arakoon(&cluster, &format!("backup --config cluster.toml --to {options}"));
-    to("backup").fails_with(&["GAP IN THE BACKUP", "saved and verified", "a new gap"]);
-    to("backup").succeeds_with(&["between these ranges cannot be restored"]);
-    to("allowed --allow-gaps").succeeds_with(&["GAP IN THE BACKUP"]);
-    to("short --keep 1ms --yes").fails_with(&["a new gap"]);
+    let [directory, copy] = ["backup", "copy"].map(|it| cluster.file().with_file_name(it));
+    Outcome::of(Command::new("cp").arg("-r").arg(&directory).arg(&copy)).succeeds_with(&[]);
+    arakoon(&cluster, BACK_UP).succeeds_with(&["GAP IN THE BACKUP", "cannot be restored"]);
+    // Unlike the moments between two runs, those that a backup had are a loss.
+    for file in crate::released::files(&copy, "entries") {
+        std::fs::remove_file(file).expect("remove the file");
+    }
+    let extend_copy = "backup --config cluster.toml --to copy";
+    arakoon(&cluster, extend_copy).fails_with(&["saved and verified", "has lost files"]);
+    arakoon(&cluster, extend_copy).succeeds_with(&["cannot be restored"]);
     let history = "history --from backup --key key";
     arakoon(&cluster, history).fails_with(&["Listed ", "the list may be incomplete"]);
     arakoon(&cluster, &format!("{history} --until {before}")).succeeds_with(&["Listed 1 write."]);
