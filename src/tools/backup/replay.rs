@@ -139,6 +139,8 @@ impl Backup {
         skips_failed_commands: bool,
         progress: &mut dyn FnMut(ReplayProgress),
     ) -> Result<Replayed, BackupError> {
+        // Loading a snapshot has reset this.
+        store.keep_garbage()?;
         let first = position.index.0;
         NewerVersion::check(ClusterRecord::read_version(&store.read())?, CLUSTER_VERSION)?;
         let users = UserTable::read(&store.read())?;

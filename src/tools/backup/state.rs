@@ -55,7 +55,7 @@ impl BackupState {
         replay: Replay,
         scratch: &Path,
     ) -> anyhow::Result<BackupState> {
-        with_retries(backup, replay, |backup| {
+        backup.with_fallbacks(replay.until, |backup| {
             BackupState::create(scratch, |directory| {
                 let store = open::temporary_store(directory, replay.memory_bytes)?;
                 Ok(replay_showing_progress(backup, replay, store)?.0)
@@ -84,15 +84,6 @@ impl BackupState {
             .with_context(|| format!("cannot create {}", scratch.display()))?;
         Ok(BackupState { replayed: replay(scratch.path())?, _scratch: scratch })
     }
-}
-
-/// Runs `attempt`, which carries out `replay`, with [`Backup::with_fallbacks`].
-pub(super) fn with_retries<T>(
-    backup: &mut Backup,
-    replay: Replay,
-    attempt: impl Fn(&Backup) -> anyhow::Result<T>,
-) -> anyhow::Result<T> {
-    backup.with_fallbacks(replay.until, attempt)
 }
 
 /// Replays `backup` into `store`. Also returns whether an older snapshot had to stand in for a damaged one.

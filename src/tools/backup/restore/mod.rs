@@ -11,7 +11,7 @@ use std::sync::Arc;
 use anyhow::{Context, bail};
 
 pub use self::node::{Destination, begin, finish, reached, write};
-use super::state::{replay_showing_progress, with_retries};
+use super::state::replay_showing_progress;
 use super::{Backup, Moment, Replay};
 use crate::directory::ServerOptions;
 use crate::directory::{data_directory, expect_users, open};
@@ -75,7 +75,7 @@ pub fn run(
     let unfinished = WRITTEN.map(|name| Temporary::adopt(directory.join(name)));
 
     let store = open::store_to_restore(options)?;
-    let (replayed, has_skipped_snapshot) = with_retries(backup, replay, |backup| {
+    let (replayed, has_skipped_snapshot) = backup.with_fallbacks(replay.until, |backup| {
         Ok(replay_showing_progress(backup, replay, store.clone())?)
     })?;
     let (moment, has_users) = (replayed.moment(), replayed.applied.has_users);
