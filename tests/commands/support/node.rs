@@ -62,8 +62,6 @@ pub struct Node {
     pub views: usize,
     /// The number of reads so far that were too expensive to run inline.
     pub long_reads: usize,
-    /// The number of short-lived views that sessions have taken.
-    pub brief_views: usize,
     /// The index of the newest snapshot.
     pub snapshot_index: u64,
     /// The time of the newest snapshot.
