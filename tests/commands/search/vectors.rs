@@ -159,6 +159,19 @@ fn the_recall_is_high_on_any_data() {
 }
 
 #[test]
+fn vectors_whose_sketches_overflow_are_not_missed() {
+    let rng = &mut Rng::with_seed(5);
+    let (mut indexed, vector) = (Indexed::new("HNSW", || noise(rng, 1e19)), noise(rng, 1e19));
+    for metric in METRICS {
+        let [found, exact] = ["", "EF_RUNTIME 9999"].map(|options| {
+            let query = format!("*=>[KNN {NEAREST} @{metric} $q {options}]");
+            indexed.search("FT.SEARCH", &query, &vector)
+        });
+        assert_eq!(found, exact, "{metric}");
+    }
+}
+
+#[test]
 fn a_search_sees_every_write_while_the_data_drifts() {
     let rng = &mut Rng::with_seed(2);
     let vector = |rng: &mut Rng, age: usize| -> Vec<f32> {

@@ -107,7 +107,7 @@ impl<'e> Approximation<'e> {
         loop {
             let candidates = lowest(&bounds, batch);
             for &(bound, at) in &candidates {
-                if nearest.limit().is_some_and(|limit| bound > limit as f32) {
+                if limit_of(nearest).is_some_and(|limit| bound > limit) {
                     let Some(left) = further.checked_sub(1) else { return Ok(true) };
                     further = left;
                 }
@@ -124,9 +124,8 @@ impl<'e> Approximation<'e> {
             }
             (examined, batch) = (examined + batch, 4 * batch);
             // The limit falls quickly at first, so an earlier forecast would be too high.
-            if let Some(limit) = nearest.limit().filter(|_| examined >= worth_reading / 16)
-                && examined + bounds.iter().filter(|it| **it <= limit as f32).count()
-                    > worth_reading
+            if let Some(limit) = limit_of(nearest).filter(|_| examined >= worth_reading / 16)
+                && examined + bounds.iter().filter(|it| **it <= limit).count() > worth_reading
             {
                 nearest.clear();
                 return Ok(false);
@@ -211,6 +210,12 @@ impl<'e> Approximation<'e> {
         let vectors = Vectors::decode(self.definition, &stored);
         Ok(vectors.distance(vectors.positions(), self.vector))
     }
+}
+
+/// Returns the bound above which no vector is near enough, once there are enough documents. It is never below
+/// `f32::MIN`, the bound of a vector whose sketch overflows.
+fn limit_of(nearest: &Nearest) -> Option<f32> {
+    nearest.limit().map(|limit| (limit as f32).max(f32::MIN))
 }
 
 /// Returns the `count` lowest bounds of the vectors that have not been examined, in ascending order and with
