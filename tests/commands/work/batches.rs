@@ -105,3 +105,21 @@ fn each_node_is_read_about_once_and_version_9_keeps_its_charges() {
     assert_eq!(clients[1].run(&format!("SREM s1 {absent} new")), Reply::Integer(1));
     assert_eq!(clients[1].run(&format!("ZREM z1 {absent} member:00007")), Reply::Integer(1));
 }
+
+#[test]
+fn an_intersection_with_a_limit_looks_up_few_members() {
+    let names = Vec::from_iter((0..20_000).map(|number| format!("member:{number:05}")));
+    let mut clients = [V9, V10].map(Client::at_version);
+    for client in &mut clients {
+        fill(client, "1", &names[..100]);
+        fill(client, "2", &names);
+    }
+    for line in ["SINTERCARD 2 s1 s2 LIMIT 1", "ZINTERCARD 2 z1 z2 LIMIT 1"] {
+        let [old, new] = clients.each_mut().map(|client| {
+            Tally::take_totals();
+            assert_eq!(client.run(&format!("{LOGGED} {line}")), Reply::Integer(1));
+            Tally::take_totals()[Tally::Steps as usize]
+        });
+        assert!(new <= old + 30, "{line}: {old} and {new} steps");
+    }
+}

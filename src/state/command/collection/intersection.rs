@@ -4,16 +4,25 @@ use crate::keyspace::{Elements, Member, ReadError};
 
 /// Passes each member that all `inputs` have to `visit`, with its score in each of them, until `visit` returns
 /// false. It walks the input at the position `smallest`, and looks its members up in the others.
+///
+/// `limit` is the number of members after which `visit` returns false, or 0. The batches start at that size,
+/// because each member may cost a leaf of a larger input.
 pub(crate) fn intersect(
     inputs: &[&Elements],
     smallest: usize,
+    limit: u64,
     visit: &mut dyn FnMut(&Member, &[f64]) -> Result<bool, ReadError>,
 ) -> Result<(), ReadError> {
     // A member has a score for each input, so many inputs make the batches small.
     const SCORES_MAX: usize = 1 << 16;
     let (width, mut scores) = (inputs.len(), Vec::new());
-    inputs[smallest].search_members(width > 1, &mut |members| {
-        for members in members.chunks((SCORES_MAX / width).max(1)) {
+    let size_max = (SCORES_MAX / width).max(1);
+    let mut size = if limit == 0 { size_max } else { limit.min(size_max as u64) as usize };
+    inputs[smallest].search_members(width > 1, &mut |mut rest| {
+        while let Some(members) = rest.split_off(..size.min(rest.len()))
+            && !members.is_empty()
+        {
+            size = size_max.min(2 * size);
             let mut left: Vec<usize> = (0..members.len()).collect();
             scores.resize(scores.len().max(members.len() * width), 0.0);
             for (number, input) in inputs.iter().enumerate().filter(|it| it.0 != smallest) {

@@ -135,11 +135,21 @@ fn sets<'v, 'a>(
 }
 
 fn intersection(view: &View, keys: &[Bytes], visit: &mut Visitor) -> Result<(), Failure> {
+    limited_intersection(view, keys, 0, visit)
+}
+
+/// See [`intersect`] for `limit`.
+fn limited_intersection(
+    view: &View,
+    keys: &[Bytes],
+    limit: u64,
+    visit: &mut Visitor,
+) -> Result<(), Failure> {
     let sets: Option<Vec<_>> = sets(view, keys)?.into_iter().collect();
     // A missing key is an empty set, so the intersection is empty.
     let Some(mut sets) = sets else { return Ok(()) };
     sets.sort_by_key(Elements::count);
-    intersect(&Vec::from_iter(&sets), 0, &mut |member, _| {
+    intersect(&Vec::from_iter(&sets), 0, limit, &mut |member, _| {
         Ok(visit(view.keep(member.candidate())?))
     })?;
     Ok(())
@@ -250,7 +260,7 @@ pub(in crate::command) fn limit_of(options: &[Bytes]) -> Result<u64, Reply> {
 fn sintercard(view: &View, args: &[Bytes]) -> Outcome {
     let (keys, limit) = keys_and_limit(args)?;
     let mut count = 0;
-    intersection(view, keys, &mut |_| {
+    limited_intersection(view, keys, limit, &mut |_| {
         count += 1;
         count != limit
     })?;

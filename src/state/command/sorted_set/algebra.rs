@@ -309,7 +309,7 @@ fn combine(
             }
         }
         Operation::Intersection => {
-            intersect(inputs, |member, scores| {
+            intersect(inputs, 0, |member, scores| {
                 let score =
                     scores.iter().copied().reduce(|one, other| options.aggregate.of(one, other));
                 members.push((view.keep(member.candidate())?, score.unwrap_or_default()));
@@ -339,16 +339,17 @@ fn combine(
 }
 
 /// Calls `visit` with each member of the intersection and that member's score in each input, in the
-/// order of `inputs`. Stops when `visit` returns false.
+/// order of `inputs`. Stops when `visit` returns false, which it does after `limit` members unless that is 0.
 fn intersect(
     inputs: Vec<Option<Input>>,
+    limit: u64,
     mut visit: impl FnMut(&Member, &[f64]) -> Result<bool, ReadError>,
 ) -> Result<(), ReadError> {
     let Some(inputs) = inputs.into_iter().collect::<Option<Vec<_>>>() else { return Ok(()) };
     let smallest = (0..inputs.len()).min_by_key(|at| inputs[*at].elements.count());
     let smallest = smallest.expect("the call has at least one key");
     let (all, mut weighed) = (inputs.iter().map(|input| &input.elements), Vec::new());
-    intersection::intersect(&Vec::from_iter(all), smallest, &mut |member, scores| {
+    intersection::intersect(&Vec::from_iter(all), smallest, limit, &mut |member, scores| {
         weighed.clear();
         weighed.extend(inputs.iter().zip(scores).enumerate().map(|(at, (input, score))| {
             if at == smallest { input.weigh(*score) } else { input.weigh_later(*score) }
@@ -403,7 +404,7 @@ fn zintercard(view: &View, args: &[Bytes]) -> Outcome {
     let inputs = inputs(view, keys)?;
     let limit = limit_of(options)?;
     let mut count = 0;
-    intersect(inputs, |_, _| {
+    intersect(inputs, limit, |_, _| {
         count += 1;
         Ok(count != limit)
     })?;
