@@ -1,9 +1,10 @@
 //! Reads all rows of a frozen view, as an export does, without disturbing the clients.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use quick_cache::unsync::Cache;
 
 use super::FrozenView;
 use crate::store::engine::Held;
@@ -20,6 +21,9 @@ const URGENCY: f64 = 0.5;
 const SLICE: Duration = Duration::from_millis(2);
 /// The clock is read once for so many bytes.
 const BYTES_PER_CHECK: usize = 32 << 10;
+/// The reader keeps so many rows, each of at most this size with its value. Any tree node fits.
+const KEPT_ROWS: usize = 2048;
+const KEPT_ROW_BYTES_MAX: usize = 4 << 10;
 
 /// The rows of a frozen view. Their reads leave the row cache and the memtables as they are, and share the
 /// [disk budget](crate::store::DiskBudget).
@@ -27,6 +31,9 @@ pub struct BulkRows<'a> {
     view: &'a FrozenView,
     /// Sorting a memtable itself would make later ones sort on insertion.
     sorted: Vec<Vec<ChangeRef<'a>>>,
+    /// The lookups for a hash's expiry times or a stream's pending entries pass through the same nodes again
+    /// and again, and no other cache has those.
+    kept: RefCell<Cache<Vec<u8>, Bytes>>,
     slice_began: Cell<Instant>,
     unchecked_bytes: Cell<usize>,
 }
@@ -36,7 +43,8 @@ impl FrozenView {
     pub fn in_bulk(&self) -> BulkRows<'_> {
         let sorted = self.memtables.iter().map(|memtable| memtable.changes.sorted()).collect();
         let (slice_began, unchecked_bytes) = (Cell::new(Instant::now()), Cell::new(0));
-        BulkRows { view: self, sorted, slice_began, unchecked_bytes }
+        let kept = RefCell::new(Cache::new(KEPT_ROWS));
+        BulkRows { view: self, sorted, kept, slice_began, unchecked_bytes }
     }
 }
 
@@ -74,13 +82,22 @@ impl Rows for BulkRows<'_> {
         if let Some(value) = view.memtables.iter().find_map(|memtable| memtable.changes.get(key)) {
             return Ok(value.clone());
         }
+        if let Some(value) = self.kept.borrow().get(row) {
+            return Ok(Some(value.clone()));
+        }
         // These reads must not count among those by which the store judges its clients' caches.
         let stored = view.engine().get_part(row, Part::Whole);
         let value = stored.and_then(|it| it.map(|it| verify_portion(row, &it)).transpose());
         view.check()?;
         let value = view.shared.record_corruption(value)?;
         self.pace(row, value.as_ref());
-        Ok(value.map(|value| value.bytes))
+        let value = value.map(|value| value.bytes);
+        if let Some(value) = &value
+            && row.len() + value.len() <= KEPT_ROW_BYTES_MAX
+        {
+            self.kept.borrow_mut().insert(row.to_vec(), value.clone());
+        }
+        Ok(value)
     }
 
     fn scan(

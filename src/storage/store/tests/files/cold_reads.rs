@@ -289,3 +289,18 @@ fn a_long_read_of_more_than_the_cache_leaves_the_rows_of_others_in_it() {
         Part::Whole
     )));
 }
+
+#[test]
+fn a_bulk_reader_reads_a_node_once_for_many_lookups() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let store = with_cold_nodes(directory.path(), 0, &[1500; 10]);
+    let view = store.freeze();
+    let rows = view.in_bulk();
+    let reads = growth_of("syscr: ", || {
+        for number in (0..10).cycle().take(1000) {
+            let value = rows.get(&node(number)).expect("reads");
+            assert!(value.expect("exists") == vec![number as u8; 1500]);
+        }
+    });
+    assert!(reads < 100, "{reads}");
+}
