@@ -55,7 +55,7 @@ fn the_files_are_loaded_once_and_kept() {
 #[test]
 fn a_save_needs_no_snapshot_and_refuses_the_part_of_an_import() {
     let site = Site::new();
-    let _node = site.start("");
+    let mut node = site.start("");
     site.expect("SET k whole; SAVE", "+OK");
     assert!(!site.read("output").contains("snapshot written"));
     site.expect("BGREWRITEAOF", "started");
@@ -64,6 +64,9 @@ fn a_save_needs_no_snapshot_and_refuses_the_part_of_an_import() {
     });
     site.expect("SAVE; AK.IMPORT BEGIN 1 file REPLACE LOADING", "+OK");
     site.expect("SAVE", "has not completed its first copy");
+    site.expect("SHUTDOWN SAVE", "has not completed its first copy");
+    site.expect("SHUTDOWN", "closed");
+    assert!(node.succeeds());
     assert!(site.read("dump.rdb").contains("whole"));
 }
 

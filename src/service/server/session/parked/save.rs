@@ -10,6 +10,7 @@ use super::{Parked, Parking};
 use crate::command::parse::is;
 use crate::server::ClientRefusal;
 use crate::server::dumps::Dumps;
+use crate::server::exports::{Source, check_imported};
 use crate::server::session::context::{Context, Reason, Wait};
 use crate::status::NodeInfo;
 
@@ -72,7 +73,10 @@ pub fn before_shutdown(
     options: &[Bytes],
 ) -> Result<Option<Reply>, Wait> {
     let given = |name| options.iter().any(|option| is(option, name));
-    let saves = given("SAVE") || !cx.shared.save_points().is_empty();
+    // A Redis that is loading also stops without a save.
+    let is_whole = |source: &Source| check_imported(&source.node.store().read()).is_ok();
+    let saves = given("SAVE")
+        || !cx.shared.save_points().is_empty() && cx.shared.exports.source().is_ok_and(is_whole);
     let dumps = cx.shared.dumps.get().filter(|_| saves && !given("NOSAVE") && !given("ABORT"));
     let Some(dumps) = dumps else { return Ok(None) };
     let failure = await_dump(dumps, parking)?.err().filter(|_| !given("FORCE"));
