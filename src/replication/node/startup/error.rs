@@ -77,7 +77,7 @@ pub enum StartError {
     #[error(
         "{directory}: the store of the engine \"{before}\" must be rebuilt, but no intact snapshot \
          reaches the start of the log, so the store was kept; start the node with its previous \
-         program and engine, send SAVE, and try again"
+         program and engine, send SAVE (in Redis' place, BGREWRITEAOF), and try again"
     )]
     NoSnapshotForEngine {
         /// The node's directory.

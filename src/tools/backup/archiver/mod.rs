@@ -530,8 +530,8 @@ impl Archiver {
         self.abandon_transfer();
         self.fetching.damaged = Some(index);
         BackupError::NoSnapshot(format!(
-            "the one at index {index} is damaged ({reason}); check the node's disk, and run BGSAVE \
-             on the master to replace it"
+            "the one at index {index} is damaged ({reason}); check the node's disk, and send \
+             BGREWRITEAOF to the master to replace it"
         ))
     }
 
