@@ -201,7 +201,11 @@ impl Walk<'_> {
                     Reply::Integer(bytes) => sizes.push((key, bytes.unsigned_abs())),
                     // The key has been deleted meanwhile.
                     Reply::Null => {}
-                    other => return Err(unexpected(&self.master, &other)),
+                    other => {
+                        let name = printable(&key[..key.len().min(KEY_BYTES_MAX)]);
+                        let what = format!("cannot measure \"{name}\" in database {db}");
+                        return Err(unexpected(&self.master, &other).context(what));
+                    }
                 }
             }
             sizes.iter().for_each(|(key, bytes)| tree.add(key, *bytes));
