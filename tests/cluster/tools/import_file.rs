@@ -164,8 +164,6 @@ fn every_kind_of_file_is_imported_and_existing_data_needs_a_flag() {
     }
 }
 
-/// Redis 8.8 with RedisBloom has written the file. The filter `f` has the items 0 to 399 in four layers,
-/// and `large`, which has a deadline, has `a`, `b` and `c`.
 #[test]
 fn large_collections_are_imported_whole_in_sorted_runs() {
     let (cluster, mut source) = (Cluster::single_node(), Source::start());
@@ -191,6 +189,8 @@ fn large_collections_are_imported_whole_in_sorted_runs() {
     );
 }
 
+/// Redis 8.8 with RedisBloom has written the file. The filter `f` has the items 0 to 399 in four layers,
+/// and `large`, which has a deadline, has `a`, `b` and `c`.
 #[test]
 fn bloom_filters_of_redis_are_imported_and_exported() {
     let cluster = Cluster::single_node();
