@@ -133,10 +133,19 @@ fn regions(members: &[MemberInfo]) -> ([Vec<String>; 2], bool) {
     (regions, members.iter().any(yields))
 }
 
+/// Returns whether the members `names` have most of the votes.
+fn outvote(names: &[String], members: &[MemberInfo]) -> bool {
+    let joining = MemberState::Joining { replaces: None }.name();
+    let voting =
+        || members.iter().filter(|it| !it.is_learner() && it.state.as_deref() != Some(joining));
+    2 * voting().filter(|it| names.contains(&it.name)).count() > voting().count()
+}
+
 fn judge(survey: &Survey) -> anyhow::Result<Situation> {
     let newest =
         survey.current().filter(|it| !it.status.is_witness).max_by_key(|it| it.status.list_epoch);
-    let ([standby, voters], is_switching) = regions(newest.map_or(&[], |it| &it.status.members));
+    let members: &[MemberInfo] = newest.map_or(&[], |it| &it.status.members);
+    let ([standby, voters], is_switching) = regions(members);
     let answering = |names: &[String]| -> Vec<Node> {
         let is_heir = |it: &&Node| {
             Some(it.identity) == newest.map(|it| it.identity)
@@ -174,6 +183,12 @@ fn judge(survey: &Survey) -> anyhow::Result<Situation> {
     let has_majority = |names: &[String]| 2 * answering(names).len() > names.len();
     let heirs = match (has_majority(&standby), is_switching && has_majority(&voters)) {
         (true, true) => bail!("most nodes of both regions answer; check the link between them"),
+        // After a cut the other region has no master either, so an operator there may take over too.
+        (true, false) if is_switching && !outvote(&voters, members) => bail!(
+            "at this step of the switch only the other region ({}) may take over, so nothing was changed. If \
+             that one is lost, run `arakoon recover` here",
+            voters.join(", ")
+        ),
         (true, false) => standby,
         (false, true) => voters,
         (false, false) => bail!(
@@ -320,4 +335,21 @@ fn await_successor(
         };
         waiting.pause(&reason)?;
     }
+}
+
+#[test]
+fn the_yielding_region_may_take_over_only_once_the_other_one_needs_it_no_more() {
+    let may_take_over = |states: [&str; 6]| {
+        let member = |(at, state): (usize, &str)| MemberInfo {
+            name: at.to_string(),
+            role: (state == "standby").then(|| state.to_owned()),
+            state: ["joining", "yielding"].contains(&state).then(|| state.to_owned()),
+            ..MemberInfo::default()
+        };
+        let members = Vec::from_iter(states.into_iter().enumerate().map(member));
+        outvote(&regions(&members).0[1], &members)
+    };
+    assert!(!may_take_over(["yielding", "yielding", "yielding", "active", "active", "joining"]));
+    assert!(!may_take_over(["yielding", "yielding", "yielding", "active", "active", "active"]));
+    assert!(may_take_over(["standby", "yielding", "yielding", "active", "active", "active"]));
 }
