@@ -97,15 +97,17 @@ fn assess(cluster: &Cluster, timeout: Duration) -> anyhow::Result<(Survey, Situa
     loop {
         let survey = Survey::of_all(cluster)?;
         let lease_ms = survey.nodes.iter().map(|it| it.status.lease_ms).max().unwrap_or(0);
-        let reason = match (judge(&survey), survey.loading.first()) {
-            (Ok(decided @ Situation::Decided(_)), _) | (Ok(decided), None) => {
-                return Ok((survey, decided));
-            }
+        let is_settled = settled_at.elapsed() > PATIENCE + 2 * Duration::from_millis(lease_ms);
+        let verdict = judge(&survey);
+        // Voters that have just started, or have lost their master, may be about to elect one.
+        let may_elect = matches!(&verdict, Ok(Situation::Open(_, heirs))
+            if survey.current().any(|it| it.status.votes && !heirs.contains(&it.status.name)));
+        let reason = match (verdict, survey.loading.first()) {
+            (Ok(decided @ Situation::Decided(_)), _) => return Ok((survey, decided)),
+            (Ok(open), None) if is_settled || !may_elect => return Ok((survey, open)),
             (Err(error), loading)
                 if survey.current().any(Node::is_working_master)
-                    || loading.is_none()
-                        && settled_at.elapsed()
-                            > PATIENCE + 2 * Duration::from_millis(lease_ms) =>
+                    || loading.is_none() && is_settled =>
             {
                 return Err(error);
             }
@@ -113,6 +115,7 @@ fn assess(cluster: &Cluster, timeout: Duration) -> anyhow::Result<(Survey, Situa
                 settled_at = Instant::now();
                 format!("the node at {address} is loading its data")
             }
+            (Ok(_), None) => "a voter answers, so a master may yet be elected".to_owned(),
             (Err(_), None) => "the standby cannot take over yet".to_owned(),
         };
         waiting.pause(&reason)?;
