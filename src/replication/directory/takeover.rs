@@ -40,8 +40,8 @@ pub fn run_step(
     step: Step,
 ) -> anyhow::Result<()> {
     match step {
-        Step::Succeed(proposal) => succeed(options, file, opened, old, proposal).context(
-            "the takeover failed, but no data was lost; fix the cause and start this node again",
+        Step::Succeed(proposal, _) => succeed(options, file, opened, old, proposal).context(
+            "the takeover failed, but no data was lost; fix the cause, start this node, and repeat the command",
         )?,
         Step::Join(list) => join(options, opened, file.fence_of(old), list)
             .context("cannot join the successor; fix the cause and start this node again")?,

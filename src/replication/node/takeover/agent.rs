@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use super::file::{Step, TakeoverFile};
 use super::lost_writes::{Listing, Page};
 use super::protocol::{Request, State};
-use crate::node::{Handle, Inbox, Input, Status};
+use crate::node::{Handle, Inbox, Input, Status, clock};
 use crate::paxos::{Index, MemberList, Takeover, Vote};
 use crate::peers::TakeoverNews;
 use crate::transaction_log::Reader;
@@ -71,7 +71,7 @@ impl Agent {
                 let accepted = self.file.vote(old).accepted.map(|(_, proposal)| proposal);
                 let proposal = accepted.filter(|it| it.identity == new && it.source == *own);
                 let proposal = proposal.ok_or("this node is not the source of that successor")?;
-                self.restart_with(old, Step::Succeed(proposal)).map(|()| None)?
+                self.restart_with(old, Step::Succeed(proposal, clock::wall_ms())).map(|()| None)?
             }
             Request::Writes(old, from, to) => {
                 expect(old)?;

@@ -13,12 +13,15 @@ use crate::store::SmallFile;
 const FORMAT: u8 = 1;
 /// The most takeovers that are kept, so that they fit into a handshake.
 const TAKEOVERS_MAX: usize = 8;
+/// A source that starts later after the operator's request gives its takeover up. The old cluster may have
+/// returned meanwhile, and only the command can check that.
+const REQUEST_AGE_MS_MAX: u64 = 120_000;
 
 /// What a node does with its files at its next start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
-    /// It recovers them into this successor.
-    Succeed(Proposal),
+    /// It recovers them into this successor, as the operator has requested at this time in ms since the epoch.
+    Succeed(Proposal, u64),
     /// It moves them aside, and joins the successor with this list.
     Join(MemberList),
 }
@@ -133,9 +136,20 @@ impl TakeoverFile {
 
     /// Returns what a node with the data of the cluster `identity` must do before it runs.
     /// A step that is complete is forgotten, so that it does not run again if the old files are put back.
-    pub fn step(&self, identity: u128) -> io::Result<Option<Step>> {
+    /// `started_ms` is the time of the node's start.
+    pub fn step(&self, identity: u128, started_ms: u64) -> io::Result<Option<Step>> {
         self.change(|contents| {
             contents.step.take_if(|(of, _)| *of != identity);
+            if let Some((_, Step::Succeed(proposal, requested_ms))) = contents.step.clone()
+                && started_ms.abs_diff(requested_ms) > REQUEST_AGE_MS_MAX
+            {
+                tracing::warn!(
+                    "an interrupted takeover is given up; repeat its command if it is still needed"
+                );
+                // No peer has heard of it, because a node with a step connects to none.
+                contents.takeovers.retain(|it| it.successor.identity != proposal.identity);
+                contents.step = None;
+            }
             contents.step.clone().map(|(_, step)| step)
         })
     }
@@ -171,6 +185,17 @@ mod tests {
         let successor = Proposal { identity: old + 1, source: "s".into(), heirs: vec!["s".into()] };
         let (made_ms, chosen) = (old as u64, Index(5));
         Takeover { old, successor, made_ms, first_served_epoch: 4, chosen, tail: Vec::new() }
+    }
+
+    #[test]
+    fn a_source_that_starts_long_after_the_request_fences_nothing() {
+        let file = TakeoverFile::open(Box::new(MemoryFile::new())).expect("no file");
+        let step = Step::Succeed(takeover(1).successor, 1_000);
+        file.plan(1, step.clone()).expect("written");
+        file.record(takeover(1)).expect("written");
+        assert_eq!(file.step(1, 9_000).expect("written"), Some(step));
+        assert_eq!(file.step(1, 3_600_000).expect("written"), None);
+        assert_eq!(file.fence_of(1), None);
     }
 
     #[test]

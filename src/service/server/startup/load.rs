@@ -21,6 +21,7 @@ use crate::directory::ServerOptions;
 use crate::directory::users_marker::UsersMarker;
 use crate::directory::{data_directory, lost_log, open, takeover};
 use crate::disk::RealDisk;
+use crate::node::clock;
 use crate::node::startup::{CLUSTER_FILE, OpenedNode, StartError, finish_switch};
 use crate::node::takeover::TakeoverFile;
 use crate::paxos::{Incarnation, Membership, NodeId};
@@ -81,6 +82,7 @@ pub async fn load(
     mut mode: Mode,
     host: &Host,
 ) -> anyhow::Result<LoadOutcome> {
+    let started_ms = clock::wall_ms();
     check_settings(&options.config)?;
     // Redis' directives do not say how clients reach and verify the server.
     let advertised = if matches!(mode, Mode::Redis(_)) { "" } else { options.node().advertised() };
@@ -144,7 +146,7 @@ pub async fn load(
         }
     }
     let identity = recovered.as_ref().or(stored.as_ref()).map(|it| it.identity.0);
-    let followed = follow_takeovers(&options, &tls, opened, identity);
+    let followed = follow_takeovers(&options, &tls, opened, identity, started_ms);
     let Some((opened, takeovers)) = ports.during(&mode, followed).await?? else {
         return Ok(LoadOutcome::MemberOrderChanged);
     };
@@ -183,10 +185,11 @@ async fn follow_takeovers(
     tls: &NodeTls,
     mut opened: OpenedNode,
     identity: Option<u128>,
+    started_ms: u64,
 ) -> anyhow::Result<Option<(OpenedNode, TakeoverFile)>> {
     let file = takeover::open_file(&options.node().dir)?;
     let Some(identity) = identity else { return Ok(Some((opened, file))) };
-    if let Some(step) = file.step(identity)? {
+    if let Some(step) = file.step(identity, started_ms)? {
         let options = options.clone();
         let done =
             spawn_blocking(move || takeover::run_step(&options, &file, opened, identity, step));

@@ -219,7 +219,7 @@ fn choose(votes: &[(&Node, State)], heirs: &[String]) -> anyhow::Result<Proposal
 
 fn lost_source(source: &str) -> anyhow::Error {
     anyhow::anyhow!(
-        "the takeover has chosen the data of {source}, which does not answer. Start that node or see its log, \
+        "the takeover has chosen the data of {source}, which does not go on. Start that node or see its log, \
          and run this command again. If it is lost for good, run `arakoon recover` on another node of the standby"
     )
 }
@@ -309,7 +309,6 @@ fn await_successor(
             Some(_) => running > voting,
             None => {
                 joined().next().is_some()
-                    || survey.node(source).is_some()
                     || !survey.loading.is_empty()
                     || first.address_of(source).is_some_and(|it| survey.is_listening(&it))
             }
