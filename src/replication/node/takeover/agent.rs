@@ -152,8 +152,10 @@ impl TakeoverNews for Agent {
             *self.successor.lock() = Some(list.clone());
         }
         let name = self.handle.status().map(|it| it.membership.own().name.clone());
-        let heir = name.filter(|it| fence.successor.heirs.contains(it));
-        if let Some(list) = heir.and_then(|name| self.successor_with(&name)) {
+        // A node that has lost its disk has no writes to list, so it need not wait for the return.
+        let is_empty = self.log.last().index == Index(0);
+        let joiner = name.filter(|it| is_empty || fence.successor.heirs.contains(it));
+        if let Some(list) = joiner.and_then(|name| self.successor_with(&name)) {
             if let Err(error) = self.restart_with(fence.old, Step::Join(list)) {
                 tracing::error!(%error, "cannot join the successor; check the disk");
             }

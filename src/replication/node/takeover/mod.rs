@@ -5,8 +5,8 @@
 //!    recovery that keeps the members.
 //! 3. Every handshake carries the [`Takeover`](crate::paxos::Takeover) records that its sender knows. A node
 //!    of the old cluster that hears one is fenced, which [`TakeoverFile`] remembers.
-//! 4. A fenced node records [`Step::Join`] and restarts, an heir by itself and any other at the operator's
-//!    request. Its start moves its files aside, and it then catches up like any empty member.
+//! 4. A fenced node records [`Step::Join`] and restarts, an heir or an empty one by itself, and any other at
+//!    the operator's request. Its start moves its files aside, and it then catches up like any empty member.
 //!
 //! Both steps end with the atomic replacement of `startup/switch.rs`, which changes the node's identity. A
 //! step that is recorded for another identity is therefore complete.
