@@ -228,11 +228,12 @@ impl Inbound {
         if is_stranger {
             return Err(no_member());
         }
-        if hello.claims_for_other_cluster(&membership, self.handshake_state.identity()) {
-            self.handshake_state.note_claim(&hello.from_name);
-        }
         let takeovers = self.config.known_takeovers().filter(|_| is_own_cluster);
         let theirs = hello.description.as_ref().and_then(|it| it.identity);
+        let is_fenced = takeovers.iter().flatten().any(|it| Some(it.old) == theirs);
+        if !is_fenced && hello.claims_for_other_cluster(&membership, identity) {
+            self.handshake_state.note_claim(&hello.from_name);
+        }
         let nodes = [(&*hello.from_name, theirs), (&*membership.own().name, identity)];
         let is_question = hello.takeovers.is_some() && hello.introduction.is_none();
         let reason = (is_question.then(String::new))
