@@ -80,7 +80,7 @@ impl Listing<'_> {
                     (Batch::open(&payload), positioned_writes_of(&payload))
                 && let Some((_, write)) = writes.last()
             {
-                let mut text = write.command.to_ascii_uppercase();
+                let mut text = write.command.to_ascii_uppercase().replace('|', " ");
                 write
                     .keys
                     .iter()

@@ -41,6 +41,9 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
         ensure!(!old.is_empty(), "no fenced node answers{}", survey.describe_failures());
         return Ok(());
     }
+    if old.is_empty() {
+        print_line("No fenced node answers, so this run lists no writes.");
+    }
     let master = survey.current().find(|it| it.is_working_master());
     let master = master
         .context("the successor has no master, so nothing was changed; see `arakoon status`")?;
