@@ -198,6 +198,7 @@ const SERVER_ORDER: &[&str] = &[
     "restrictions",
     "long_reads",
     "query_cursors",
+    "info_scans",
     "polls",
     "discovery",
     "parameters",

@@ -27,6 +27,7 @@ mod exports;
 mod health_log;
 pub mod http;
 mod info;
+mod info_scans;
 mod isolation;
 pub mod log_level;
 mod logins;

@@ -91,7 +91,7 @@ pub struct Shared {
     pub(super) replayed: OnceLock<std::ops::Range<u64>>,
     pub(super) long_reads: Arc<LongReads>,
     pub(super) query_cursors: QueryCursors,
-    pub(super) info_scans: super::info::RecentScans,
+    pub(super) info_scans: super::info_scans::RecentScans,
     pub(super) pause: Pause,
     pub(super) polls: Polls,
     pub(super) scripts: Scripts,

@@ -4,7 +4,6 @@
 
 mod absent_fields;
 mod completion;
-mod scans;
 pub(in crate::server) mod sentinel;
 
 use std::fmt::{Display, Write};
@@ -14,7 +13,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 
 pub(in crate::server) use self::completion::completed;
-pub(in crate::server) use self::scans::RecentScans;
+use super::info_scans::RecentScans;
 use crate::command::acl::DenialReason;
 use crate::command::parse::{is, shown};
 use crate::keyspace::{ImportRecord, Meta, script_count};

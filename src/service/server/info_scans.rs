@@ -13,7 +13,7 @@ const SAMPLE_MS: u64 = 100;
 const SAMPLED_KEYS_MIN: u64 = 100;
 
 #[derive(Default)]
-pub(in crate::server) struct RecentScans {
+pub(super) struct RecentScans {
     /// The time of each estimate and the mean TTL, by the space of its database.
     mean_ttls: Mutex<BTreeMap<u32, (u64, u64)>>,
     /// A log index, and the numbers of libraries and functions at it.
