@@ -74,13 +74,13 @@ impl Replica {
     }
 
     /// Returns whether a survey that was requested at `since_us` has shown which followers work. Those
-    /// that have not answered by then no longer count as keeping up.
+    /// that have not answered by then no longer count as keeping up. One without a connection gets no probe, but
+    /// is awaited too, because it counts for a lease after its last message.
     pub fn has_probed_followers(&self, since_us: u64) -> bool {
         let Role::Leader(leading) = &self.role else { return true };
         let lease_us = self.settings.lease_us;
         leading.progress.iter().all(|it| {
-            !self.probed_peers.contains(it.node)
-                || it.answered_probe_us.is_some_and(|round_us| round_us >= since_us)
+            it.answered_probe_us.is_some_and(|round_us| round_us >= since_us)
                 || self.now_us > it.heard_at_us + lease_us
                 || self.now_us > since_us + lease_us + lease_us / 2
         })

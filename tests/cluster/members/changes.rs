@@ -247,6 +247,19 @@ fn invalid_changes_are_refused_with_their_reason() {
 }
 
 #[test]
+fn a_removal_does_not_count_on_a_member_that_has_just_been_killed() {
+    let mut cluster =
+        Cluster::start_in(TempDir::new().expect("create a directory"), 3, "lease = \"2s\"");
+    cluster.wait_until_healthy();
+    let master = cluster.master();
+    let (killed, other) = ((master + 1) % 3, (master + 2) % 3);
+    cluster.kill(killed);
+    let reply = cluster.redis_cli(master, &["ak.member", "remove", &NodeConfig::name_of(other)]);
+    assert!(reply.contains("would have no quorum"), "{reply}");
+    assert_eq!(cluster.redis_cli(master, &["set", "key", "value"]).trim(), "OK");
+}
+
+#[test]
 fn the_directory_of_a_member_is_protected_from_a_wrong_join_and_a_needless_recovery() {
     let mut cluster = Cluster::start();
     let new = cluster.reserve_node();
