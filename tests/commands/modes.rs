@@ -35,7 +35,7 @@ const REFUSALS_OF_NODE_COMMANDS: [&str; 4] = [
     "-ERR unknown command 'sentinel'",
 ];
 /// The commands that change how a connection handles later commands. They cannot be wrapped in a mode.
-const FRAMING: [&str; 13] = [
+const FRAMING: [&str; 14] = [
     "multi",
     "exec",
     "discard",
@@ -46,6 +46,7 @@ const FRAMING: [&str; 13] = [
     "quit",
     "monitor",
     "psync",
+    "sync",
     "client reply",
     "client pause",
     "ak.export",

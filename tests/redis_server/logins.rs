@@ -16,6 +16,7 @@ const ARGUMENTS: &[(&str, &str)] = &[
     ("member replace", "o n --client 127.0.0.1:1 --peer 127.0.0.1:2 --connect"),
     ("member update", "n --zone z --connect"),
     ("member sync", "cluster.toml --connect"),
+    ("standby switch", "--to n --connect"),
     ("import", "--file empty.rdb --connect"),
     ("backup", "--to backup --connect"),
     ("export", "--file exported --connect"),
