@@ -2,6 +2,8 @@
 
 use crate::keyspace::{Elements, Member, ReadError};
 
+type Visit<'a> = &'a mut dyn FnMut(&Member, &[f64]) -> Result<bool, ReadError>;
+
 /// Passes each member that all `inputs` have to `visit`, with its score in each of them, until `visit` returns
 /// false. It walks the input at the position `smallest`, and looks its members up in the others.
 ///
@@ -11,7 +13,7 @@ pub(crate) fn intersect(
     inputs: &[&Elements],
     smallest: usize,
     limit: u64,
-    visit: &mut dyn FnMut(&Member, &[f64]) -> Result<bool, ReadError>,
+    visit: Visit,
 ) -> Result<(), ReadError> {
     // A member has a score for each input, so many inputs make the batches small.
     const SCORES_MAX: usize = 1 << 16;

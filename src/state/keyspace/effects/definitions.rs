@@ -37,8 +37,10 @@ pub struct ChangedDefinition {
     pub after: Option<Bytes>,
 }
 
+type ReadSetting = fn(&Meta) -> u64;
+
 /// The settings that [`Meta`] has in memory, and writes only at the end of an entry.
-const SETTINGS_IN_META: [(&str, fn(&Meta) -> u64); 4] = [
+const SETTINGS_IN_META: [(&str, ReadSetting); 4] = [
     ("databases", |meta| meta.databases.count() as u64),
     ("maxmemory", |meta| meta.maxmemory.limit_bytes),
     ("maxmemory-policy", |meta| meta.maxmemory.policy.number().into()),

@@ -9,6 +9,8 @@ use super::node::{Node, Nodes};
 use super::order::{Layout, Order, SortKey, bytes_of_cursor, cursor_of, hash_of};
 use crate::store::StoreError;
 
+type VisitLeaf<'a, E> = &'a mut dyn FnMut(&Node, &mut u64) -> Result<bool, E>;
+
 /// An element that was read from a tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
@@ -219,7 +221,7 @@ impl<'a, N: Nodes> Reader<'a, N> {
         level: u8,
         skip: &mut u64,
         reverse: bool,
-        visit: &mut dyn FnMut(&Node, &mut u64) -> Result<bool, N::Error>,
+        visit: VisitLeaf<N::Error>,
     ) -> Result<bool, N::Error> {
         if level == 0 {
             return visit(node, skip);
