@@ -39,7 +39,7 @@ pub struct HistoryReplay<'a> {
 
 impl Backup {
     /// Visits the logged writes that match `filter`. With `replay`, a script also matches by the keys that
-    /// it has changed. The replay begins at the first write that needs it.
+    /// it has changed. Only the intervals between snapshots in which a write needs that are replayed.
     ///
     /// If the replay fails, the list goes on with the declared keys, and the cause is returned.
     pub fn history(
@@ -54,10 +54,18 @@ impl Backup {
         let needs_replay = |(_, write): &PositionedWrite| {
             filter.depends_on_effects(write) || replay.values.is_some() && filter.matches(write)
         };
+        let snapshots = self.manifest.chains.iter().flat_map(|chain| {
+            // A replay that has ended could not begin again at a snapshot that has proved wrong.
+            chain.snapshots.iter().rev().take_while(|it| !it.wrong).filter(|it| !it.lost)
+        });
+        let snapshots: BTreeSet<u64> = snapshots.map(|it| it.index).collect();
         let (mut source, mut running, mut failure) = (self.clone(), None::<Running>, None);
         let mut amend = |entry: &Entry, writes: &mut [PositionedWrite]| {
-            // The backup may have a gap.
-            running.take_if(|it| it.applier.applied().index.next() != entry.index);
+            // The backup may have a gap. From a snapshot on, nothing is applied until a write needs it.
+            running.take_if(|it| {
+                let applied = it.applier.applied().index;
+                applied.next() != entry.index || snapshots.contains(&applied.0)
+            });
             if failure.is_some() || running.is_none() && !writes.iter().any(needs_replay) {
                 return Values::new();
             }

@@ -1,5 +1,7 @@
 //! The tools that read a backup's snapshot in place, and the values that `history` shows.
 
+use std::path::{Path, PathBuf};
+
 use resp::Reply;
 use test_support::{Cluster, eventually};
 
@@ -21,9 +23,15 @@ pub fn fill_snapshot(cluster: &Cluster) {
 
 /// Flips a bit in every 10,000 bytes of the middle fifth of the newest snapshot.
 fn damage_middle(cluster: &Cluster) {
-    let path =
-        files(&cluster.file().with_file_name("backup"), "snapshot").pop().expect("a snapshot");
-    let mut bytes = std::fs::read(&path).expect("read");
+    damage_middle_of(&newest_snapshot(cluster));
+}
+
+fn newest_snapshot(cluster: &Cluster) -> PathBuf {
+    files(&cluster.file().with_file_name("backup"), "snapshot").pop().expect("a snapshot")
+}
+
+fn damage_middle_of(path: &Path) {
+    let mut bytes = std::fs::read(path).expect("read");
     let fifth = bytes.len() / 5;
     bytes[2 * fifth..3 * fifth].iter_mut().step_by(10_000).for_each(|byte| *byte ^= 1);
     std::fs::write(path, bytes).expect("write");
@@ -101,6 +109,25 @@ fn an_older_snapshot_stands_in_for_a_damaged_block() {
     arakoon(&cluster, &format!("{} --yes", advice(&cluster, "--command del")))
         .succeeds_with(&["older snapshot", "Restored 1 key."]);
     assert!(shown(&cluster, "GET key:100") == expected);
+}
+
+#[test]
+fn the_replay_for_a_list_ends_at_the_next_snapshot() {
+    let (cluster, with_snapshot) =
+        (Cluster::single_node(), format!("{BACK_UP} --snapshot-every 1ms"));
+    fill_snapshot(&cluster);
+    arakoon(&cluster, &with_snapshot).succeeds_with(&[]);
+    let (older, first) = (newest_snapshot(&cluster), last_index(&cluster) + 1);
+    run(&cluster, "APPEND key:000 a");
+    arakoon(&cluster, &with_snapshot).succeeds_with(&[]);
+    // A replay that went on above the older snapshot would read its damaged part for this write.
+    run(&cluster, "APPEND key:100 b; APPEND key:000 c");
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
+    damage_middle_of(&older);
+    let listed =
+        arakoon(&cluster, &format!("history --from backup --key key:000 --values --since {first}"));
+    listed.succeeds_with(&["of 20,001 bytes", "of 20,002 bytes"]);
+    assert!(!listed.has(&["damaged"]), "{}", listed.text);
 }
 
 #[test]
