@@ -9,7 +9,7 @@ use clap::{Args, value_parser};
 use super::cluster_args::ClusterArgs;
 use crate::admin::usage::{self, Options, Prefix, Shape, Usage};
 use crate::status::diagnosis::bytes_text;
-use crate::terminal::progress::Unit;
+use crate::terminal::progress::{Unit, print_line};
 use crate::terminal::{print, table};
 
 /// Arguments of `arakoon usage`.
@@ -56,6 +56,9 @@ pub fn run(args: &UsageArgs) -> anyhow::Result<ExitCode> {
     let options = Options { shape, database: args.db.map(u32::from), pace: args.pace };
     let usage = usage::measure(&args.cluster.find()?, &options)?;
     print(&if args.json { serde_json::to_string_pretty(&usage)? + "\n" } else { text(&usage) })?;
+    if usage.keys == 0 && options.shape.prefix.contains(&b'*') {
+        print_line("--prefix is not a pattern, so its * stands for itself.");
+    }
     let denied: Vec<String> = usage.denied_databases.iter().map(u32::to_string).collect();
     anyhow::ensure!(
         denied.is_empty(),

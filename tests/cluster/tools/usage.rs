@@ -61,6 +61,9 @@ fn usage_sums_up_what_the_user_may_see() {
         r#""\x1b[2J:\n""#,
     ]);
     assert!(!shown.has(&["\x1b"]));
+    arakoon(&cluster, &format!("{USAGE} --db 1")).succeeds_with(&["0 keys"]);
+    arakoon(&cluster, &format!("{USAGE} --db 99")).fails_with(&["DB index is out of range"]);
+    arakoon(&cluster, &format!("{USAGE} --prefix user:*")).succeeds_with(&["not a pattern"]);
 
     set_user(&cluster, "ann on >sesame ~user:* +@read +info +select db=0");
     let ann = "--user ann --pass sesame";

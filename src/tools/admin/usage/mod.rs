@@ -81,10 +81,17 @@ pub struct Key {
 /// Walks through the keys of a cluster, and shows its progress.
 pub fn measure(cluster: &Cluster, options: &Options) -> anyhow::Result<Usage> {
     let mut master = cluster.master()?;
+    let progress = Progress::start("measuring", Unit::Items("keys"), None);
+    progress.set_detail("(waiting for the master)");
     let mut databases = databases(&mut master)?;
-    databases.retain(|(db, _)| options.database.is_none_or(|it| it == *db));
-    let total = options.shape.prefix.is_empty().then(|| databases.iter().map(|it| it.1).sum());
-    let progress = Progress::start("measuring", Unit::Items("keys"), total);
+    progress.set_detail("");
+    if let Some(db) = options.database {
+        // It is listed even without keys, so that a number which the cluster lacks is an error.
+        databases = vec![databases.into_iter().find(|it| it.0 == db).unwrap_or((db, 0))];
+    }
+    if options.shape.prefix.is_empty() {
+        progress.set_total(databases.iter().map(|it| it.1).sum());
+    }
     let mut walk = Walk { master, options, progress, usage: Usage::default() };
     let mut denial = None;
     for (db, _) in &databases {
