@@ -48,8 +48,9 @@ pub struct RestoreArgs {
     /// The node of the config whose directory is written. The other nodes copy the data from it.
     #[arg(long, value_name = "NAME", requires = "config")]
     node: Option<String>,
-    /// Do nothing unless all nodes are empty and --node is the config's first, so that a supervisor can run
-    /// this before every start of every node. The first node waits until the others run.
+    /// Do nothing unless all nodes are empty and --node is the config's first, so that every node of a new
+    /// cluster can run the same command. The first node waits until the others run. Do not run it at each
+    /// start: nodes whose disks are not mounted look empty too, and would go back to the backup.
     #[arg(long)]
     first_start: bool,
     /// The data directory of a standalone node, as for `arakoon serve`.

@@ -1,6 +1,6 @@
 //! `arakoon restore --first-start`: decides whether a node is about to start a new cluster.
 //!
-//! A supervisor runs that restore before every start of every node. A node that has only lost its disk
+//! A supervisor may run that restore on any node. A node that has only lost its disk
 //! must copy the data of its cluster, because a restore would make it a second cluster.
 
 use std::time::{Duration, Instant};
