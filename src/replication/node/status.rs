@@ -213,7 +213,8 @@ pub struct Status {
 impl Status {
     /// What operators must know while [`Status::has_resumed_copy`] is set.
     pub const COPY_WARNING: &str = "it has started on a copy of its files, and no majority of originals was \
-        left, so any later write is lost; if the copy was current, restart the node to end this warning";
+        left, so any write that came after the copying is lost; if the copy was current, restart the node to end this \
+        warning";
 
     /// Returns whether this node has stopped storing entries, as it or the master has noticed.
     pub fn is_stalled(&self) -> bool {
