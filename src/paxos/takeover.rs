@@ -73,12 +73,20 @@ impl Vote {
         let accepted = Some((ballot, proposal));
         (ballot >= self.promised).then_some(Vote { promised: ballot, accepted })
     }
+
+    /// Returns the proposal that the heir `name` may begin once `ballot` is chosen. From then on, it must
+    /// neither promise nor accept.
+    pub fn to_begin(&self, name: &str, ballot: u64) -> Option<&Proposal> {
+        let (accepted, proposal) = self.accepted.as_ref()?;
+        (*accepted == ballot && self.promised == ballot && proposal.source == name)
+            .then_some(proposal)
+    }
 }
 
 impl Proposal {
-    /// Returns what a proposer with these promises may propose: an earlier proposal if that may be chosen,
-    /// and otherwise the cluster `identity` from the best log. It returns `None` without a majority of
-    /// `heirs`, or without a usable log.
+    /// Returns what a proposer with these promises may propose: an earlier proposal if that may have begun
+    /// or is as good, and otherwise the cluster `identity` from the best log. It returns `None` without a
+    /// majority of `heirs`, or without a usable log.
     pub fn choose(heirs: &[String], promises: &[HeirPromise], identity: u128) -> Option<Proposal> {
         if 2 * promises.len() <= heirs.len() {
             return None;
@@ -87,10 +95,19 @@ impl Proposal {
         // A source that has been removed since would find no heir to join it.
         let accepted: Vec<_> = accepted.filter(|(_, it)| heirs.contains(&it.source)).collect();
         let silent = heirs.len().saturating_sub(promises.len());
+        let best = promises.iter().filter_map(|it| Some((it.rank?, it.name))).max();
         if 2 * (accepted.len() + silent) > heirs.len() {
-            return accepted.iter().max_by_key(|(ballot, _)| ballot).map(|(_, it)| it.clone());
+            let (_, earlier) = accepted.iter().max_by_key(|(ballot, _)| ballot)?;
+            // A source that has promised can no longer begin it. The old cluster may have run on for months since.
+            let source = promises.iter().find(|it| it.name == earlier.source);
+            let is_as_good = |it: &HeirPromise| {
+                best.is_some_and(|(rank, _)| it.rank == Some(rank)) && earlier.heirs == heirs
+            };
+            if source.is_none_or(is_as_good) {
+                return Some(earlier.clone());
+            }
         }
-        let (_, source) = promises.iter().filter_map(|it| Some((it.rank?, it.name))).max()?;
+        let (_, source) = best?;
         Some(Proposal { identity, source: source.to_owned(), heirs: heirs.to_vec() })
     }
 
@@ -170,27 +187,41 @@ mod tests {
     }
 
     #[test]
-    fn proposers_that_overlap_and_give_up_choose_one_successor() {
-        let mut chosen_runs = 0;
-        for seed in 0..2_000 {
-            let (mut random, mut chosen) = (fastrand::Rng::with_seed(seed), Vec::new());
+    fn an_abandoned_proposal_yields_to_a_better_log_once_its_source_has_promised() {
+        let abandoned = choose(&Default::default(), &[0, 1], 1).expect("a majority");
+        let votes = [(); 3].map(|()| Vote::default().accept(1, abandoned.clone()).expect("new"));
+        assert_eq!(choose(&votes, &[0, 1], 2), Some(abandoned));
+        assert_eq!(choose(&votes, &[1, 2], 2).map(|it| it.source), Some("c".into()));
+    }
+
+    #[test]
+    fn proposers_that_overlap_and_give_up_begin_one_successor() {
+        let mut begun_runs = 0;
+        for seed in 0..20_000 {
+            let (mut random, mut begun) = (fastrand::Rng::with_seed(seed), [false; 3]);
             let (mut votes, mut pending): ([Vote; 3], Vec<_>) = Default::default();
             for ballot in 1..10 {
-                let asked: Vec<usize> = (0..3).filter(|_| random.u8(..4) > 0).collect();
+                let asked: Vec<usize> =
+                    (0..3).filter(|it| !begun[*it] && random.u8(..4) > 0).collect();
                 asked.iter().for_each(|it| votes[*it] = votes[*it].promise(ballot).expect("new"));
                 pending.extend(choose(&votes, &asked, ballot.into()).map(|it| (ballot, it, 0u8)));
                 for (ballot, proposal, accepted_by) in &mut pending {
                     for heir in [random.usize(..3), random.usize(..3)] {
-                        if let Some(vote) = votes[heir].accept(*ballot, proposal.clone()) {
+                        if let Some(vote) =
+                            votes[heir].accept(*ballot, proposal.clone()).filter(|_| !begun[heir])
+                        {
                             (votes[heir], *accepted_by) = (vote, *accepted_by | 1 << heir);
                         }
                     }
-                    chosen.extend((accepted_by.count_ones() > 1).then_some(proposal.identity));
+                    let heir = random.usize(..3);
+                    begun[heir] |= accepted_by.count_ones() > 1
+                        && votes[heir].to_begin(NAMES[heir], *ballot).is_some();
                 }
             }
-            assert!(chosen.iter().all(|it| *it == chosen[0]), "seed {seed}: {chosen:?}");
-            chosen_runs += usize::from(!chosen.is_empty());
+            let count = begun.iter().filter(|it| **it).count();
+            assert!(count <= 1, "seed {seed}: {begun:?}");
+            begun_runs += count;
         }
-        assert!(chosen_runs > 1_000);
+        assert!(begun_runs > 5_000);
     }
 }

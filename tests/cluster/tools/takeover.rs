@@ -94,6 +94,13 @@ fn the_best_log_takes_over_once_and_the_return_lists_what_it_lacks() {
     arakoon(&cluster, TAKEOVER).fails_with(&["needs most nodes of the standby (n4, n5, n6)"]);
     cluster.start_node(4);
     cluster.wait_until_loaded(4);
+    // A takeover that was abandoned long ago has chosen the log that is now the worse one.
+    for node in [3, 4] {
+        let request = format!("AK.MEMBER TAKEOVER ACCEPT {old} 7 {:032x} n5 n4 n5 n6", 0xabc);
+        eventually("the node accepts", || {
+            (!call(&cluster, node, &request).contains("ERR")).then_some(())
+        });
+    }
     let question = [
         "log of n4",
         "last write is SET kept at 20",
@@ -219,7 +226,7 @@ fn a_rerun_completes_the_recorded_successor_and_the_old_region_can_take_over_aga
     cluster.start_node(1);
     cluster.wait_until_loaded(1);
     // The node may close the connection before it replies.
-    let _ = cluster.call(1, &["AK.MEMBER", "TAKEOVER", "BEGIN", &old, &new]);
+    let _ = cluster.call(1, &["AK.MEMBER", "TAKEOVER", "BEGIN", &old, "7"]);
     cluster.wait_for_log(1, "taking over");
     cluster.kill(1);
     cluster.start_node(1);
@@ -261,11 +268,20 @@ fn a_rerun_keeps_a_successor_that_may_be_chosen_also_in_the_middle_of_a_switch()
     [3, 4].into_iter().for_each(|node| cluster.wait_until_caught_up(node));
     (0..3).for_each(|node| cluster.kill(node));
     let (old, new) = (identity(&cluster, 3), format!("{:032x}", 0xdef));
-    eventually("the node accepts", || {
-        let request = format!("AK.MEMBER TAKEOVER ACCEPT {old} 7 {new} n4 n4 n5 n6");
-        (!call(&cluster, 3, &request).contains("ERR")).then_some(())
-    });
-    arakoon(&cluster, TAKEOVER).succeeds_with(&["(n4, n5, n6) has taken over with the data of n4"]);
+    let accept = |node: usize, source: &str| {
+        eventually("the node accepts", || {
+            let request = format!("AK.MEMBER TAKEOVER ACCEPT {old} 7 {new} {source} n4 n5 n6");
+            (!call(&cluster, node, &request).contains("ERR")).then_some(())
+        });
+    };
+    // The logs no longer change once a node accepts, because it then follows no master.
+    accept(3, "n4");
+    let last_index =
+        |node| eventually("the node reports", || cluster.report(node)?.number("last_index"));
+    let source = if last_index(4) > last_index(3) { "n5" } else { "n4" };
+    accept(3, source);
+    arakoon(&cluster, TAKEOVER)
+        .succeeds_with(&[&format!("(n4, n5, n6) has taken over with the data of {source}")]);
     let master = cluster.master();
     assert_eq!(
         (identity(&cluster, master), call(&cluster, master, "GET before")),

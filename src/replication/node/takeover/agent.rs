@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::file::{Step, TakeoverFile};
+use super::file::TakeoverFile;
 use super::lost_writes::{Listing, Page};
 use super::protocol::{Request, State};
 use crate::node::{Handle, Inbox, Input, Status, clock};
@@ -65,13 +65,18 @@ impl Agent {
                 expect(old)?;
                 self.cast(&status, old, |vote| vote.accept(ballot, proposal)).map(|()| None)?
             }
-            Request::Begin(old, new) => {
+            Request::Begin(old, ballot) => {
                 expect(old)?;
-                let own = &status.membership.own().name;
-                let accepted = self.file.vote(old).accepted.map(|(_, proposal)| proposal);
-                let proposal = accepted.filter(|it| it.identity == new && it.source == *own);
-                let proposal = proposal.ok_or("this node is not the source of that successor")?;
-                self.restart_with(old, Step::Succeed(proposal, clock::wall_ms())).map(|()| None)?
+                let begun =
+                    self.file.begin(old, &status.membership.own().name, ballot, clock::wall_ms());
+                if !begun.map_err(|error| error.to_string())? {
+                    return Err(
+                        "this node is not the source of that ballot, or has promised a later one"
+                            .into(),
+                    );
+                }
+                (self.restart)();
+                None
             }
             Request::Writes(old, from, to) => {
                 expect(old)?;
@@ -83,7 +88,7 @@ impl Agent {
                 let list = self.successor_with(&status.membership.own().name);
                 let list =
                     list.ok_or("this node has not heard that it is a member of the successor")?;
-                self.restart_with(old, Step::Join(list)).map(|()| None)?
+                self.join(old, list).map(|()| None)?
             }
         };
         let vote = identity.map(|it| self.file.vote(it)).unwrap_or_default();
@@ -121,8 +126,8 @@ impl Agent {
         self.successor.lock().clone().filter(|list| list.find(name).is_some())
     }
 
-    fn restart_with(&self, old: u128, step: Step) -> Result<(), String> {
-        self.file.plan(old, step).map_err(|error| error.to_string())?;
+    fn join(&self, old: u128, list: MemberList) -> Result<(), String> {
+        self.file.plan_join(old, list).map_err(|error| error.to_string())?;
         (self.restart)();
         Ok(())
     }
@@ -156,7 +161,7 @@ impl TakeoverNews for Agent {
         let is_empty = self.log.last().index == Index(0);
         let joiner = name.filter(|it| is_empty || fence.successor.heirs.contains(it));
         if let Some(list) = joiner.and_then(|name| self.successor_with(&name)) {
-            if let Err(error) = self.restart_with(fence.old, Step::Join(list)) {
+            if let Err(error) = self.join(fence.old, list) {
                 tracing::error!(%error, "cannot join the successor; check the disk");
             }
         } else if !self.is_fenced {

@@ -122,14 +122,14 @@ impl TakeoverFile {
         vote_in(&self.contents.lock(), identity)
     }
 
-    /// Replaces that vote by the result of `next`. Returns false if there is none.
+    /// Replaces that vote by the result of `next`. Returns false if there is none, or if a step is planned.
     pub fn cast(
         &self,
         identity: u128,
         next: impl FnOnce(&Vote) -> Option<Vote>,
     ) -> io::Result<bool> {
         self.change(|contents| {
-            let next = next(&vote_in(contents, identity));
+            let next = next(&vote_in(contents, identity)).filter(|_| contents.step.is_none());
             next.map(|vote| contents.vote = Some((identity, vote))).is_some()
         })
     }
@@ -154,8 +154,22 @@ impl TakeoverFile {
         })
     }
 
-    pub(super) fn plan(&self, identity: u128, step: Step) -> io::Result<()> {
-        self.change(|contents| contents.step = Some((identity, step)))
+    /// Plans [`Step::Succeed`] for the chosen `ballot`. Returns false if the vote of this node, `name`, forbids it.
+    pub(super) fn begin(
+        &self,
+        identity: u128,
+        name: &str,
+        ballot: u64,
+        now_ms: u64,
+    ) -> io::Result<bool> {
+        self.change(|contents| {
+            let proposal = vote_in(contents, identity).to_begin(name, ballot).cloned();
+            proposal.map(|it| contents.step = Some((identity, Step::Succeed(it, now_ms)))).is_some()
+        })
+    }
+
+    pub(super) fn plan_join(&self, identity: u128, list: MemberList) -> io::Result<()> {
+        self.change(|contents| contents.step = Some((identity, Step::Join(list))))
     }
 }
 
@@ -191,11 +205,16 @@ mod tests {
     fn a_source_that_starts_long_after_the_request_fences_nothing() {
         let file = TakeoverFile::open(Box::new(MemoryFile::new())).expect("no file");
         let step = Step::Succeed(takeover(1).successor, 1_000);
-        file.plan(1, step.clone()).expect("written");
+        let cast = |next: &dyn Fn(&Vote) -> Option<Vote>| file.cast(1, next).expect("written");
+        assert!(cast(&|vote| vote.accept(7, takeover(1).successor)));
+        assert!(file.begin(1, "s", 7, 1_000).expect("written"));
+        assert!(!cast(&|vote| vote.promise(8)), "a promise would let another successor begin");
         file.record(takeover(1)).expect("written");
         assert_eq!(file.step(1, 9_000).expect("written"), Some(step));
         assert_eq!(file.step(1, 3_600_000).expect("written"), None);
         assert_eq!(file.fence_of(1), None);
+        assert!(cast(&|vote| vote.promise(8)));
+        assert!(!file.begin(1, "s", 7, 3_600_000).expect("written"));
     }
 
     #[test]

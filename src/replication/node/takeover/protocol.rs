@@ -22,8 +22,8 @@ pub enum Request {
     Prepare(u128, u64),
     /// Asks an heir to accept a proposal under a ballot.
     Accept(u128, u64, Proposal),
-    /// Tells the source that its proposal with this identity is chosen.
-    Begin(u128, u128),
+    /// Tells the source that the proposal of this ballot is chosen.
+    Begin(u128, u64),
     /// Returns a fenced node's lost writes from the first index on, up to the second at most.
     Writes(u128, Index, Index),
     /// Lets a fenced node join the successor.
@@ -51,7 +51,7 @@ impl Request {
             Request::Accept(old, ballot, Proposal { identity, source, heirs }) => {
                 format!("ACCEPT {old:032x} {ballot} {identity:032x} {source} {}", heirs.join(" "))
             }
-            Request::Begin(old, new) => format!("BEGIN {old:032x} {new:032x}"),
+            Request::Begin(old, ballot) => format!("BEGIN {old:032x} {ballot}"),
             Request::Writes(old, from, to) => format!("WRITES {old:032x} {} {}", from.0, to.0),
             Request::Return(old) => format!("RETURN {old:032x}"),
         };
@@ -73,7 +73,9 @@ impl Request {
                     identity(old).filter(|it| proposal.is_valid() && *it != proposal.identity)?;
                 Request::Accept(old, parse(ballot)?, proposal)
             }
-            [word, old, new] if is(word, "BEGIN") => Request::Begin(identity(old)?, identity(new)?),
+            [word, old, ballot] if is(word, "BEGIN") => {
+                Request::Begin(identity(old)?, parse(ballot)?)
+            }
             [word, old, from, to] if is(word, "WRITES") => {
                 Request::Writes(identity(old)?, Index(parse(from)?), Index(parse(to)?))
             }

@@ -220,7 +220,8 @@ fn choose(votes: &[(&Node, State)], heirs: &[String]) -> anyhow::Result<Proposal
 fn lost_source(source: &str) -> anyhow::Error {
     anyhow::anyhow!(
         "the takeover has chosen the data of {source}, which does not go on. Start that node or see its log, \
-         and run this command again. If it is lost for good, run `arakoon recover` on another node of the standby"
+         and run this command again. If it is lost for good, run `arakoon recover` on another node of the standby. \
+         If you go on with the old region instead, empty the directory of {source}, which could still fence it"
     )
 }
 
@@ -282,7 +283,7 @@ fn propose(connector: &Connector, nodes: &[Node], heirs: &[String]) -> anyhow::R
     ask_all(Request::Accept(old, ballot, proposal.clone()))?;
     let source = nodes.iter().find(|it| it.name() == proposal.source);
     let source = source.ok_or_else(|| lost_source(&proposal.source))?;
-    source.ask::<State>(connector, &Request::Begin(old, proposal.identity))?;
+    source.ask::<State>(connector, &Request::Begin(old, ballot))?;
     Ok(proposal)
 }
 
