@@ -22,14 +22,15 @@ LIBC = ctypes.CDLL(None)
 class Region:
     """A namespace with the addresses 10.NUMBER.0.1 to 10.NUMBER.0.3. The calling thread stays in it."""
 
-    def __init__(self, name: str, number: int) -> None:
+    def __init__(self, name: str, number: int, congestion_control: str) -> None:
         expect(LIBC.unshare(CLONE_NEWNET) == 0, "only root can create a network namespace")
         self.name, self.hosts = name, [f"10.{number}.0.{host + 1}" for host in range(HOSTS)]
         self.namespace = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         self.device = os.open("/dev/net/tun", os.O_RDWR)
         fcntl.ioctl(self.device, TUNSETIFF, struct.pack("16sH22x", b"far", TUN_FLAGS))
         fcntl.ioctl(self.device, TUNSETOFFLOAD, TUN_OFFLOADS)
-        lines = ["link set lo up", "link set far txqueuelen 10000 up", "route add 10.0.0.0/8 dev far congctl cubic"]
+        lines = ["link set lo up", "link set far txqueuelen 10000 up"]
+        lines += [f"route add 10.0.0.0/8 dev far congctl {congestion_control}"]
         lines += [f"address add {host}/32 dev far" for host in self.hosts]
         run("ip", "-batch", "-", stdin="\n".join(lines) + "\n")
 

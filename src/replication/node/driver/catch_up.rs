@@ -96,7 +96,12 @@ impl Driver {
     ) {
         let now_us = self.now_us();
         let Some(fetch) = &mut self.catch_up.fetch else { return };
-        for chunk in fetch.receive(from, chunk, now_us) {
+        let chunks = fetch.receive(from, chunk, now_us);
+        // On a long link, the leader's call for a snapshot can cross the reply that this node has one.
+        if fetch.index().is_some_and(|index| index <= self.applied.index) {
+            return self.catch_up.cancel();
+        }
+        for chunk in chunks {
             environment.snapshot(SnapshotJob::Keep(chunk));
         }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::node::message::{PeerMessage, SnapshotChunk, SnapshotId};
 use crate::node::status::CatchUp;
-use crate::paxos::NodeId;
+use crate::paxos::{Index, NodeId};
 
 /// Requests are repeated after this long without progress.
 const TIMEOUT_US: u64 = 1_000_000;
@@ -77,6 +77,11 @@ impl Fetch {
     /// Returns whether the whole file is on disk.
     pub fn is_complete(&self) -> bool {
         self.file.as_ref().is_some_and(|file| file.kept_bytes == file.size_bytes)
+    }
+
+    /// Returns the log index of the snapshot, once its first chunk has arrived.
+    pub fn index(&self) -> Option<Index> {
+        self.file.as_ref().map(|file| file.name.index)
     }
 
     pub fn progress(&self) -> CatchUp {
@@ -217,7 +222,6 @@ mod tests {
 
     use super::*;
     use crate::node::snapshot::serve::CHUNK_BYTES;
-    use crate::paxos::Index;
 
     /// Fetches `chunks` chunks over a link without loss. Returns the seconds taken and the chunks
     /// sent.
