@@ -145,7 +145,7 @@ fn next_steps(args: &RestoreArgs, options: &ServerOptions, cluster_id: &str) -> 
     let steps = match &args.config {
         Some(_) if args.first_start => String::new(),
         Some(file) => {
-            let stop = " that this config reaches, including witnesses and learners.";
+            let stop = " that this config reaches, including witnesses, learners and a standby.";
             new_cluster::next_steps(file, &options.node().name, &options.membership.names(), stop)
         }
         None => {

@@ -99,7 +99,7 @@ fn a_switch_that_waits_for_a_dead_node_can_be_reversed_and_resumed() {
     let mut cluster = start(1, 3);
     cluster.kill(3);
     eventually("the node is silent", || members(&cluster).contains("not respond").then_some(()));
-    try_switch(&cluster, "n2").fails_with(&["nothing was changed", "n4 of the standby"]);
+    try_switch(&cluster, "n2").fails_with(&["nothing was changed", "has not caught up (n4)"]);
     // The node could as well have died just after that check.
     let begin = |cluster: &Cluster| {
         eventually("the switch begins", || {

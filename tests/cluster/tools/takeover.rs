@@ -173,6 +173,11 @@ fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() 
         |key| proxy.connect().call(&["SET", key, "yes"]).is_ok_and(|it| it == Reply::OK);
     eventually("the proxy works", || through_proxy("before").then_some(()));
     cluster.kill(0);
+    eventually("the status names the takeover", || {
+        arakoon(&cluster, "status --config cluster.toml")
+            .has(&["`arakoon standby takeover`"])
+            .then_some(())
+    });
     arakoon(&cluster, TAKEOVER)
         .succeeds_with(&[&format!("n2 at {} is the master", cluster.address(1))]);
     eventually("the proxy follows", || through_proxy("after").then_some(()));
@@ -197,6 +202,27 @@ fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() 
     assert!(is_done, "{output}");
     cluster.start_node(0);
     assert_eq!(call(&cluster, cluster.master(), "GET late"), "yes");
+
+    // The successor was not lost after all.
+    cluster.start_node(1);
+    eventually("the return names the second cluster", || {
+        arakoon(&cluster, RETURN).has(&["belongs to another cluster"]).then_some(())
+    });
+}
+
+#[test]
+fn a_standby_without_a_recent_write_shows_the_time_of_its_snapshot() {
+    let mut cluster = start_with("", 1, 1);
+    cluster.kill(0);
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["SET before"]);
+    std::fs::remove_dir_all(cluster.dir(0)).expect("remove the directory");
+    cluster.start_node(0);
+    eventually("the empty node joins", || (cluster.report(0)?.number("keys")? == 1).then_some(()));
+    wait_for_entries(&cluster, 0);
+    cluster.kill(1);
+    arakoon(&cluster, TAKEOVER)
+        .succeeds_with(&["has no write, and its snapshot has the data of 20"]);
+    assert_eq!(call(&cluster, 0, "GET before"), "yes");
 }
 
 #[test]

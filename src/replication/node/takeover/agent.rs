@@ -10,6 +10,7 @@ use parking_lot::Mutex;
 use super::file::TakeoverFile;
 use super::lost_writes::{Listing, Page};
 use super::protocol::{Request, State};
+use crate::node::snapshot::SnapshotDirectory;
 use crate::node::{Handle, Inbox, Input, Status, clock};
 use crate::paxos::{Index, MemberList, Takeover, Vote};
 use crate::peers::TakeoverNews;
@@ -21,6 +22,7 @@ pub struct Agent {
     handle: Handle,
     inbox: Arc<Inbox>,
     log: Reader,
+    snapshots: SnapshotDirectory,
     /// Whether the node was fenced when it started.
     is_fenced: bool,
     /// The member list in the latest handshake with the successor.
@@ -34,10 +36,19 @@ impl Agent {
         file: TakeoverFile,
         is_fenced: bool,
         (handle, inbox): (Handle, Arc<Inbox>),
-        log: Reader,
+        (log, snapshots): (Reader, SnapshotDirectory),
         restart: Box<dyn Fn() + Send + Sync>,
     ) -> Agent {
-        Agent { file, handle, inbox, log, is_fenced, successor: Mutex::default(), restart }
+        Agent {
+            file,
+            handle,
+            inbox,
+            log,
+            snapshots,
+            is_fenced,
+            successor: Mutex::default(),
+            restart,
+        }
     }
 
     /// Returns the encoded reply to a request, or why it is refused.
@@ -54,7 +65,8 @@ impl Agent {
         let page = match request {
             Request::State => None,
             Request::Last => {
-                let text = listing.last().map_err(|error| error.to_string())?.unwrap_or_default();
+                let snapshot_ms = self.snapshots.newest().map(|it| it.stamp_ms);
+                let text = listing.last(snapshot_ms).map_err(|error| error.to_string())?;
                 Some(Page { text, ..Page::default() })
             }
             Request::Prepare(old, ballot) => {

@@ -70,8 +70,9 @@ impl Listing<'_> {
         page
     }
 
-    /// Describes the last write without its values, if a recent entry has one.
-    pub(super) fn last(&self) -> Result<Option<String>, LogError> {
+    /// Returns a sentence about the last write, without its values. If no recent entry has one, it gives
+    /// `snapshot_ms`, the time of the newest snapshot.
+    pub(super) fn last(&self, snapshot_ms: Option<u64>) -> Result<String, LogError> {
         let indexes = (self.reader.base().index.next().0..=self.reader.last().index.0).rev();
         for index in indexes.take(SEARCHED_ENTRIES_MAX).map(Index) {
             let entry = self.reader.read(index, index, 1)?.pop();
@@ -86,14 +87,19 @@ impl Listing<'_> {
                     .iter()
                     .take(1)
                     .for_each(|key| push_word(&mut text, &key[..key.len().min(200)]));
-                return Ok(Some(format!("{text} at {}, index {index}", self.time(&batch))));
+                return Ok(format!(
+                    "Its last write is {text} at {}, index {index}",
+                    self.time(batch.stamp_ms)
+                ));
             }
         }
-        Ok(None)
+        let snapshot =
+            snapshot_ms.map(|ms| format!(", and its snapshot has the data of {}", self.time(ms)));
+        Ok(format!("Its recent log has no write{}", snapshot.unwrap_or_default()))
     }
 
-    fn time(&self, batch: &Batch) -> String {
-        let ms = real_ms(batch.stamp_ms, self.ahead_ms).min(TIME_MS_MAX);
+    fn time(&self, stamp_ms: u64) -> String {
+        let ms = real_ms(stamp_ms, self.ahead_ms).min(TIME_MS_MAX);
         humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string()
     }
 
@@ -101,7 +107,7 @@ impl Listing<'_> {
         let Value::Batch(payload) = &entry.value else { return Ok(()) };
         let (mut batch, mut writes) = (Batch::open(payload)?, positioned_writes_of(payload)?);
         writes.dedup_by_key(|(at, _)| at.item);
-        let (time, mut stored) = (self.time(&batch), std::mem::take(&mut batch.scripts));
+        let (time, mut stored) = (self.time(batch.stamp_ms), std::mem::take(&mut batch.scripts));
         let state = if entry.index <= self.chosen { "committed" } else { "uncertain" };
         let mut next_item = 0;
         for (at, write) in writes {

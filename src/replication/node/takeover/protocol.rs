@@ -16,7 +16,7 @@ use crate::paxos::{Index, Proposal, Takeover, Vote};
 pub enum Request {
     /// Changes nothing.
     State,
-    /// Returns the node's last write as a page.
+    /// Returns a sentence about the node's last write as a page.
     Last,
     /// Asks an heir to promise a ballot.
     Prepare(u128, u64),

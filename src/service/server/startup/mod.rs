@@ -175,7 +175,7 @@ impl Server {
             loaded.takeovers,
             is_fenced,
             driver,
-            log.clone(),
+            (log.clone(), snapshots.clone()),
             Box::new(move || signal.set()),
         );
         shared.takeovers.get_or_init(|| Arc::new(agent));

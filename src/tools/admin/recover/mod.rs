@@ -165,7 +165,7 @@ pub fn run(request: &Request) -> anyhow::Result<bool> {
 
 /// Says how to start the new cluster. `running` names the old nodes that still run.
 fn next_steps(request: &Request, members: &[String], running: &[&str]) -> String {
-    let mut stop = ", including witnesses and learners.".to_owned();
+    let mut stop = ", including witnesses, learners and a standby.".to_owned();
     if !running.is_empty() {
         stop += &format!(" Still running: {}.", running.join(", "));
     }

@@ -44,9 +44,13 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
     if old.is_empty() {
         print_line("No fenced node answers, so this run lists no writes.");
     }
-    let master = survey.current().find(|it| it.is_working_master());
-    let master = master
-        .context("the successor has no master, so nothing was changed; see `arakoon status`")?;
+    let successor = survey.latest().map(|it| it.successor.identity);
+    let master =
+        survey.nodes.iter().find(|it| Some(it.identity) == successor && it.is_working_master());
+    let master = master.context(
+        "the successor has no master, so nothing was changed; see `arakoon status`. If it has been recovered or \
+         restored, start the old nodes with empty directories instead, and run `arakoon member sync`",
+    )?;
     for node in &old {
         if master.status.members.iter().all(|it| it.name != node.name()) {
             add(cluster, master, node)?;
@@ -74,7 +78,7 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
     await_standby(connector, &survey, master, &returning, &mut waiting)?;
     let file = survey.latest().map(lost_writes_file).unwrap_or_default();
     print_line(&format!(
-        "The standby ({}) has caught up. Each node keeps its old files in {KEPT} of its directory,\n\
+        "The standby ({}) has caught up. Each node keeps its old files in {KEPT}* of its directory,\n\
          and any lost writes from its log in {file}, until you delete them.",
         Vec::from_iter(returning).join(", ")
     ));
@@ -216,6 +220,16 @@ fn await_standby(
             };
             if survey.nodes.iter().any(is_done) {
                 break;
+            }
+            let is_foreign = |it: &&Node| {
+                it.identity != master.identity && first.fence_of(it.identity).is_none()
+            };
+            if let Some(node) = survey.nodes.iter().find(is_foreign) {
+                bail!(
+                    "{name} at {} belongs to another cluster, as after a recovery or a restore, so it is not fenced \
+                     and may serve; follow the advice of `arakoon status`",
+                    node.address
+                );
             }
             if !survey.failures.values().any(|it| matches!(it, ClientError::Unreachable(_))) {
                 heard_at = Instant::now();

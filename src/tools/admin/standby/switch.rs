@@ -61,7 +61,7 @@ impl Switch {
             unfit.is_empty()
                 || !stands_by(target)
                 || members.iter().any(|it| it.state == "yielding"),
-            "nothing was changed, because {} of the standby does not respond or has not caught up. Start it and \
+            "nothing was changed, because some of the standby does not respond or has not caught up ({}). Start it and \
              wait for `arakoon status --strict`, or remove it with `arakoon member remove`",
             unfit.join(", ")
         );

@@ -9,7 +9,6 @@ use anyhow::{Context, bail, ensure};
 
 use super::survey::{Node, Survey, Waiting, names};
 use crate::admin::new_cluster;
-use crate::backup::format_time;
 use crate::client::{ClientError, Cluster, Connector};
 use crate::node::takeover::lost_writes::Page;
 use crate::node::takeover::protocol::{Request, State};
@@ -235,13 +234,7 @@ fn describe(
     let votes: Vec<_> = nodes.iter().map(|it| (it, it.state.clone())).collect();
     let source = choose(&votes, heirs)?.source;
     let node = survey.node(&source).ok_or_else(|| lost_source(&source))?;
-    let last = match node.ask::<Page>(connector, &Request::Last)?.text {
-        text if !text.is_empty() => format!("Its last write is {text}"),
-        _ => format!(
-            "Its recent log has no write, and its snapshot is of {}",
-            format_time(node.status.snapshot_stamp_ms)
-        ),
-    };
+    let last = node.ask::<Page>(connector, &Request::Last)?.text;
     let silent: Vec<&str> = heirs
         .iter()
         .filter(|it| nodes.iter().all(|node| node.name() != *it))

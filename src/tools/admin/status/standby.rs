@@ -23,8 +23,19 @@ pub fn lag_seconds(status: &ClusterStatus, name: &str) -> Option<f64> {
 }
 
 /// Returns the lines with each standby's lag, and with those that keep the cluster version from being raised.
+/// Without a master, it names the takeover.
 pub fn describe(status: &ClusterStatus) -> String {
-    let Some((_, master)) = status.master() else { return String::new() };
+    let Some((_, master)) = status.master() else {
+        let could_take_over = |(_, node): (_, &NodeInfo)| {
+            let is_standby = node.members.iter().any(|it| it.name == node.name && it.is_standby());
+            is_standby
+                && node.last_index > 0
+                && node.master_address.is_none()
+                && !node.health.is_fenced()
+        };
+        let advice = "If the voters' region is lost, `arakoon standby takeover` lets the standby replace it.\n";
+        return if status.reachable().any(could_take_over) { advice } else { "" }.to_owned();
+    };
     let lags = Vec::from_iter(
         standbys(master).map(|(it, lag_ms)| format!("{} {}", it.name, seconds(lag_ms))),
     );
