@@ -1,5 +1,6 @@
 //! Collects changes into records for the transaction log, and tracks the records that are not synced yet.
 
+use super::member_list::Member;
 use super::message::Message;
 use super::replica::{Deferred, Replica};
 use super::settings::large_write_us;
@@ -36,6 +37,7 @@ impl Replica {
             });
             self.open_save = Some(Save { id, ..Save::default() });
         }
+        self.saved_chosen = (chosen, now_us);
         let save = self.open_save.as_mut().expect("it was created above");
         save.chosen = chosen;
         save
@@ -67,6 +69,18 @@ impl Replica {
     pub(super) fn sync_if_idle(&mut self) {
         if self.unsaved.is_empty() {
             self.save();
+        }
+    }
+
+    /// Saves a standby's chosen index if no further entry has done so. After a restart, no leader may be left to
+    /// tell it, and a node refuses all logins until it has applied its last change of users again.
+    pub(super) fn save_chosen_on_standby(&mut self) {
+        let (saved, at_us) = self.saved_chosen;
+        if saved < self.chosen
+            && self.now_us >= at_us + self.settings.heartbeat_us()
+            && self.members.list.get(self.settings.node).is_some_and(Member::is_standby)
+        {
+            self.sync_if_idle();
         }
     }
 

@@ -211,6 +211,21 @@ fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() 
 }
 
 #[test]
+fn a_standby_that_restarts_after_a_last_change_of_users_accepts_the_login() {
+    let mut cluster = start_with(&secured_settings("password.txt"), 1, 1);
+    assert_eq!(call(&cluster, 0, "ACL SETUSER late on >secret"), "OK");
+    wait_for_entries(&cluster, 1);
+    cluster.kill(0);
+    eventually("the standby misses its master", || {
+        cluster.report(1)?.text("trouble").contains("follows no master").then_some(())
+    });
+    cluster.kill(1);
+    cluster.start_node(1);
+    cluster.wait_until_loaded(1);
+    arakoon(&cluster, TAKEOVER).succeeds_with(&["ACL SETUSER", "has taken over"]);
+}
+
+#[test]
 fn a_standby_without_a_recent_write_shows_the_time_of_its_snapshot() {
     let mut cluster = start_with("", 1, 1);
     cluster.kill(0);

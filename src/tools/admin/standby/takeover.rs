@@ -179,7 +179,10 @@ fn judge(survey: &Survey) -> anyhow::Result<Situation> {
     // Such a node runs, and may be the master.
     let is_refused = survey.failures.values().any(|it| matches!(it, ClientError::Refused(_)));
     ensure!(!is_refused, "a node refuses this command, so nothing was changed:{failures}");
-    ensure!(newest.is_some(), "no node with data answers, so nothing was changed:{failures}");
+    ensure!(
+        newest.is_some(),
+        "no node with data answers, so nothing was changed. Start the standby, or run `arakoon recover` on a survivor:{failures}"
+    );
     ensure!(!standby.is_empty(), "the cluster has no standby; see `arakoon recover`");
     // In the middle of a switch, the votes are in both regions, and either can be lost.
     let has_majority = |names: &[String]| 2 * answering(names).len() > names.len();
