@@ -29,7 +29,7 @@ use crate::command::scopes;
 use crate::keyspace::ChannelMessage;
 use crate::keyspace::subscribers::{Group, Scope, Summary, Update};
 use crate::node::{Handle, PeerMessage, Publication, Role, Status};
-use crate::paxos::{Ballot, NodeId};
+use crate::paxos::{Ballot, NodeId, NodeSet};
 use crate::planted;
 use crate::proxy::resumption::Position;
 use crate::server::clients::mailbox::Kind;
@@ -94,6 +94,11 @@ impl Broker {
         if self.links.peers.get().is_some() {
             self.outgoing.lock().members = (nodes, voters);
         }
+    }
+
+    /// Says which of the other nodes are the standby.
+    pub fn set_standbys(&self, standbys: NodeSet) {
+        self.outgoing.lock().standbys = standbys;
     }
 
     /// Gives the broker its node, before any client connects.

@@ -4,7 +4,8 @@
 //! it to theirs and acknowledge it with the number of receivers. A node that is unreachable or too
 //! slow counts as having none. Until it responds again, publishers wait for it only if it is needed
 //! for a majority. With neither a majority nor the read lease, this node may no longer be the
-//! master, and the publisher gets UNCERTAIN.
+//! master, and the publisher gets UNCERTAIN. A standby gets the messages too, but is neither awaited nor
+//! counted.
 //!
 //! The messages of one pipeline travel in batches, each with one frame and at most one acknowledgement.
 //! Those of a log entry travel in the log, and the master only announces their place in its order
@@ -28,7 +29,7 @@ use crate::command::scopes::of_channel;
 use crate::keyspace::subscribers::Summary;
 use crate::keyspace::{ChannelMessage, Published};
 use crate::node::PeerMessage;
-use crate::paxos::{Ballot, Index, NodeId};
+use crate::paxos::{Ballot, Index, NodeId, NodeSet};
 use crate::server::clients::registry::Client;
 
 /// How long a publisher waits for acknowledgements, in microseconds.
@@ -49,6 +50,8 @@ const MESSAGE_OVERHEAD_BYTES: usize = 8;
 pub(super) struct Outgoing {
     /// The other members, and the number of members with a vote.
     pub members: (Vec<NodeId>, usize),
+    /// Those of the other members that are the standby.
+    pub standbys: NodeSet,
     pub census: Census,
     /// The deliveries for each channel of this node's last entry with messages, unless the subscription table
     /// has counted them. The flag marks a shard channel.
@@ -219,7 +222,11 @@ impl Outgoing {
         self.next = number.wrapping_add(1);
         let receivers = sequence.add_direct(batch);
         let (mut unanswered, frame) = (self.members.0.clone(), encode(Some(number), batch));
-        unanswered.retain(|node| self.send_batch(links, *node, &frame));
+        unanswered.retain(|node| {
+            let is_standby = self.standbys.contains(*node);
+            let has_declined = is_standby && self.uninterested.contains(node);
+            !has_declined && self.send_batch(links, *node, &frame) && !is_standby
+        });
         self.receipts.insert(number, Receipt { receivers, nodes: 1, unanswered, publisher });
         self.window_bytes += bytes;
         let until_us = now_us + REPLY_TIMEOUT_US + self.window_bytes as u64 / BYTES_PER_US;

@@ -123,6 +123,8 @@ impl PeerLinks {
             self.peers.set_membership(&membership);
             let voters = membership.iter().filter(|(_, member)| member.votes()).count();
             self.shared.pubsub.set_members(membership.other_ids().collect(), voters);
+            let standbys = membership.iter().filter(|(_, member)| member.is_standby());
+            self.shared.pubsub.set_standbys(standbys.map(|(id, _)| id).collect());
             if let Some(stored) = ClusterIdentity::of_members(&membership) {
                 let has_new_role =
                     membership.own().is_witness() != self.at_start.own().is_witness();

@@ -78,6 +78,20 @@ fn a_silent_node_is_waited_for_once() {
 }
 
 #[test]
+fn a_standby_gets_the_messages_that_it_wants_but_is_neither_awaited_nor_counted() {
+    let (broker, frames) = broker(&[1, 2, 3]);
+    broker.set_members(vec![NodeId(1), NodeId(2), NodeId(3)], 2);
+    broker.set_standbys([NodeId(2), NodeId(3)].into_iter().collect());
+    broker.handle_message(NodeId(3), PeerMessage::WantsMessages { number: 1, is_wanted: false });
+    let (first, second) = (publish(&broker), publish(&broker));
+    assert_eq!(frames.lock().len(), 4);
+    answer(&broker, 1, first, 3);
+    assert_eq!(broker.received(first, false), Received::By(vec![3]));
+    answer(&broker, 2, second, 5);
+    assert_eq!(broker.received(second, true), Received::Unconfirmed(vec![0]));
+}
+
+#[test]
 fn without_a_majority_delivery_is_unconfirmed() {
     let (broker, _) = broker(&[]);
     let number = publish(&broker);
