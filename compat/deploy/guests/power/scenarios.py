@@ -242,9 +242,14 @@ class Tool(Scenario):
             began = guest.now()
             guest.run(f"arakoon {shlex.join(self.arguments)} >output 2>&1 || ! cat output")
             self.finished = guest.now()
+            later = self.go_on(guest)
         flushes = range(began, self.finished)
         parts = [Stage(name, flushes, is_inside) for name, is_inside in self.parts().items()]
-        return [Stage(f"`{self.arguments[0]}`", flushes), *parts]
+        return [Stage(f"`{self.arguments[0]}`", flushes), *parts, *later]
+
+    def go_on(self, guest: Guest) -> list[Stage]:
+        """Records what follows the tool in the same boot."""
+        return []
 
     def parts(self) -> dict[str, Callable[[], bool]]:
         """Names the parts of the tool's work, each with a test of whether the files show it in progress."""
@@ -278,6 +283,13 @@ class Restore(Tool):
             "the writing of the store": lambda: bool(self.files("store/*")) and not self.files("heads/*"),
             "the writing of the other files": lambda: bool(self.files("heads/*") and self.files("restore-incomplete")),
         }
+
+    def go_on(self, guest: Guest) -> list[Stage]:
+        guest.start_node()
+        with self.ledger.writing("n1"):
+            self.ledger.wait_for(10)
+            guest.kill()
+        return [Stage("the first start with the restored store", range(self.finished, guest.now()))]
 
     def check(self, flush: int, counts: Counts) -> None:
         if self.files("restore-incomplete"):
