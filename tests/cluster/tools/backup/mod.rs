@@ -144,7 +144,7 @@ fn a_gap_is_reported_and_retention_drops_the_range_before_it() {
     }
     let extend_copy = "backup --config cluster.toml --to copy";
     arakoon(&cluster, extend_copy).fails_with(&["saved and verified", "has lost files"]);
-    arakoon(&cluster, extend_copy).succeeds_with(&["cannot be restored"]);
+    arakoon(&cluster, extend_copy).succeeds_with(&["has lost 1 of its files"]);
     let history = "history --from backup --key key";
     arakoon(&cluster, history).fails_with(&["Listed ", "the list may be incomplete"]);
     arakoon(&cluster, &format!("{history} --until {before}")).succeeds_with(&["Listed 1 write."]);
