@@ -94,12 +94,12 @@ fn an_export_needs_a_snapshot_only_from_the_master() {
 }
 
 #[test]
-fn an_export_fails_with_the_cause_if_no_snapshot_can_be_written() {
+fn an_export_works_while_no_snapshot_can_be_written() {
     let mut cluster = Cluster::single_node();
     let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
     ask(&cluster, &["SET", "key", "value"]);
     if let Some(_disk) = restart_with_full_disk(&mut cluster, 0) {
-        arakoon(&cluster, &export).fails_with(&["No space left", "FAILOVER"]);
+        arakoon(&cluster, &export).succeeds_with(&["1 key"]);
     }
 }
 
