@@ -6,6 +6,8 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use wide::{CmpEq, i8x16};
+
 use super::{Budget, DEPTH_MAX, Exceeded, Number};
 
 /// The work of visiting a value, besides scanning its text.
@@ -180,11 +182,30 @@ impl<'a> Iterator for Children<'a> {
     }
 }
 
+/// Returns the offset of the first quote or backslash. Most strings are so short that a call of `memchr` would
+/// take longer than the search.
+#[inline(always)]
+fn quote_or_backslash(text: &[u8]) -> Option<usize> {
+    const INLINE_BYTES_MAX: usize = 128;
+    let mut at = 0;
+    while at < INLINE_BYTES_MAX
+        && let Some(chunk) = text[at..].first_chunk::<16>()
+    {
+        let chunk = i8x16::new(chunk.map(u8::cast_signed));
+        let is = |byte: u8| chunk.cmp_eq(i8x16::splat(byte.cast_signed()));
+        match (is(b'"') | is(b'\\')).move_mask() {
+            0 => at += 16,
+            mask => return Some(at + mask.trailing_zeros() as usize),
+        }
+    }
+    memchr::memchr2(b'"', b'\\', &text[at..]).map(|found| at + found)
+}
+
 /// Returns the offset behind the string whose opening quote is at `start`.
-#[inline]
+#[inline(always)]
 pub(super) fn string_end(text: &[u8], start: usize) -> usize {
     let mut at = start + 1;
-    while let Some(found) = text.get(at..).and_then(|rest| memchr::memchr2(b'"', b'\\', rest)) {
+    while let Some(found) = text.get(at..).and_then(quote_or_backslash) {
         at += found;
         if text[at] == b'"' {
             return at + 1;
@@ -215,5 +236,18 @@ fn unquote(text: &[u8]) -> Option<Cow<'_, str>> {
     match memchr::memchr(b'\\', content) {
         None => str::from_utf8(content).ok().map(Cow::Borrowed),
         Some(_) => serde_json::from_slice(text).ok().map(Cow::Owned),
+    }
+}
+
+#[test]
+fn a_string_ends_at_its_first_unescaped_quote_at_any_length() {
+    for (before, after) in (0..170).flat_map(|before| [0, 1, 15, 140].map(|it| (before, it))) {
+        for escape in ["", "é", r#"\""#, r"\\"] {
+            let string = format!(r#""{}{escape}{}""#, "x".repeat(before), "y".repeat(after));
+            for rest in ["", r#","another string of the array"]"#] {
+                let text = format!("[{string}{rest}");
+                assert_eq!(string_end(text.as_bytes(), 1), 1 + string.len(), "{text}");
+            }
+        }
     }
 }
