@@ -6,6 +6,7 @@ use fastrand::Rng;
 use resp::Reply;
 
 use crate::support::client::Client;
+use crate::support::map::traffic_of;
 
 /// Enough for an approximate search.
 const DOCUMENTS: usize = 4500;
@@ -59,8 +60,12 @@ struct Indexed {
 }
 
 impl Indexed {
-    fn new(algorithm: &str, mut vector: impl FnMut() -> Vec<f32>) -> Indexed {
-        let mut indexed = Indexed { client: Client::new(), vectors: BTreeMap::new() };
+    fn new(algorithm: &str, vector: impl FnMut() -> Vec<f32>) -> Indexed {
+        Indexed::on(Client::new(), algorithm, vector)
+    }
+
+    fn on(client: Client, algorithm: &str, mut vector: impl FnMut() -> Vec<f32>) -> Indexed {
+        let mut indexed = Indexed { client, vectors: BTreeMap::new() };
         let fields = METRICS.map(|it| {
             format!(
                 "v AS {it} VECTOR {algorithm} 6 TYPE FLOAT32 DIM {DIMENSIONS} DISTANCE_METRIC {it}"
@@ -169,6 +174,29 @@ fn vectors_whose_sketches_overflow_are_not_missed() {
         });
         assert_eq!(found, exact, "{metric}");
     }
+}
+
+#[test]
+fn a_filter_that_refuses_the_nearest_documents_causes_no_exact_scan() {
+    // All tests share the cache of vectors, so this index needs a space that no other has.
+    let mut client = Client::new();
+    for _ in 0..1000 {
+        client.run("SET key 1");
+        client.run("FLUSHDB");
+    }
+    let (rng, mut keys) = (&mut Rng::with_seed(6), 0..);
+    // The filter refuses the nearest 300. The next 300 match, and their sketches cannot tell them apart.
+    let mut indexed = Indexed::on(client, "HNSW", || match keys.next().unwrap() {
+        key @ ..1200 if key % 4 == 0 => noise(rng, 0.01),
+        key @ ..1200 if key % 4 == 1 => noise(rng, 0.001).iter().map(|it| it + 0.5).collect(),
+        _ => noise(rng, 3.0),
+    });
+    let stored = indexed.vectors[&2].clone();
+    assert_eq!(indexed.search("FT.SEARCH", "*=>[KNN 1 @L2 $q]", &stored), [2]);
+    let (misses, traffic) =
+        traffic_of(|| indexed.misses("FT.SEARCH", "L2", "", true, &noise(rng, 0.01)));
+    assert!(misses <= 1, "{misses}");
+    assert!((1..DOCUMENTS * DIMENSIONS * 4 / 2).contains(&traffic.read), "{traffic:?}");
 }
 
 #[test]

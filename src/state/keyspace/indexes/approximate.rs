@@ -123,9 +123,10 @@ impl<'e> Approximation<'e> {
                 return Ok(true);
             }
             (examined, batch) = (examined + batch, 4 * batch);
-            // The limit falls quickly at first, so an earlier forecast would be too high.
+            // The limit falls quickly at first, so an earlier forecast would be too high. The exact scan would
+            // repeat the work so far, because it too must test the near documents that a filter refuses.
             if let Some(limit) = limit_of(nearest).filter(|_| examined >= worth_reading / 16)
-                && examined + bounds.iter().filter(|it| **it <= limit).count() > worth_reading
+                && bounds.iter().filter(|it| **it <= limit).count() > worth_reading + examined
             {
                 nearest.clear();
                 return Ok(false);
