@@ -128,11 +128,6 @@ impl Sketches {
             + self.mean.capacity() * size_of::<f32>()
     }
 
-    /// Returns the number of sketches.
-    pub fn count(&self) -> usize {
-        self.count
-    }
-
     /// Returns whether so many vectors have been written that their mean may have moved. The bounds
     /// still hold, but those of a new list may be closer.
     pub fn is_outdated(&self) -> bool {

@@ -31,6 +31,8 @@ pub(super) struct Loaded {
     /// They are in the order of their keys whatever the history, because a query's charges depend on it.
     places: Vec<Place>,
     keys: Vec<u8>,
+    /// For each vector, the place of the key that has it or once had it.
+    owners: Vec<Range<usize>>,
     vectors: Form,
     /// The number of vectors that no document has any more.
     unused: usize,
@@ -45,6 +47,7 @@ impl Loaded {
             stored_bytes: field.stored_bytes(),
             places: Vec::with_capacity(count),
             keys: Vec::with_capacity(bucket.key_bytes as usize),
+            owners: Vec::with_capacity(count),
             vectors: Form::Whole(Vectors::with_capacity(field, count)),
             unused: 0,
         }
@@ -63,16 +66,13 @@ impl Loaded {
             Form::Whole(all) => all.capacity() * (self.stored_bytes + size_of::<f64>()),
             Form::Sketched(all) => all.bytes(),
         };
-        let place_bytes = self.places.capacity() * size_of::<Place>();
+        let place_bytes = self.places.capacity() * size_of::<Place>()
+            + self.owners.capacity() * size_of::<Range<usize>>();
         BUCKET_OVERHEAD_BYTES + self.keys.capacity() + place_bytes + vector_bytes
     }
 
-    /// Returns the number of vectors, including the unused ones.
-    fn count(&self) -> usize {
-        match &self.vectors {
-            Form::Whole(all) => all.positions().end,
-            Form::Sketched(all) => all.count(),
-        }
+    fn find(&self, key: &[u8]) -> Result<usize, usize> {
+        self.places.binary_search_by(|(other, _)| self.keys[other.clone()].cmp(key))
     }
 
     /// Adds a key that is above all others.
@@ -81,7 +81,7 @@ impl Loaded {
     }
 
     fn insert(&mut self, at: usize, key: &[u8], stored: &[u8]) {
-        let (first_byte, first_vector) = (self.keys.len(), self.count());
+        let (first_byte, first_vector) = (self.keys.len(), self.owners.len());
         self.keys.extend_from_slice(key);
         match &mut self.vectors {
             Form::Whole(all) => {
@@ -90,14 +90,15 @@ impl Loaded {
             }
             Form::Sketched(all) => all.write(first_vector, stored),
         }
-        let place = (first_byte..self.keys.len(), first_vector..self.count());
-        self.places.insert(at, place);
+        let key = first_byte..self.keys.len();
+        self.owners.resize(first_vector + stored.len() / self.stored_bytes, key.clone());
+        self.places.insert(at, (key, first_vector..self.owners.len()));
     }
 
     /// Gives a key these vectors, which may be none, and the bucket the resulting digest.
     pub fn set(&mut self, key: &[u8], (digest, stored): &State) {
         self.digest = *digest;
-        let found = self.places.binary_search_by(|(other, _)| self.keys[other.clone()].cmp(key));
+        let found = self.find(key);
         if let Ok(at) = found {
             let positions = self.places[at].1.clone();
             if positions.len() * self.stored_bytes == stored.len() {
@@ -112,13 +113,14 @@ impl Loaded {
         if !stored.is_empty() {
             self.insert(found.unwrap_or_else(|at| at), key, stored);
         }
-        if 8 * self.unused > self.count() {
+        if 8 * self.unused > self.owners.len() {
             self.compact();
         }
     }
 
     fn compact(&mut self) {
-        let (mut keys, mut count) = (Vec::new(), 0);
+        let mut keys = Vec::new();
+        let mut owners = Vec::with_capacity(self.owners.len() - self.unused);
         let used = self.places.iter().map(|place| place.1.clone());
         self.vectors = match &self.vectors {
             Form::Whole(all) => Form::Whole(all.select(used)),
@@ -126,12 +128,12 @@ impl Loaded {
         };
         for (key, positions) in &mut self.places {
             keys.extend_from_slice(&self.keys[key.clone()]);
-            (*key, *positions) =
-                (keys.len() - key.len()..keys.len(), count..count + positions.len());
-            count = positions.end;
+            *key = keys.len() - key.len()..keys.len();
+            *positions = owners.len()..owners.len() + positions.len();
+            owners.resize(positions.end, key.clone());
         }
         self.places.shrink_to_fit();
-        (self.keys, self.unused) = (keys, 0);
+        (self.keys, self.owners, self.unused) = (keys, owners, 0);
     }
 
     /// Returns each key with the least distance between its vectors and `query`, if those are whole.
@@ -154,7 +156,33 @@ impl Loaded {
 
     /// Returns the key that has the vector at `position`, if any, and the positions of all its vectors.
     pub fn owner(&self, position: usize) -> Option<(&[u8], Range<usize>)> {
-        let (key, positions) = self.places.iter().find(|place| place.1.contains(&position))?;
-        Some((&self.keys[key.clone()], positions.clone()))
+        let key = &self.keys[self.owners[position].clone()];
+        let (_, positions) = &self.places[self.find(key).ok()?];
+        positions.contains(&position).then(|| (key, positions.clone()))
+    }
+}
+
+#[test]
+fn each_vector_in_use_leads_to_its_key() {
+    use std::collections::BTreeMap;
+
+    use crate::search::{Algorithm, Element, Metric};
+    let (element, metric, algorithm) = (Element::Float32, Metric::L2, Algorithm::Hnsw);
+    let field = VectorField { element, dimensions: 1, metric, algorithm, options: Vec::new() };
+    let mut list = Loaded::new(&field, &Bucket::default()).sketched(&field);
+    let (mut counts, mut rng) = (BTreeMap::new(), fastrand::Rng::with_seed(1));
+    for _ in 0..1000 {
+        let (key, count) = (vec![b'k'; rng.usize(..40)], rng.usize(..3));
+        list.set(&key, &([0; 32], vec![0; 4 * count].into()));
+        counts.insert(key, count);
+        counts.retain(|_, count| *count > 0);
+        let mut found = BTreeMap::new();
+        for position in 0..list.owners.len() {
+            if let Some((key, positions)) = list.owner(position) {
+                assert_eq!(positions.len(), counts[key]);
+                *found.entry(key.to_vec()).or_default() += 1;
+            }
+        }
+        assert_eq!(found, counts);
     }
 }
