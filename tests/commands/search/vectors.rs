@@ -209,7 +209,11 @@ fn a_search_sees_every_write_while_the_data_drifts() {
     let mut indexed = Indexed::new("HNSW", || vector(rng, 0));
     for age in 0..3 * DOCUMENTS {
         let (old, new) = (age, if age % 3 == 0 { age + 1 } else { DOCUMENTS + age });
-        let written = vector(rng, age);
+        let mut written = vector(rng, age);
+        if age % 50 == 0 {
+            // An approximate search may miss one of several near vectors, but not one that is far from all others.
+            written.iter_mut().zip(noise(rng, 5.0)).for_each(|(element, noise)| *element += noise);
+        }
         if new != age + 1 {
             indexed.client.run(&format!("DEL {old}"));
             indexed.vectors.remove(&old);
