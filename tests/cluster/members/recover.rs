@@ -9,6 +9,7 @@ use test_support::{Cluster, NodeConfig, eventually, program, run};
 use super::zones::{WITNESS, start, wait_for_suspended};
 use super::{join, wait_for_members};
 use crate::operations::recover::{recover, set};
+use crate::tools::arakoon;
 
 fn lose(cluster: &mut Cluster, node: usize) {
     cluster.kill(node);
@@ -39,6 +40,26 @@ fn list_nodes(cluster: &Cluster, nodes: &[usize]) {
 
 fn path(path: &Path) -> String {
     path.to_str().expect("the path is text").to_owned()
+}
+
+#[test]
+fn status_does_not_take_a_majority_of_lost_disks_for_an_upgrade() {
+    let mut cluster = Cluster::start();
+    set(&cluster, "paid");
+    let (survivor, line) = (cluster.master(), "status --config cluster.toml");
+    let others: Vec<_> = (0..3).filter(|node| *node != survivor).collect();
+    others.iter().for_each(|node| lose(&mut cluster, *node));
+    cluster.stop(survivor);
+    cluster.start_node(survivor);
+    others.iter().for_each(|node| cluster.start_node(*node));
+    let is_empty = |node: &usize| {
+        let info = cluster.call(*node, &["INFO", "arakoon"]);
+        matches!(info, Ok(Reply::Bulk(text)) if String::from_utf8_lossy(&text).contains("cluster_version:0"))
+    };
+    eventually("status asks for a majority", || {
+        let advice = ["until a majority of the nodes elects one"];
+        (others.iter().all(is_empty) && arakoon(&cluster, line).has(&advice)).then_some(())
+    });
 }
 
 #[test]

@@ -135,7 +135,10 @@ fn summary(cluster: &ClusterStatus) -> String {
              others\nwith the directories that they have, which hold its later writes.\n"
                 .to_owned()
         }
-        None if cluster.reachable().any(|(_, it)| it.versions.is_below_serving()) => {
+        // An empty node has version 0, which no raise would change.
+        None if (cluster.reachable())
+            .any(|(_, it)| it.last_index > 0 && it.versions.is_below_serving()) =>
+        {
             "\nNo master: clients get LOADING until a majority of the nodes has raised the cluster version.\n"
                 .to_owned()
         }
