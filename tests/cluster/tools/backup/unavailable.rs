@@ -84,13 +84,12 @@ fn the_log_is_saved_even_if_no_node_can_write_a_snapshot() {
 }
 
 #[test]
-fn an_export_needs_a_snapshot_only_from_the_master() {
+fn an_export_makes_no_node_write_a_snapshot() {
     let cluster = Cluster::start_with(LONG_LEASE);
     let export = format!("export --connect {} --file dump.rdb", cluster.address(0));
     arakoon(&cluster, &export).succeeds_with(&[]);
-    cluster.wait_for_log(cluster.master(), "snapshot written");
     let has_snapshot = |member: &usize| cluster.log(*member).contains("snapshot written");
-    assert_eq!((0..3).filter(has_snapshot).count(), 1);
+    assert_eq!((0..3).filter(has_snapshot).count(), 0);
 }
 
 #[test]
