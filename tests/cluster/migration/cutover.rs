@@ -35,8 +35,17 @@ fn a_client_that_only_deletes_holds_up_the_cutover() {
 
 #[test]
 fn a_writer_that_pauses_for_longer_than_the_import_holds_up_the_cutover() {
+    assert_slow_writer_is_noticed("");
+}
+
+#[test]
+fn a_slow_writer_is_noticed_on_a_source_that_hides_its_clients() {
+    assert_slow_writer_is_noticed("user default on nopass ~* &* +@all -client|list");
+}
+
+fn assert_slow_writer_is_noticed(settings: &str) {
     let cluster = Cluster::single_node();
-    let source = Redis::start("");
+    let source = Redis::start(settings);
     let mut writer = source.connect();
     let mut write = || writer.call(&["INCR", "beats"]).expect("the source replies");
     write();

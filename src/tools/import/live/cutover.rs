@@ -102,7 +102,7 @@ fn time_to_watch(replica: &mut Replica, source: &Source) -> anyhow::Result<Durat
         // An importer that follows has seen the writers' pace, and their stop must be short.
         if !source.follow {
             let clients = shard.server.call(0, &["CLIENT", "LIST", "TYPE", "normal"])?;
-            time = time.max(time_until_clients_rest(text(&clients).unwrap_or_default()));
+            time = time.max(time_until_clients_rest(text(&clients)));
         }
     }
     Ok(time)

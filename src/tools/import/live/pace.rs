@@ -40,8 +40,10 @@ impl Pace {
 }
 
 /// Returns the time within which a client in the source's CLIENT LIST could write again, if its last command may
-/// have been a write. This finds a writer whose pause is longer than the import.
-pub(super) fn time_until_clients_rest(list: &str) -> Duration {
+/// have been a write. This finds a writer whose pause is longer than the import. If the source refuses the list, any
+/// client may just have written.
+pub(super) fn time_until_clients_rest(list: Option<&str>) -> Duration {
+    let Some(list) = list else { return Duration::from_millis(PAUSE_MS_MAX) };
     let left_ms = |line: &str| {
         let field = |name| line.split(' ').find_map(|it: &str| it.strip_prefix(name));
         let spec = find_full(field("cmd=")?.as_bytes())?;
@@ -62,7 +64,7 @@ fn only_a_recent_writer_among_the_clients_is_waited_for() {
     for (idle_s, command, expected_s) in
         [(0, "NULL", 0), (3, "incr", 7), (1, "evalsha", 9), (0, "exec", 10)]
     {
-        let time = time_until_clients_rest(&(others.clone() + &client(idle_s, command)));
+        let time = time_until_clients_rest(Some(&(others.clone() + &client(idle_s, command))));
         assert_eq!(time.as_secs(), expected_s, "{command}");
     }
 }
