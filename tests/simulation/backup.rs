@@ -18,7 +18,7 @@ use arakoon_replication::node::startup::StartError;
 use arakoon_replication::paxos::{Incarnation, Index, NodeId};
 use arakoon_replication::transaction_log::Options;
 use arakoon_state::disk::{Disk, Open, SimulatedDisk};
-use arakoon_state::keyspace::{ClusterRecord, Identity};
+use arakoon_state::keyspace::{ClusterRecord, Identity, OriginKind};
 use arakoon_state::store::{
     EngineChoice, MemoryEngine, MemoryFile, Store, StoreLocation, StoreOptions,
 };
@@ -302,6 +302,7 @@ impl World {
             cluster_file: Vec::new(),
         };
         let destination = Destination {
+            kind: OriginKind::Restore,
             cluster_id: "simulated".to_owned(),
             reached: restore::reached(backup, replayed),
             cluster,

@@ -98,20 +98,28 @@ pub fn temporary_store(directory: &Path, memory_bytes: u64) -> anyhow::Result<St
         boot_id: String::new(),
         boot_clock_ms: || 0,
     };
-    open_for_replay(memory.store, location)
+    open_offline_store(memory.store, StoreOptions::for_replay, location)
 }
 
-/// Creates the node's own store for a restore. The directory `log` must exist.
-pub fn store_to_restore(options: &ServerOptions) -> anyhow::Result<Store> {
+/// Creates the node's own store for a restore or an import, whose memory `divide` divides anew. The directory
+/// `log` must exist.
+pub fn store_to_fill(
+    options: &ServerOptions,
+    divide: fn(StoreOptions) -> StoreOptions,
+) -> anyhow::Result<Store> {
     let memory = MemoryPlan::for_node(&options.config, options.node());
     let location = store_location(options.node(), &memory)?;
-    open_for_replay(memory.store, location)
+    open_offline_store(memory.store, divide, location)
 }
 
-fn open_for_replay(options: StoreOptions, location: StoreLocation) -> anyhow::Result<Store> {
+fn open_offline_store(
+    options: StoreOptions,
+    divide: fn(StoreOptions) -> StoreOptions,
+    location: StoreLocation,
+) -> anyhow::Result<Store> {
     // A flush to sled holds a copy of its rows.
     let has_tables = matches!(location.engine, EngineChoice::Tables { .. });
-    let store = Store::open(if has_tables { options.for_replay() } else { options }, location)?.0;
+    let store = Store::open(if has_tables { divide(options) } else { options }, location)?.0;
     store.keep_garbage()?;
     Ok(store)
 }

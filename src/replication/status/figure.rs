@@ -155,16 +155,23 @@ impl Figure for SnapshotTransfer {
 impl Figure for ClusterOrigin {
     fn to_text(&self) -> String {
         let ClusterOrigin { kind, made_ms, data_ms, index, ids_ms } = self;
-        let command = if *kind == OriginKind::Restore { "restore" } else { "recover" };
+        let command = match kind {
+            OriginKind::Recover => "recover",
+            OriginKind::Restore => "restore",
+            OriginKind::Import => "import",
+        };
         format!(
             "command={command},time_ms={made_ms},data_ms={data_ms},index={index},ids_ms={ids_ms}"
         )
     }
 
     fn from_text(text: &str) -> Option<ClusterOrigin> {
-        let is_restore = attribute::<String>(text, "command")? == "restore";
         Some(ClusterOrigin {
-            kind: if is_restore { OriginKind::Restore } else { OriginKind::Recover },
+            kind: match attribute::<String>(text, "command")?.as_str() {
+                "restore" => OriginKind::Restore,
+                "import" => OriginKind::Import,
+                _ => OriginKind::Recover,
+            },
             made_ms: attribute(text, "time_ms")?,
             data_ms: attribute(text, "data_ms")?,
             index: attribute(text, "index")?,

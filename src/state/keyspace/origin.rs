@@ -1,4 +1,4 @@
-//! The origin of a cluster that `arakoon recover` or `restore` has made from another cluster's data.
+//! The origin of a cluster that `arakoon recover`, `restore` or `import` has made from another one's data.
 //!
 //! Clients of the old cluster may have seen writes that the data lacks. The origin has the values
 //! from which the new cluster counts on, so that no version, number or id of those writes recurs.
@@ -31,6 +31,8 @@ pub enum OriginKind {
     Recover,
     /// `arakoon restore`.
     Restore,
+    /// `arakoon import` into a stopped node, from cluster version 10 on.
+    Import,
 }
 
 /// How a cluster was made from another one's data. Times are in ms since the epoch.

@@ -1,4 +1,4 @@
-//! A store into which a backup is replayed. It has no clients, so it writes as little as it can.
+//! A store into which a backup is replayed, or a file imported. It has no clients, so it writes as little as it can.
 
 use super::options::StoreOptions;
 use super::rows::StoreError;
@@ -13,6 +13,17 @@ impl StoreOptions {
     /// merge. The caller must flush each frozen memtable before it applies the next entry.
     pub fn for_replay(self) -> StoreOptions {
         let moved_bytes = (self.cache_bytes / 2).min(MOVED_BYTES_MAX);
+        self.with_one_memtable(moved_bytes)
+    }
+
+    /// Like [`StoreOptions::for_replay`], but without a row cache. An import rarely reads a flushed row, so
+    /// caching each would be wasted.
+    pub fn for_import(self) -> StoreOptions {
+        let moved_bytes = self.cache_bytes.min(MOVED_BYTES_MAX);
+        StoreOptions { cache_bytes: 0, ..self.with_one_memtable(moved_bytes) }
+    }
+
+    fn with_one_memtable(self, moved_bytes: u64) -> StoreOptions {
         let memtables_bytes_max = self.memtables_bytes_max + moved_bytes as usize;
         StoreOptions {
             cache_bytes: self.cache_bytes - moved_bytes,

@@ -1,21 +1,26 @@
 //! `arakoon import`, which copies data from Redis into a cluster.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::bail;
 use clap::{ArgGroup, Args};
 
 use super::cluster_args::ClusterArgs;
-use super::path_parser;
+use super::restore::NewNode;
+use super::{owner, path_parser};
+use crate::backup::restore;
 use crate::client::ClientOptions;
+use crate::config::parse_memory;
+use crate::directory::ServerOptions;
 use crate::import::{self, Existing, Options, Source};
 use crate::net::ClientTlsOptions;
-use crate::terminal::{print, stop_signals};
+use crate::terminal::{clean_up_at_signal, print, shell_word, stop_signals};
 
 /// Arguments of `arakoon import`. Exactly one argument of the group `input` must be given.
 #[derive(Args, Debug)]
 #[command(group = ArgGroup::new("input").required(true))]
+#[command(group = ArgGroup::new("stopped").conflicts_with_all(["from", "connect", "replace", "merge"]))]
 pub struct ImportArgs {
     /// An RDB file or an append-only file, with or without gzip, or the directory of an append-only
     /// file. `-` reads standard input.
@@ -38,12 +43,31 @@ pub struct ImportArgs {
     /// or else /var/tmp.
     #[arg(long, value_name = "DIR", value_parser = path_parser())]
     spool_dir: Option<PathBuf>,
+    /// The stopped node that receives the data.
+    #[command(flatten)]
+    new_node: NewNodeArgs,
     /// The running server to copy, and how to reach it.
     #[command(flatten)]
     source: SourceArgs,
     /// The cluster that receives the data.
     #[command(flatten)]
     cluster: ClusterArgs,
+}
+
+/// The options for a stopped node in place of a running cluster.
+#[derive(Args, Debug)]
+#[command(next_help_heading = "Starting a new cluster from a file, which is faster")]
+struct NewNodeArgs {
+    /// Write the empty directory of this stopped node of --config. The other nodes copy the data from it.
+    #[arg(long, value_name = "NAME", group = "stopped", requires = "config")]
+    node: Option<String>,
+    /// Write this empty directory of a standalone node, which `arakoon serve --dir` then runs.
+    #[arg(long, group = "stopped", conflicts_with = "config", value_parser = path_parser())]
+    dir: Option<PathBuf>,
+    /// The memory that the import may use, such as 4GiB. Defaults to the node's `memory` in the
+    /// config, or else to that of the machine or control group.
+    #[arg(long, value_name = "SIZE", value_parser = parse_memory)]
+    memory: Option<u64>,
 }
 
 /// The options for a running server as the input.
@@ -95,6 +119,15 @@ struct SourceArgs {
 }
 
 impl ImportArgs {
+    /// Returns the stopped node that receives the data, if there is one.
+    pub fn new_node(&self) -> Option<NewNode<'_>> {
+        let NewNodeArgs { node, dir, memory } = &self.new_node;
+        let member = self.cluster.config.as_deref().zip(node.as_deref());
+        let is_named = (member.is_some() || dir.is_some()) && !self.dry_run;
+        let dir = dir.as_deref().unwrap_or(Path::new(""));
+        is_named.then_some(NewNode { member, dir, memory: *memory })
+    }
+
     fn options(&self) -> anyhow::Result<Options> {
         // The default is not /tmp, which many systems keep in memory.
         Ok(Options {
@@ -149,6 +182,14 @@ pub fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
     if args.source.follow {
         stop_signals::run_as_service()?;
     }
+    if let Some((path, node)) = args.file.as_deref().zip(args.new_node()) {
+        let options = node.options()?;
+        owner::keep(&options.node().dir)?;
+        clean_up_at_signal()?;
+        let summary = restore::import::run(&options, path, args.skip_unsupported)?;
+        print(&format!("{summary}{}", next_steps(&node, &options)))?;
+        return Ok(ExitCode::SUCCESS);
+    }
     let summary = match (&args.file, args.source.source()) {
         (Some(path), _) => import::file::run(&args.options()?, path)?,
         (None, Some(source)) => import::live::run(&args.options()?, &source)?,
@@ -156,4 +197,21 @@ pub fn run(args: &ImportArgs) -> anyhow::Result<ExitCode> {
     };
     print(&summary.text)?;
     Ok(if summary.would_stop { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+/// Says how to start the cluster whose first node has been written.
+fn next_steps(node: &NewNode, options: &ServerOptions) -> String {
+    let word = |path: &Path| shell_word(&path.display().to_string());
+    let Some((file, name)) = node.member else {
+        return format!("Next, run: arakoon serve --dir {}\n", word(node.dir));
+    };
+    let mut text = format!("Next, run: arakoon serve --config {} --node {name}\n", word(file));
+    if options.membership.names().len() > 1 {
+        text += &format!(
+            "Start the other nodes with empty directories and the same config, without --join and without \
+             `arakoon bootstrap`. They copy the data from {name}, and the cluster serves clients once all its \
+             nodes run.\n"
+        );
+    }
+    text
 }

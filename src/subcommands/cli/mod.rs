@@ -287,6 +287,9 @@ pub fn main() -> ExitCode {
         Command::Restore(args) => allocator::configure(restore::memory_bytes(args)),
         Command::RestoreKeys(args) => allocator::configure(Some(restore_keys::memory_bytes(args))),
         Command::Export(args) => allocator::configure(Some(export::memory_bytes(args))),
+        Command::Import(args) if let Some(node) = args.new_node() => {
+            allocator::configure_for_import(node.memory_bytes())
+        }
         Command::Proxy(_) => allocator::configure_frugally(),
         Command::Backup(_) | Command::History(_) | Command::RedisServer(_) => {
             allocator::configure(Some(usable_bytes()))

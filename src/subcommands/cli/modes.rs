@@ -52,9 +52,22 @@ const UNNEEDED: &[Rule] = &[
     ("import", CREDENTIALS, |it| has(it, "dry_run"), "has no effect with --dry-run"),
     (
         "import",
-        "connect config replace verify_keys",
+        "connect config node dir replace verify_keys",
         |it| has(it, "dry_run"),
         "has no effect with --dry-run",
+    ),
+    ("import", CREDENTIALS, names_stopped_node, "has no effect with --node or --dir"),
+    (
+        "import",
+        "spool_dir",
+        |it| names_stopped_node(it) && !has(it, "dry_run"),
+        "has no effect with --node or --dir",
+    ),
+    (
+        "import",
+        "memory",
+        |it| !names_stopped_node(it) || has(it, "dry_run"),
+        "has no effect unless a stopped node is written",
     ),
     ("import", "from_key", |it| has(it, "file"), "has no effect with --file"),
     ("proxy", "socket_mode", |it| !listens_on(it, true), "has no effect without a Unix socket"),
@@ -90,6 +103,10 @@ fn has(matches: &ArgMatches, id: &str) -> bool {
 
 fn is_standalone(matches: &ArgMatches) -> bool {
     !has(matches, "config") && !has(matches, "join")
+}
+
+fn names_stopped_node(matches: &ArgMatches) -> bool {
+    has(matches, "node") || has(matches, "dir")
 }
 
 fn listens_on(matches: &ArgMatches, is_path: bool) -> bool {

@@ -1,7 +1,7 @@
 //! `arakoon restore`: writes the data directory of the first node of a new cluster from a backup.
 
 use std::net::Ipv4Addr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
@@ -80,7 +80,7 @@ pub struct RestoreArgs {
 
 /// Restores the backup into an empty data directory, and says how to start the cluster.
 pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
-    let options = options(args)?;
+    let options = new_node(args).options()?;
     if !args.trial {
         owner::keep(&options.node().dir)?;
     }
@@ -121,23 +121,48 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<ExitCode> {
 
 /// Returns the memory that the restore may use, or `None` if that is not known in advance.
 pub fn memory_bytes(args: &RestoreArgs) -> Option<u64> {
-    // A config in a pipe can be read only once.
-    if args.config.as_ref().is_some_and(|file| !file.is_file()) {
-        return args.memory;
-    }
-    Some(open::memory_bytes(&options(args).ok()?))
+    new_node(args).memory_bytes()
 }
 
-fn options(args: &RestoreArgs) -> anyhow::Result<ServerOptions> {
-    let mut options = match (&args.config, &args.node) {
-        (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
-        // Any address will do, because a standalone node's directory does not record it.
-        _ => ServerOptions::standalone(Config::single(Ipv4Addr::LOCALHOST.into(), 0, &args.dir)),
-    };
-    for node in &mut options.config.nodes {
-        node.memory_bytes = args.memory.or(node.memory_bytes);
+fn new_node(args: &RestoreArgs) -> NewNode<'_> {
+    let member = args.config.as_deref().zip(args.node.as_deref());
+    NewNode { member, dir: &args.dir, memory: args.memory }
+}
+
+/// The node whose directory a restore or an import writes.
+pub struct NewNode<'a> {
+    /// The config file and the node's name, unless it is a standalone node.
+    pub member: Option<(&'a Path, &'a str)>,
+    /// The directory of a standalone node.
+    pub dir: &'a Path,
+    /// The memory in place of the node's own.
+    pub memory: Option<u64>,
+}
+
+impl NewNode<'_> {
+    /// Returns the memory that the command may use, or `None` if that is not known in advance.
+    pub fn memory_bytes(&self) -> Option<u64> {
+        // A config in a pipe can be read only once.
+        if self.member.is_some_and(|(file, _)| !file.is_file()) {
+            return self.memory;
+        }
+        Some(open::memory_bytes(&self.options().ok()?))
     }
-    Ok(options)
+
+    /// Reads the config, if there is one.
+    pub fn options(&self) -> anyhow::Result<ServerOptions> {
+        let mut options = match self.member {
+            Some((file, name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
+            // Any address will do, because a standalone node's directory does not record it.
+            None => {
+                ServerOptions::standalone(Config::single(Ipv4Addr::LOCALHOST.into(), 0, self.dir))
+            }
+        };
+        for node in &mut options.config.nodes {
+            node.memory_bytes = self.memory.or(node.memory_bytes);
+        }
+        Ok(options)
+    }
 }
 
 /// `cluster_id` is that of the cluster that was backed up.

@@ -85,14 +85,63 @@ pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
     )
     .and_then(|()| sender.finish())
     .map_err(left_open)?;
-    let (totals, size) = (file.totals, Unit::Bytes.amount(file.bytes_read()));
-    drop(file);
-    let seconds = started.elapsed().as_secs_f64();
-    let mut text = format!("Imported {} ({size}) in {seconds:.1} s.\n", totals.content());
-    if totals.misfits > 0 {
-        text += &format!("Skipped {} that did not fit; see above.\n", items(totals.misfits));
+    Ok(Summary { text: Loaded::of(file, started).summary(), would_stop: false })
+}
+
+/// What a complete pass has imported.
+pub(crate) struct Loaded {
+    totals: Totals,
+    bytes: u64,
+    started: Instant,
+}
+
+impl Loaded {
+    fn of(file: FileGroups, started: Instant) -> Loaded {
+        Loaded { totals: file.totals, bytes: file.bytes_read(), started }
     }
-    Ok(Summary { text, would_stop: false })
+
+    pub fn summary(&self) -> String {
+        let (totals, size) = (self.totals, Unit::Bytes.amount(self.bytes));
+        let seconds = self.started.elapsed().as_secs_f64();
+        let mut text = format!("Imported {} ({size}) in {seconds:.1} s.\n", totals.content());
+        if totals.misfits > 0 {
+            text += &format!("Skipped {} that did not fit; see above.\n", items(totals.misfits));
+        }
+        text
+    }
+}
+
+/// An import into the empty store of a stopped node, by the same rules as [`run`].
+pub(crate) struct OfflineImport {
+    file: FileGroups,
+    first: Option<Group>,
+    on_doubt: OnDoubt,
+    started: Instant,
+}
+
+impl OfflineImport {
+    /// Reads the first group, so that an input in the wrong format changes nothing.
+    pub fn open(path: &Path, skips_unsupported: bool) -> anyhow::Result<OfflineImport> {
+        let (misfits, on_doubt) = match skips_unsupported {
+            true => (Misfits::List, OnDoubt::List),
+            false => (Misfits::Stop, OnDoubt::Stop),
+        };
+        let started = Instant::now();
+        let mut file = FileGroups::open(path, "importing", misfits, DATABASES)?;
+        let first = file.next_group()?;
+        Ok(OfflineImport { file, first, on_doubt, started })
+    }
+
+    /// Applies the whole file to `store` at the time `now_ms`, and fills its search indexes.
+    pub fn apply_to(self, store: &Store, now_ms: u64) -> anyhow::Result<Loaded> {
+        let OfflineImport { mut file, first, on_doubt, started } = self;
+        let mut import = StoreImport::begin(store.clone(), now_ms, DATABASES)?;
+        pass_all(&mut file, first, &mut import, on_doubt, |import, group, _| import.queue(group))?;
+        let loaded = Loaded::of(file, started);
+        import.fill_indexes()?;
+        import.finish()?;
+        Ok(loaded)
+    }
 }
 
 /// Applies all that Redis would load from `path` to an empty store at the time `now_ms`, or fails.

@@ -33,6 +33,11 @@ use crate::terminal::progress::print_line;
 /// The exit code of an importer that a signal has ended, as shells use it for Ctrl-C.
 const INTERRUPTED: i32 = 130;
 
+/// The advice for a cluster that has keys which cluster clients cannot see.
+pub(crate) const DATABASES_ADVICE: &str = "Note: some keys are in databases other than 0, which cluster \
+    clients and some viewers cannot use. Set `redis_cluster = false` in [cluster], or start the nodes with \
+    --no-redis-cluster.";
+
 /// The options that both kinds of input share.
 #[derive(Clone)]
 pub struct Options {
@@ -95,10 +100,7 @@ fn advise_on_databases(target: &mut Master) {
     let mut info = |section: &str| info_section(target, section).fields;
     let has_others = info("keyspace").keys().any(|database| database != "db0");
     if has_others && info("cluster").get("cluster_enabled").is_some_and(|it| it == "1") {
-        print_line(
-            "Note: some keys are in databases other than 0, which cluster clients and some viewers cannot \
-             use. Set `redis_cluster = false` in [cluster], or start the nodes with --no-redis-cluster.",
-        );
+        print_line(DATABASES_ADVICE);
     }
 }
 

@@ -1,5 +1,5 @@
 //! Runs commands on a private store, with the code that applies them on a node. That shows what the
-//! cluster would refuse, without changing it, and fills the store of a node that replaces a Redis.
+//! cluster would refuse, without changing it, and fills the store of a node that is not running yet.
 
 use std::path::Path;
 use std::slice;
@@ -11,17 +11,21 @@ use resp::{Protocol, Reply, ReplyDecoder};
 use super::group::{BATCH_BYTES, Group};
 use super::scratch::Scratch;
 use super::undetermined::Imported;
-use crate::command::apply::{Ending, Mode, Options, Replies, apply_batch};
-use crate::command::batch::{encode_command, seal};
-use crate::keyspace::{CLUSTER_VERSION, DATABASES_MAX, DATABASES_MIN};
+use crate::command::apply::{Effects, Ending, Mode, Options, Replies, apply_batch};
+use crate::command::arakoon::import::GatheredSet;
+use crate::command::batch::{EXPIRED_PER_CLOCK_MAX, encode_clock, encode_command, seal};
+use crate::keyspace::{CLUSTER_VERSION, DATABASES_MAX, DATABASES_MIN, IndexState, Meta};
 use crate::store::{
     EngineChoice, EntryRows, FlushProgress, RealFile, Store, StoreLocation, StoreOptions,
 };
+use crate::terminal::progress::{Progress, Unit};
 
 /// The time at which a trial runs. It is fixed, so that every run has the same results.
 const STAMP_MS: u64 = 1;
 const CACHE_BYTES: u64 = 16 << 20;
 const MEMTABLES_BYTES: usize = 128 << 20;
+
+const DISK_FULL: &str = "the disk is full; free some space";
 
 /// A store that stays empty.
 pub(super) struct EmptyStore(Store);
@@ -91,11 +95,20 @@ pub(super) struct StoreImport {
     calls: u64,
     queued: Vec<Group>,
     queued_bytes: usize,
+    /// A new sorted set whose members are still arriving. No group is queued meanwhile.
+    gathered: Option<GatheredSet>,
 }
 
 impl StoreImport {
     pub fn begin(store: Store, stamp_ms: u64, databases: u32) -> anyhow::Result<StoreImport> {
-        let import = StoreImport { store, stamp_ms, calls: 0, queued: Vec::new(), queued_bytes: 0 };
+        let import = StoreImport {
+            store,
+            stamp_ms,
+            calls: 0,
+            queued: Vec::new(),
+            queued_bytes: 0,
+            gathered: None,
+        };
         if databases as usize > DATABASES_MIN {
             import.run(&format!("CONFIG SET databases {databases}"))?;
         }
@@ -103,11 +116,67 @@ impl StoreImport {
         Ok(import)
     }
 
-    /// Adds a group. Small groups share an entry, which spreads its cost.
+    /// Adds a group. It need not be atomic, because the store is discarded after an error.
     pub fn queue(&mut self, group: Group) -> anyhow::Result<()> {
+        let may_gather = |(_, args)| GatheredSet::may_begin_with(args);
+        if self.gathered.is_none() && !group.commands().any(may_gather) {
+            return self.queue_whole(group);
+        }
+        for (database, args) in group.commands() {
+            if !self.gather(database, args)? {
+                let mut single = Group::default();
+                single.push(database, args.to_vec());
+                self.queue_whole(single)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a command has become part of a gathered set. Any other command ends that set.
+    fn gather(&mut self, database: u32, args: &[Bytes]) -> anyhow::Result<bool> {
+        let number = database.try_into()?;
+        if self.gathered.as_mut().is_some_and(|set| set.add(number, args)) {
+            return Ok(true);
+        }
+        self.write_gathered()?;
+        if let Some(set) = GatheredSet::begin(number, args, self.store.options().memtable_bytes)
+            && self.read(database, &[b"EXISTS", &args[1]])? == Reply::Integer(0)
+        {
+            self.gathered = Some(set);
+        }
+        Ok(self.gathered.is_some())
+    }
+
+    fn write_gathered(&mut self) -> anyhow::Result<()> {
+        let Some(set) = self.gathered.take() else { return Ok(()) };
+        let (index, mut rows) = (self.store.applied() + 1, self.store.entry());
+        set.write(&mut rows, index)?;
+        rows.commit(index);
+        ensure!(self.flush()?, DISK_FULL);
+        Ok(())
+    }
+
+    /// Small groups share an entry, which spreads its cost.
+    fn queue_whole(&mut self, group: Group) -> anyhow::Result<()> {
         self.queued_bytes += group.bytes();
         self.queued.push(group);
         if self.queued_bytes >= BATCH_BYTES { self.apply_queued() } else { Ok(()) }
+    }
+
+    /// Does the background work of a cluster until the search indexes have all documents.
+    pub fn fill_indexes(&mut self) -> anyhow::Result<()> {
+        self.apply_queued()?;
+        let start = || Progress::start("filling the search indexes", Unit::Items("steps"), None);
+        let mut progress = None;
+        while Meta::read(&self.store.read())?.indexes == IndexState::Filling {
+            let mut item = BytesMut::new();
+            encode_clock(&mut item, EXPIRED_PER_CLOCK_MAX);
+            let (_, rows) = apply_item(&self.store, self.stamp_ms, item)?;
+            rows.commit(self.store.applied() + 1);
+            ensure!(self.flush()?, DISK_FULL);
+            progress.get_or_insert_with(start).add(1);
+        }
+        Ok(())
     }
 
     pub fn finish(mut self) -> anyhow::Result<()> {
@@ -116,6 +185,7 @@ impl StoreImport {
     }
 
     fn apply_queued(&mut self) -> anyhow::Result<()> {
+        self.write_gathered()?;
         let groups = std::mem::take(&mut self.queued);
         self.queued_bytes = 0;
         // Together, the groups may exceed the budget of one command.
@@ -126,7 +196,7 @@ impl StoreImport {
                 }
             }
         }
-        ensure!(self.flush()?, "the disk is full; free some space");
+        ensure!(self.flush()?, DISK_FULL);
         Ok(())
     }
 
@@ -201,14 +271,23 @@ fn apply(
 ) -> anyhow::Result<(Reply, bool, EntryRows)> {
     let mut item = BytesMut::new();
     encode_command(&mut item, database, args);
-    let (index, batch) = (store.applied() + 1, seal(stamp_ms, 0, 1, &[item]));
-    let mut rows = store.entry();
-    let mode = Mode { cluster_version: CLUSTER_VERSION, ..Mode::read(&rows, Replies::Wanted)? };
-    let mut effects = apply_batch(index, &batch, &mut rows, mode, Options::default())?;
+    let (mut effects, rows) = apply_item(store, stamp_ms, item)?;
     match effects.outcomes.pop().map(|outcome| outcome.ending) {
         Some(Ending::Applied(reply)) => Ok((reply, false, rows)),
         ending => {
             Ok((ending.and_then(Ending::into_reply).context("a command has no reply")?, true, rows))
         }
     }
+}
+
+/// Applies an encoded item as the next log entry, and returns its uncommitted changes.
+fn apply_item(
+    store: &Store,
+    stamp_ms: u64,
+    item: BytesMut,
+) -> anyhow::Result<(Effects, EntryRows)> {
+    let (index, batch) = (store.applied() + 1, seal(stamp_ms, 0, 1, &[item]));
+    let mut rows = store.entry();
+    let mode = Mode { cluster_version: CLUSTER_VERSION, ..Mode::read(&rows, Replies::Wanted)? };
+    Ok((apply_batch(index, &batch, &mut rows, mode, Options::default())?, rows))
 }

@@ -20,8 +20,8 @@ pub enum StartError {
     /// A snapshot cannot be read.
     #[error(transparent)]
     Snapshot(#[from] SnapshotFileError),
-    /// A restore into the directory was interrupted or has failed.
-    #[error("{}: a restore into this directory did not finish; run `arakoon restore` again. To give that restore up, move the directory away, or remove its file restore-incomplete if you have put the old data back", .0.display())]
+    /// A restore or an import into the directory was interrupted or has failed.
+    #[error("{}: a restore or an import into this directory did not finish; run `arakoon restore` again, or `arakoon import`. To give it up, move the directory away, or remove its file restore-incomplete if you have put the old data back", .0.display())]
     UnfinishedRestore(PathBuf),
     /// The config makes a witness of a node that holds data.
     #[error("{}: this node holds data, so the config cannot make it a witness; take the role out of the config, and add a witness with `arakoon member add --role witness`", .0.display())]

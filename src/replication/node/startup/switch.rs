@@ -28,7 +28,7 @@ const UNCOMMITTED: &str = "uncommitted";
 const MOVE_OUT: &str = "move-out";
 const MOVE_IN: &str = "move-in";
 
-/// The file that is in a node's directory while a backup is being restored into it.
+/// The file that is in a node's directory while a backup is being restored into it, or a file imported.
 pub const RESTORE_MARKER: &str = "restore-incomplete";
 
 /// Fails if a restore into `directory` has begun and not finished.

@@ -280,6 +280,11 @@ pub(in crate::command) fn zadd(keyspace: &mut Keyspace, call: Add) -> Outcome {
     })
 }
 
+/// Returns the scores and members of a valid ZADD that has no options.
+pub(super) fn plain_pairs(args: &[Bytes]) -> Option<Vec<(f64, &Bytes)>> {
+    Add::parse(args).ok().filter(Add::ignores_old_score).map(|call| call.pairs)
+}
+
 fn zrem(keyspace: &mut Keyspace, args: &[Bytes]) -> Outcome {
     let mut set = collection(keyspace, &args[1], Type::SortedSet)?;
     let mut removed = 0;

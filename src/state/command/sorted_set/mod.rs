@@ -1,6 +1,7 @@
 //! Commands on sorted sets, whose members are ordered by score and then by their bytes.
 
 pub(crate) mod algebra;
+pub(crate) mod gathering;
 pub mod members;
 pub(crate) mod pops;
 pub(crate) mod ranges;

@@ -18,7 +18,7 @@ const MODES: &[(&str, &[&str])] = &[
     ("member sync", &["f"]),
     ("standby switch", &["--to n"]),
     ("recover", &["--config c --node n"]),
-    ("import", &["--file f", "--from h:1"]),
+    ("import", &["--file f", "--from h:1", "--file f --dir d", "--file f --config c --node n"]),
     ("backup", &["--to b", "--verify b", "--list b"]),
     ("history", &["--from b"]),
     ("restore", &["--from b", "--from b --config c --node n"]),

@@ -62,6 +62,7 @@ pub(super) fn describe_origin(node: &NodeInfo) -> Option<String> {
     let verb = match origin.kind {
         OriginKind::Recover => "recovered",
         OriginKind::Restore => "restored",
+        OriginKind::Import => return Some(format!("imported at {}", format_time(origin.made_ms))),
     };
     let [made, data] = [origin.made_ms, origin.data_ms].map(format_time);
     Some(format!("{verb} at {made} with the data of {data}"))

@@ -25,6 +25,8 @@ use crate::planted::{Bug, plants};
 /// The new cluster of a restored node.
 #[derive(Clone, Debug)]
 pub struct Destination {
+    /// The command that makes it.
+    pub kind: OriginKind,
     /// The `id` in the config of the new cluster.
     pub cluster_id: String,
     /// The result of [`reached`].
@@ -70,14 +72,14 @@ pub fn write(
     destination: &Destination,
     progress: &mut dyn FnMut(Progress),
 ) -> Result<ClusterOrigin, BackupError> {
-    let Destination { cluster_id, reached, mut cluster } = destination.clone();
+    let Destination { kind, cluster_id, reached, mut cluster } = destination.clone();
     if plants(Bug::RestoreKeepsIdentity)
         && let Some(old) = ClusterRecord::read(&replayed.store.read())?
     {
         cluster.identity = old.identity;
     }
     let old = OldState {
-        kind: OriginKind::Restore,
+        kind,
         store: &replayed.store,
         applied: replayed.applied,
         reached,

@@ -23,6 +23,7 @@ use crate::command::audit;
 use crate::command::limits::limit_error;
 use crate::command::outcome::{Failure, Outcome, help_reply};
 use crate::command::parse::{SYNTAX, integer_argument, is, shown};
+pub use crate::command::sorted_set::gathering::GatheredSet;
 use crate::command::spec::access::{EDIT, READ};
 use crate::command::spec::{
     Behaviour, Cost, Flag, Group, Kind, More, Reach, Spec, read_kind, write_kind,

@@ -1,5 +1,7 @@
 //! `arakoon import --file` with files that a real Redis has written.
 
+mod offline;
+
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
