@@ -5,7 +5,8 @@ use test_support::{Client, Cluster, WAIT_TIMEOUT, eventually};
 
 use super::{Server, ask, file, master};
 
-const KEYS: usize = 96;
+/// Their values take more than twice the memtables, so the engine has more of them than a view may keep.
+const KEYS: usize = 192;
 const VALUE_BYTES: usize = 256 << 10;
 
 /// Starts a node whose memtables are smaller than its data.
