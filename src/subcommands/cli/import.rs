@@ -213,5 +213,8 @@ fn next_steps(node: &NewNode, options: &ServerOptions) -> String {
              nodes run.\n"
         );
     }
+    if options.membership.other_region().next().is_some() {
+        text += "Then start the other region with empty directories, and add it with `arakoon member sync`.\n";
+    }
     text
 }

@@ -225,3 +225,11 @@ fn the_config_gives_the_new_cluster_its_users() {
     let refusal = cluster.call(0, &["GET", "key"]).expect("the node replies");
     assert!(matches!(&refusal, Reply::Error(text) if text.starts_with("NOAUTH")), "{refusal:?}");
 }
+
+#[test]
+fn the_next_steps_say_how_to_add_the_standby() {
+    let mut cluster = Cluster::stopped(2, "").without_bootstrap();
+    cluster.set_each_node_settings(&["", "role = \"standby\""]);
+    let log = write_commands(&cluster, ["SET key 1".to_owned()]);
+    import_offline(&cluster, &log, "").succeeds_with(&["Imported", "`arakoon member sync`"]);
+}
