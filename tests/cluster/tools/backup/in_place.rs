@@ -119,7 +119,10 @@ fn the_replay_for_a_list_ends_at_the_next_snapshot() {
     arakoon(&cluster, &with_snapshot).succeeds_with(&[]);
     let (older, first) = (newest_snapshot(&cluster), last_index(&cluster) + 1);
     run(&cluster, "APPEND key:000 a");
+    // A snapshot is due only once the backup has a later write.
+    arakoon(&cluster, BACK_UP).succeeds_with(&[]);
     arakoon(&cluster, &with_snapshot).succeeds_with(&[]);
+    assert_ne!(newest_snapshot(&cluster), older);
     // A replay that went on above the older snapshot would read its damaged part for this write.
     run(&cluster, "APPEND key:100 b; APPEND key:000 c");
     arakoon(&cluster, BACK_UP).succeeds_with(&[]);
