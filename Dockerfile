@@ -1,5 +1,5 @@
 # The image of an Arakoon node. docs/operate/containers.md explains how to run it.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --profile dist --bin arakoon \

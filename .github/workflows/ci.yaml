@@ -32,7 +32,7 @@ jobs:
     timeout-minutes: 360
     # The tests need Debian 12, mount disks, and create network namespaces.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     strategy:
       fail-fast: false
@@ -47,6 +47,9 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$PWD"
       - run: rustup toolchain install
       - run: ${{ matrix.command }}

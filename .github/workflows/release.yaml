@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: 180
     # Debian 12 decides which glibc the program needs. The test of the package creates namespaces.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     env:
       # These variables of the repository name the maintainer of the Debian package.
@@ -35,8 +35,11 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - run: git config --global --add safe.directory "$PWD"
-      - run: apt-get update && apt-get install --yes --no-install-recommends iproute2 npm python3-pip redis-tools
+      - run: apt-get update && apt-get install --yes --no-install-recommends iproute2 python3-pip redis-tools
       - run: rustup toolchain install && rustup component add llvm-tools
       - run: docs/deploy/release --tag "$GITHUB_REF_NAME" ${{ matrix.options }}
       - uses: actions/upload-artifact@v4

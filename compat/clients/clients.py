@@ -15,7 +15,7 @@ HERE = Path(__file__).resolve().parent
 PLACE = HERE.parents[1] / "target" / "compat"
 
 PYTHON = ["redis==8.1.0", "Flask-Caching==2.5.1", "Django==5.2.19", "django-redis==7.0.0"]
-NODE = ["ioredis@6.0.0", "redis@6.3.1"]
+NODE = ["ioredis@6.2.0", "redis@6.4.0"]
 # Debian's packages with Go's libraries put their sources here.
 GO_PATH = Path("/usr/share/gocode")
 GO_LIBRARIES = ["gopkg.in/redis.v5", "github.com/gomodule/redigo"]

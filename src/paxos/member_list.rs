@@ -253,7 +253,7 @@ impl MemberList {
     /// Encodes the list as it is stored in the log, the store and snapshots. The result of a valid
     /// list is below 32 KiB.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(&(FORMAT, self)).expect("writing to memory cannot fail")
+        postcard::to_vec(&(FORMAT, self)).expect("writing to memory cannot fail")
     }
 
     /// Decodes the output of [`MemberList::encode`]. Returns `None` for any other bytes, and for a

@@ -249,8 +249,8 @@ impl RetryingClient {
             return violation("atomic scripts", format!("{undone} failed scripts have written"));
         }
         entries.iter().try_for_each(|entry| self.replay(entry))?;
-        let pair = |pair: &[Reply]| Some((text(&pair[0])?, text(&pair[1])));
-        let stored: BTreeMap<_, _> = keys.chunks_exact(2).filter_map(pair).collect();
+        let pair = |pair: &[Reply; 2]| Some((text(&pair[0])?, text(&pair[1])));
+        let stored: BTreeMap<_, _> = keys.as_chunks::<2>().0.iter().filter_map(pair).collect();
         let is_late = |key: &&String| key.starts_with(EXPIRING) && !stored.contains_key(*key);
         self.unreported = self.replayed.keys().filter(is_late).cloned().collect();
         if !self.replayed.iter().filter(|(key, _)| !is_late(key)).eq(&stored) {
@@ -316,6 +316,6 @@ fn text(reply: &Reply) -> Option<String> {
 fn parse_entry(entry: &Reply) -> Option<(String, BTreeMap<String, String>)> {
     let Reply::Array(parts) = entry else { return None };
     let [id, Reply::Array(fields)] = &parts[..] else { return None };
-    let fields = fields.chunks_exact(2).map(|pair| text(&pair[0]).zip(text(&pair[1])));
+    let fields = fields.as_chunks::<2>().0.iter().map(|pair| text(&pair[0]).zip(text(&pair[1])));
     text(id).zip(fields.collect())
 }

@@ -378,9 +378,9 @@ pub fn compare(node: &OneNode, db: &Bytes, args: &[Bytes], differences: &mut Vec
     let expected_keys = alone.keys(spec, args);
     let modes = [
         Some(Mode::Pipelined),
-        Some(Mode::Transaction).filter(|_| !spec.has(Flag::NoMulti)),
-        Some(Mode::Script).filter(|_| !spec.has(Flag::NoScript)),
-        Some(Mode::Once).filter(|_| spec.is_write() && spec.waits(args).is_none()),
+        (!spec.has(Flag::NoMulti)).then_some(Mode::Transaction),
+        (!spec.has(Flag::NoScript)).then_some(Mode::Script),
+        (spec.is_write() && spec.waits(args).is_none()).then_some(Mode::Once),
     ];
     let mut runs = 0;
     for mode in modes.into_iter().flatten().chain((1..).map(Mode::Proxy)) {

@@ -49,7 +49,7 @@ impl Identity {
             ClusterDescription { version: CLUSTER_VERSION, identity: None, members, list: None };
         let from = (self.member as u8, NodeConfig::name_of(self.member), self.incarnation);
         let hello = (cluster_id, 0_u64, from, to as u8, channel, Some(description));
-        postcard::to_stdvec(&hello).expect("writing to memory cannot fail")
+        postcard::to_vec(&hello).expect("writing to memory cannot fail")
     }
 
     /// Returns the start of a connection to `to`, with a valid handshake or a damaged one.

@@ -62,7 +62,7 @@ fn main() -> Result<()> {
         }
         logs.sort_by(|one, other| one.name.cmp(&other.name));
         let mut packed = GzEncoder::new(Vec::new(), Compression::best());
-        packed.write_all(&postcard::to_stdvec(&logs)?)?;
+        packed.write_all(&postcard::to_vec(&logs)?)?;
         std::fs::write(recording::path(&release, "gz"), packed.finish()?)?;
         if charges.exists() {
             std::fs::remove_file(&charges)?;

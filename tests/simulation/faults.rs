@@ -289,8 +289,8 @@ impl World {
         // The index of the connection that stays up on each link that is cut, or `None` if no
         // connection stays up.
         let whole = self.rng.u8(..3).checked_sub(1).map(usize::from);
-        for from in 0..member_count {
-            for to in 0..member_count {
+        for (from, links) in self.blocked_until_us.iter_mut().enumerate().take(member_count) {
+            for (to, link) in links.iter_mut().enumerate().take(member_count) {
                 let cut = match kind {
                     // Cut one link in one direction.
                     0 => from == node && to == other,
@@ -307,7 +307,7 @@ impl World {
                     // Split the nodes into two groups.
                     _ => (from <= node) != (to <= node),
                 };
-                let blocked = self.blocked_until_us[from][to].iter_mut().enumerate();
+                let blocked = link.iter_mut().enumerate();
                 for (_, blocked) in blocked.filter(|(channel, _)| cut && whole != Some(*channel)) {
                     *blocked = until_us;
                 }

@@ -281,7 +281,7 @@ impl World {
     /// Checks that all nodes apply the same entry at each index.
     pub fn check_applied(&mut self, node: usize, entry: &Entry) {
         let mut hasher = DefaultHasher::new();
-        postcard::to_stdvec(&entry.value).expect("writing to memory cannot fail").hash(&mut hasher);
+        postcard::to_vec(&entry.value).expect("writing to memory cannot fail").hash(&mut hasher);
         let mine = (entry.ballot, hasher.finish());
         let offset = (entry.index.0 - 1).checked_sub(self.skipped_indexes);
         let offset = offset.unwrap_or(entry.index.0 - 1) as usize;

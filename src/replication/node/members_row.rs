@@ -1,8 +1,6 @@
 //! The rows of the store that record the member list, and each member's incarnation (a number that
 //! identifies one lifetime of the member's disk).
 
-use bytes::Buf;
-
 use crate::paxos::MemberList;
 use crate::store::{Rows, RowsMut, StoreError};
 
@@ -30,7 +28,7 @@ pub(crate) fn set_member_list(rows: &mut dyn RowsMut, list: &MemberList) -> Resu
 /// id. The list is empty until the first log entry of the cluster's first leader has been applied.
 pub fn members(rows: &dyn Rows) -> Result<Vec<u64>, StoreError> {
     let row = rows.get(&MEMBERS_ROW)?.unwrap_or_default();
-    Ok(row.chunks_exact(8).map(|mut bytes| bytes.get_u64()).collect())
+    Ok(row.as_chunks::<8>().0.iter().map(|bytes| u64::from_be_bytes(*bytes)).collect())
 }
 
 /// Deletes the member list and the incarnations. Afterwards no member has a vote, as before

@@ -248,11 +248,11 @@ impl PeerMessage {
         let frame = match self {
             PeerMessage::Subscriptions(report) => Ok([&[SUBSCRIPTIONS][..], report].concat()),
             PeerMessage::Scopes { reported, needed } => {
-                postcard::to_stdvec(&(SCOPES, reported, needed))
+                postcard::to_vec(&(SCOPES, reported, needed))
             }
-            PeerMessage::Parameters(changes) => postcard::to_stdvec(&(PARAMETERS, changes)),
-            PeerMessage::StreamEnd(end) => postcard::to_stdvec(&(STREAM_END, end)),
-            _ => postcard::to_stdvec(self),
+            PeerMessage::Parameters(changes) => postcard::to_vec(&(PARAMETERS, changes)),
+            PeerMessage::StreamEnd(end) => postcard::to_vec(&(STREAM_END, end)),
+            _ => postcard::to_vec(self),
         };
         frame.expect("writing to memory cannot fail").into()
     }

@@ -250,6 +250,6 @@ pub(super) async fn reply(stream: &mut (impl AsyncWrite + Unpin), reply: &Reply)
 }
 
 fn put_message(message: &impl Serialize, out: &mut BytesMut) {
-    let payload = postcard::to_allocvec(message).expect("plain data in memory always serializes");
+    let payload = postcard::to_vec(message).expect("plain data in memory always serializes");
     put_frame(&payload, out);
 }

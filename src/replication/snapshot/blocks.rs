@@ -15,7 +15,7 @@ use quick_cache::Weighter;
 use quick_cache::unsync::Cache;
 
 use super::block::Block;
-use super::format::{BLOCK_BYTES, BLOCK_HEADER_BYTES, Fields, HEADER_BYTES, damaged};
+use super::format::{BLOCK_HEADER_BYTES, Fields, HEADER_BYTES, damaged};
 use super::reader::{index_entry, read_exact, stored_size, unpack_block};
 use super::unpacked::{Unpacked, Unpacking};
 use super::{ReadAt, SnapshotError, SnapshotReader};
@@ -67,9 +67,8 @@ impl<F: ReadAt> Blocks<F> {
         unpacking: Option<Unpacking>,
     ) -> Result<Blocks<F>, SnapshotError> {
         let index = read_index(&reader)?;
-        let blocks_max = (cache_bytes as usize / BLOCK_BYTES).min(index.len());
         let copies = Mutex::new(Copies {
-            cache: Cache::with_weighter(blocks_max + 1, cache_bytes, BySize),
+            cache: Cache::with_weighter(cache_bytes, BySize),
             last: None,
             unpacked: unpacking.map(|it| Unpacked::new(it, index.len())),
         });

@@ -275,8 +275,10 @@ pub(super) fn entry_at(body: &Bytes, index: Index, ballot: Ballot, location: &Va
     let value = match location {
         ValueRef::Establish(range) => Value::Establish {
             members: body[range.clone()]
-                .chunks_exact(8)
-                .map(|bytes| Incarnation(u64::from_le_bytes(bytes.try_into().expect("8 bytes"))))
+                .as_chunks::<8>()
+                .0
+                .iter()
+                .map(|bytes| Incarnation(u64::from_le_bytes(*bytes)))
                 .collect(),
         },
         ValueRef::Batch(range) if range.len() * 2 >= body.len() => {

@@ -51,7 +51,7 @@ impl Summary {
         let segments = (index.segments.iter())
             .map(|(id, segment)| (*id, (segment.seed, segment.length_bytes, segment.end)))
             .collect();
-        postcard::to_stdvec(&Summary { incarnation, limit, segments, checkpoint, index })
+        postcard::to_vec(&Summary { incarnation, limit, segments, checkpoint, index })
             .expect("writing to memory cannot fail")
     }
 

@@ -85,7 +85,7 @@ impl Reservation {
     /// Takes an advance from the same budget, if one is left.
     pub fn advance(&self) -> Option<Advance> {
         let take = |count| (count < ADVANCES_MAX).then_some(count + 1);
-        let taken = self.stream_budget.advances.fetch_update(Relaxed, Relaxed, take);
+        let taken = self.stream_budget.advances.try_update(Relaxed, Relaxed, take);
         taken.ok().map(|_| Advance(self.stream_budget.clone()))
     }
 
@@ -102,7 +102,7 @@ impl Reservation {
         let (StreamBudget { limit_bytes, reserved_bytes, held_bytes, .. }, before) =
             (&*self.stream_budget, self.bytes);
         if wanted_bytes != before {
-            let _ = reserved_bytes.fetch_update(Relaxed, Relaxed, |reserved| {
+            let _ = reserved_bytes.try_update(Relaxed, Relaxed, |reserved| {
                 let others =
                     (reserved - before).max(held_bytes.load(Relaxed).saturating_sub(before));
                 let left = limit_bytes.load(Relaxed).saturating_sub(others);

@@ -255,7 +255,7 @@ impl Header {
 
 /// Encodes a probe or a list of notes.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("postcard encodes all types of this module")
+    postcard::to_vec(value).expect("postcard encodes all types of this module")
 }
 
 #[cfg(test)]

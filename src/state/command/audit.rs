@@ -31,7 +31,7 @@ impl AuditedCall {
     pub fn of(spec: &Spec, db: u8, args: &[Bytes]) -> Option<AuditedCall> {
         let subjects_of = spec.more.audit?;
         let has_arguments = args.len() >= spec.arity.unsigned_abs() as usize;
-        let subjects = subjects_of(Some(args).filter(|_| has_arguments)?)?;
+        let subjects = subjects_of(has_arguments.then_some(args)?)?;
         Some(AuditedCall { command: spec.name, db, subjects })
     }
 }

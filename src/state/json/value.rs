@@ -6,7 +6,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use wide::{CmpEq, i8x16};
+use wide::i8x16;
 
 use super::{Budget, DEPTH_MAX, Exceeded, Number};
 
@@ -191,9 +191,9 @@ fn quote_or_backslash(text: &[u8]) -> Option<usize> {
     while at < INLINE_BYTES_MAX
         && let Some(chunk) = text[at..].first_chunk::<16>()
     {
-        let chunk = i8x16::new(chunk.map(u8::cast_signed));
-        let is = |byte: u8| chunk.cmp_eq(i8x16::splat(byte.cast_signed()));
-        match (is(b'"') | is(b'\\')).move_mask() {
+        let chunk = i8x16::from_array(chunk.map(u8::cast_signed));
+        let is = |byte: u8| chunk.simd_eq(i8x16::splat(byte.cast_signed()));
+        match (is(b'"') | is(b'\\')).to_bitmask() {
             0 => at += 16,
             mask => return Some(at + mask.trailing_zeros() as usize),
         }

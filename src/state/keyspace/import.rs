@@ -140,8 +140,7 @@ impl Keyspace<'_> {
 
     /// Stores the record, and suspends or resumes expiry according to its state.
     pub(crate) fn put_import(&mut self, record: &ImportRecord) {
-        let mut row =
-            postcard::to_extend(record, vec![FORMAT]).expect("a vector has no size limit");
+        let mut row = postcard::to_vec(&(FORMAT, record)).expect("a vector has no size limit");
         row.extend(record.is_loading.map(u8::from));
         self.rows.put(&ROW, row.into());
         let is_open = record.state == ImportState::Open;

@@ -96,7 +96,7 @@ impl Keyspace<'_> {
         origin: &ClusterOrigin,
         unconfirmed: Option<u64>,
     ) -> Result<(), StoreError> {
-        let row = postcard::to_extend(origin, vec![FORMAT]).expect("a vector has no size limit");
+        let row = postcard::to_vec(&(FORMAT, origin)).expect("a vector has no size limit");
         self.rows.put(&ROW, row.into());
         self.feed_writer().continue_feeds(origin)?;
         for database in 0..self.databases() {

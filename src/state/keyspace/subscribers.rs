@@ -241,7 +241,7 @@ impl TransactionChange {
 }
 
 fn encode(value: &impl Serialize) -> Bytes {
-    postcard::to_stdvec(value).expect("writing to memory cannot fail").into()
+    postcard::to_vec(value).expect("writing to memory cannot fail").into()
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StoreError> {

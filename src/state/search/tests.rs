@@ -19,9 +19,20 @@ fn vector_field(element: Element, dimensions: u32, metric: Metric) -> VectorFiel
     VectorField { element, dimensions, metric, algorithm: Algorithm::Flat, options: Vec::new() }
 }
 
+/// The checksum is that of Rust 1.95, which has built the earlier releases.
+#[test]
+fn the_lower_case_is_that_of_unicode_17() {
+    let letters = String::from_iter('\0'..=char::MAX);
+    let add = |sum: u64, byte: &u8| sum.wrapping_mul(31).wrapping_add(u64::from(*byte));
+    let checksum = lower_case(letters.as_bytes()).iter().fold(0, add);
+    assert_eq!(
+        checksum, 5287837401596059591,
+        "add the compiler's new letters to `is_after_unicode_17`"
+    );
+}
+
 #[test]
 fn words_tags_and_stems_are_fixed() {
-    assert_eq!(char::UNICODE_VERSION, (17, 0, 0), "other case mappings need a new cluster version");
     for (text, expected) in [
         ("Hello, big-World_1!\nÉTÉ", "hello|big|world_1|été"),
         (r"users\.42 a\\b \ x\", r"users.42|a\b| x"),

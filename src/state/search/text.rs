@@ -14,10 +14,23 @@ pub fn lower_case(text: &[u8]) -> Cow<'_, [u8]> {
     }
     match str::from_utf8(text) {
         Ok(text) if !text.is_ascii() => {
-            text.chars().flat_map(char::to_lowercase).collect::<String>().into_bytes().into()
+            let mut lower = String::with_capacity(text.len());
+            for letter in text.chars() {
+                match is_after_unicode_17(letter) {
+                    true => lower.push(letter),
+                    false => lower.extend(letter.to_lowercase()),
+                }
+            }
+            lower.into_bytes().into()
         }
         _ => text.to_ascii_lowercase().into(),
     }
+}
+
+/// Returns whether a letter has got its lower case after Unicode 17. Indexes store words in the lower case of that
+/// version, so such a letter must stay as it is.
+fn is_after_unicode_17(letter: char) -> bool {
+    matches!(letter, '\u{a7dd}' | '\u{a7e2}' | '\u{ab6c}' | '\u{ab6d}' | '\u{1df40}'..='\u{1df7e}')
 }
 
 /// Returns whether a byte ends a word, unless a backslash precedes it.

@@ -207,7 +207,7 @@ impl FrozenView {
     fn cache(&self, key: HashedKey, part: Part, value: Option<&Portion>) {
         let take = |left: u64| left.checked_sub(cached_bytes(key.row(), part, value));
         let Some(cache) = &self.shared.cache else { return };
-        if self.cacheable_bytes.fetch_update(Relaxed, Relaxed, take).is_err() {
+        if self.cacheable_bytes.try_update(Relaxed, Relaxed, take).is_err() {
             return;
         }
         // Under this lock, a later change is either still in a memtable or already known to the cache.

@@ -95,7 +95,7 @@ impl Load {
         let quarters = if own_bytes + bytes <= SMALL_BYTES_MAX { 4 } else { 3 };
         let bytes_max = shared.options.loaded_bytes_max / 4 * quarters;
         let add = |held: usize| Some(held + bytes).filter(|held| *held <= bytes_max);
-        self.held_bytes.fetch_update(Relaxed, Relaxed, add).is_ok()
+        self.held_bytes.try_update(Relaxed, Relaxed, add).is_ok()
     }
 
     fn load_row(&self, shared: &Shared, row: Bytes) {

@@ -150,7 +150,7 @@ impl StoreImport {
     fn write_gathered(&mut self) -> anyhow::Result<()> {
         let Some(set) = self.gathered.take() else { return Ok(()) };
         let (index, mut rows) = (self.store.applied() + 1, self.store.entry());
-        set.write(&mut rows, index)?;
+        set.write(&mut rows, index, CLUSTER_VERSION)?;
         rows.commit(index);
         ensure!(self.flush()?, DISK_FULL);
         Ok(())

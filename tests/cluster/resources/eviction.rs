@@ -18,7 +18,7 @@ fn info(client: &mut Client, field: &str) -> u64 {
 
 /// Sends `command` for each key as one pipeline, with [`VALUE`] if it is SET.
 fn for_each(client: &mut Client, command: &str, keys: &[String]) -> Vec<Reply> {
-    let value = Some(VALUE).filter(|_| command == "SET");
+    let value = (command == "SET").then_some(VALUE);
     let commands: Vec<Vec<&str>> =
         keys.iter().map(|key| [command, key.as_str()].into_iter().chain(value).collect()).collect();
     client.set_timeout(WAIT_TIMEOUT);

@@ -294,7 +294,7 @@ fn a_connection_watches_a_limited_number_of_keys() {
 #[test]
 fn a_connection_watches_keys_of_a_limited_size() {
     let mut client = Client::new();
-    let keys = [b'a', b'b', b'c'].map(|letter| vec![letter; 8 << 20]);
+    let keys = b"abc".map(|letter| vec![letter; 8 << 20]);
     assert_eq!(client.ask(&[b"WATCH", &keys[0], &keys[1]]), Reply::OK);
     assert_eq!(
         client.ask(&[b"WATCH", &keys[1]]),

@@ -65,7 +65,7 @@ impl PositionFile {
         if let Position::Store(row) = &mut position {
             row.truncate(ROW_BYTES_MAX);
         }
-        let mut bytes = postcard::to_stdvec(&position).map_err(io::Error::other)?;
+        let mut bytes = postcard::to_vec(&position).map_err(io::Error::other)?;
         bytes.resize(FILE_BYTES - size_of::<u32>(), 0);
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
         let open = |how| self.disk.open(&self.path, how);

@@ -45,7 +45,7 @@ impl Check {
             if damage.is_active {
                 drop_below = Some(Index(0));
             } else if damage.last <= covered {
-                drop_below = Some(damage.last.next()).filter(|_| self.has_copy_of(damage.last));
+                drop_below = self.has_copy_of(damage.last).then_some(damage.last.next());
             } else if damage.last <= settled {
                 needed = damage.last;
             }

@@ -105,8 +105,7 @@ impl Agent {
         };
         let vote = identity.map(|it| self.file.vote(it)).unwrap_or_default();
         let state = State { takeovers: self.known(), vote, is_fenced: self.is_fenced };
-        let encoded =
-            page.map_or_else(|| postcard::to_stdvec(&state), |it| postcard::to_stdvec(&it));
+        let encoded = page.map_or_else(|| postcard::to_vec(&state), |it| postcard::to_vec(&it));
         encoded.map_err(|error| error.to_string())
     }
 

@@ -62,8 +62,7 @@ impl TakeoverFile {
         let mut changed = contents.clone();
         let result = change(&mut changed);
         if changed != *contents {
-            let mut bytes =
-                postcard::to_extend(&changed, vec![FORMAT]).map_err(io::Error::other)?;
+            let mut bytes = postcard::to_vec(&(FORMAT, &changed)).map_err(io::Error::other)?;
             bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
             self.file.replace(&bytes)?;
             *contents = changed;

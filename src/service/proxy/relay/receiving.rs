@@ -124,7 +124,7 @@ impl Relay {
             return;
         };
         // A recovered reply was computed by another master.
-        let holder = Some(self.holder()).filter(|_| self.upstream != Upstream::Attaching);
+        let holder = (self.upstream != Upstream::Attaching).then_some(self.holder());
         let scripts = &self.context.scripts;
         match script {
             ScriptUse::Sends(text) => scripts.add(text, holder, self.flushed_at),

@@ -29,7 +29,7 @@ impl Announced {
         let before = total.0.fetch_add(bytes, Ordering::Relaxed);
         let announced = Announced { total: total.clone(), bytes };
         // If the budget is exceeded, dropping the reservation subtracts its bytes again.
-        Some(announced).filter(|_| before + bytes <= BYTES_MAX)
+        (before + bytes <= BYTES_MAX).then_some(announced)
     }
 }
 

@@ -35,7 +35,7 @@ impl User {
             passwords: self.passwords.clone(),
             selectors: self.all_selectors().map(|selector| selector.rules(true)).collect(),
         };
-        postcard::to_stdvec(&stored).expect("encoding into memory cannot fail")
+        postcard::to_vec(&stored).expect("encoding into memory cannot fail")
     }
 
     /// Returns the cluster version that the rules in the result of [`User::to_stored`] need, or 0 if every

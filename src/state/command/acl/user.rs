@@ -370,7 +370,7 @@ impl User {
     /// must not change.
     pub(crate) fn hash_of_rights(&self) -> [u8; 32] {
         let rules: Vec<_> = self.all_selectors().map(|selector| selector.rules(true)).collect();
-        blake3::hash(&postcard::to_stdvec(&rules).expect("encoding into memory cannot fail")).into()
+        blake3::hash(&postcard::to_vec(&rules).expect("encoding into memory cannot fail")).into()
     }
 
     pub(super) fn all_selectors(&self) -> impl Iterator<Item = &Selector> {

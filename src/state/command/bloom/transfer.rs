@@ -65,7 +65,7 @@ pub(super) fn load_chunk(keyspace: &mut Keyspace, Chunk { key, iterator, data }:
     let (mut blocks, bad) =
         (collection(keyspace, key, Type::Bloom)?, || Reply::error("ERR received bad data"));
     if blocks.description()?.is_none() {
-        let description = Some(data).filter(|_| iterator == 1).ok_or(NOT_FOUND)?;
+        let description = (iterator == 1).then_some(data).ok_or(NOT_FOUND)?;
         Chain::new(Filter::decode(description).map_err(|_| bad())?).finish(blocks)?;
         return Ok(Reply::OK);
     }

@@ -244,7 +244,7 @@ fn mset(keyspace: &mut Keyspace, triples: &[Bytes]) -> Outcome {
     let mut texts = HashMap::<&[u8], Vec<u8>>::new();
     let mut changed_keys = Vec::new();
     let (mut credit, mut seen_keys) = (PathCredit::default(), HashSet::new());
-    for triple in triples.chunks_exact(3) {
+    for triple in triples.as_chunks::<3>().0 {
         let call = SetCall::new(triple, Mode::Always);
         let (key, loaded_bytes) = (call.target.key, keyspace.loaded_bytes());
         let stored = if texts.contains_key(key) { None } else { call.load(keyspace)? };

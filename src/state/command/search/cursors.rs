@@ -123,7 +123,7 @@ pub(super) fn note_orphans(pager: &dyn Pager, view: &View) -> Result<(), Failure
 }
 
 pub(super) fn keep(pager: &dyn Pager, fields: &[(Bytes, Value)]) -> Result<(), Failure> {
-    pager.keep(&postcard::to_stdvec(fields).expect("encoding into memory cannot fail"))
+    pager.keep(&postcard::to_vec(fields).expect("encoding into memory cannot fail"))
 }
 
 /// Returns the reply with these kept rows and the cursor `id`, or `None` if a row is damaged. Without a

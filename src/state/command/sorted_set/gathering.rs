@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use super::members::plain_pairs;
 use crate::command::parse::is;
-use crate::keyspace::{CLUSTER_VERSION, EntryEffects, Keyspace, Type};
+use crate::keyspace::{EntryEffects, Keyspace, Type};
 use crate::store::{RowsMut, StoreError};
 
 /// A call with fewer arguments does not begin a set, because it would not repay an entry of its own.
@@ -50,11 +50,11 @@ impl GatheredSet {
         true
     }
 
-    /// Writes the set as the entry at `index`.
-    pub fn write(self, rows: &mut dyn RowsMut, index: u64) -> Result<(), StoreError> {
+    /// Writes the set as the entry at `index`, by the rules of the cluster version `version`.
+    pub fn write(self, rows: &mut dyn RowsMut, index: u64, version: u16) -> Result<(), StoreError> {
         let mut effects = EntryEffects::default();
         let mut keyspace = Keyspace::begin(rows, &mut effects, index, 0, 0)?;
-        keyspace.set_cluster_version(CLUSTER_VERSION);
+        keyspace.set_cluster_version(version);
         keyspace.select(self.database);
         keyspace.next_item();
         let mut set = keyspace.replacement(&self.key, Type::SortedSet)?;

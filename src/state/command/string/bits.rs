@@ -223,7 +223,7 @@ fn count_ones(bytes: &[u8]) -> u64 {
         |bits: u64x2| bits.to_array().iter().map(|it| u64::from(it.count_ones())).sum::<u64>();
     let load = |block: &[u8; 16]| {
         let bits = u128::from_le_bytes(*block);
-        u64x2::new([bits as u64, (bits >> 64) as u64])
+        u64x2::from_array([bits as u64, (bits >> 64) as u64])
     };
     let (blocks, last_bytes) = bytes.as_chunks::<16>();
     let (groups, last_blocks) = blocks.as_chunks::<16>();

@@ -73,13 +73,13 @@ fn pairs_of<'a>(name: &str, args: &'a [Bytes]) -> Result<&'a [Bytes], Failure> {
     if args.len().is_multiple_of(2) {
         return Err(wrong_arity(name).into());
     }
-    args[1..].chunks_exact(2).try_for_each(|pair| check_pair(&pair[0], pair[1].len()))?;
+    args[1..].as_chunks::<2>().0.iter().try_for_each(|pair| check_pair(&pair[0], pair[1].len()))?;
     Ok(&args[1..])
 }
 
 fn mset(keyspace: &mut Keyspace, pairs: &[Bytes]) -> Outcome {
     keyspace.change_many(
-        pairs.chunks_exact(2),
+        pairs.as_chunks::<2>().0.iter(),
         |pair| &pair[0],
         |keyspace, pair| {
             let old = keyspace.find_header(&pair[0])?;
@@ -92,7 +92,7 @@ fn mset(keyspace: &mut Keyspace, pairs: &[Bytes]) -> Outcome {
 }
 
 fn msetnx(keyspace: &mut Keyspace, pairs: &[Bytes]) -> Outcome {
-    for pair in pairs.chunks_exact(2) {
+    for pair in pairs.as_chunks::<2>().0 {
         if keyspace.find_header(&pair[0])?.is_some() {
             return Ok(Reply::Integer(0));
         }
@@ -135,7 +135,7 @@ impl<'a> MsetexCall<'a> {
             }
         }
         (call.keep_deadline, call.time) = (deadline.keep, deadline.time("msetex")?);
-        pairs.chunks_exact(2).try_for_each(|pair| check_pair(&pair[0], pair[1].len()))?;
+        pairs.as_chunks::<2>().0.iter().try_for_each(|pair| check_pair(&pair[0], pair[1].len()))?;
         Ok(call)
     }
 }
@@ -146,13 +146,13 @@ fn msetex(keyspace: &mut Keyspace, call: MsetexCall) -> Outcome {
         None => 0,
     };
     if let Some(present) = call.present {
-        for pair in call.pairs.chunks_exact(2) {
+        for pair in call.pairs.as_chunks::<2>().0 {
             if keyspace.find_header(&pair[0])?.is_some() != present {
                 return Ok(Reply::Integer(0));
             }
         }
     }
-    for pair in call.pairs.chunks_exact(2) {
+    for pair in call.pairs.as_chunks::<2>().0 {
         let old = keyspace.find_header(&pair[0])?;
         let deadline_ms = match old {
             Some(old) if call.keep_deadline => old.deadline_ms,

@@ -238,7 +238,7 @@ impl FeedWriter<'_, '_> {
         if all.is_empty() {
             self.keyspace.rows.delete(&ROW);
         } else {
-            let row = postcard::to_extend(&all, vec![FORMAT]).expect("a vector has no size limit");
+            let row = postcard::to_vec(&(FORMAT, &all)).expect("a vector has no size limit");
             self.keyspace.rows.put(&ROW, row.into());
         }
         self.keyspace.feeds.all = self.keyspace.meta.has_feeds.then(|| all.into());

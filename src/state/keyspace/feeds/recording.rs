@@ -63,7 +63,7 @@ impl FeedEvent {
     }
 
     fn of_set(number: usize, feed: &Feed, key: &[u8], header: &Header, value: &[u8]) -> FeedEvent {
-        let value = Some(value).filter(|_| feed.with_values && !header.kind.is_collection());
+        let value = (feed.with_values && !header.kind.is_collection()).then_some(value);
         let event =
             FeedEvent::with_room(number, key, "set", header.version, value.map_or(0, <[u8]>::len))
                 .with("type", header.kind.name().as_bytes());

@@ -208,7 +208,7 @@ fn decode_list(row: &[u8]) -> Result<Vec<Listed>, StoreError> {
 }
 
 pub(super) fn encode(value: &impl Serialize) -> Bytes {
-    postcard::to_extend(value, vec![FORMAT]).expect("a vector has no size limit").into()
+    postcard::to_vec(&(FORMAT, value)).expect("a vector has no size limit").into()
 }
 
 pub(super) fn decode<'r, T: Deserialize<'r>>(row: &'r [u8]) -> Result<T, StoreError> {

@@ -45,7 +45,7 @@ impl Databases {
         &mut self,
         rows: &(impl Rows + ?Sized),
     ) -> Result<(), StoreError> {
-        self.further = read_row(rows)?.chunks_exact(RECORD_BYTES).map(decode).collect();
+        self.further = read_row(rows)?.as_chunks::<RECORD_BYTES>().0.iter().map(decode).collect();
         Ok(())
     }
 
@@ -60,7 +60,7 @@ impl Databases {
         number: usize,
     ) -> Result<Database, StoreError> {
         let row = read_row(rows)?;
-        Ok(row.chunks_exact(RECORD_BYTES).nth(number - DATABASES_MIN).map_or(MISSING, decode))
+        Ok(row.as_chunks::<RECORD_BYTES>().0.get(number - DATABASES_MIN).map_or(MISSING, decode))
     }
 
     /// Writes the databases from [`DATABASES_MIN`] on.
@@ -122,7 +122,7 @@ fn read_row(rows: &(impl Rows + ?Sized)) -> Result<Bytes, StoreError> {
     if is_valid { Ok(row) } else { Err(damaged()) }
 }
 
-fn decode(record: &[u8]) -> Database {
+fn decode(record: &[u8; RECORD_BYTES]) -> Database {
     Database::decode(record, (&record[DATABASE_BYTES..]).get_u64())
 }
 

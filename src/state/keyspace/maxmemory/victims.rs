@@ -40,8 +40,7 @@ impl Victims {
 
     /// Encodes the victims for a log entry.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(&(self, &self.choosing), Vec::new())
-            .expect("a vector has no size limit")
+        postcard::to_vec(&(self, &self.choosing)).expect("a vector has no size limit")
     }
 
     /// Decodes the output of [`Victims::encode`].

@@ -59,7 +59,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<PathBuf>, Cause> {
             return Err(wrong("names several files"));
         }
         let value = |name: &str| {
-            let mut pairs = words.chunks_exact(2);
+            let mut pairs = words.as_chunks::<2>().0.iter();
             let pair = pairs.find(|pair| pair[0].eq_ignore_ascii_case(name.as_bytes()));
             let value = pair.and_then(|pair| std::str::from_utf8(&pair[1]).ok());
             value.ok_or_else(|| wrong(&format!("lacks the word \"{name}\" with its value")))

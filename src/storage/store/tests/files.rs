@@ -111,7 +111,7 @@ fn a_rebuild_resumes_after_each_stop() {
             let (store, _) = open(engine, directory.path());
             let mut rebuild = store.rebuild_from(b"snapshot 9").expect("starts or resumes");
             let after = rebuild.last().cloned();
-            assert_eq!(after.as_ref(), state.keys().take(40 - left.len()).last());
+            assert_eq!(after.as_ref(), state.keys().take(40 - left.len()).next_back());
             for (row, value) in left.by_ref().take(rows) {
                 rebuild.push(row.clone(), value).expect("takes a row");
             }

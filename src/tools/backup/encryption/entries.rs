@@ -81,7 +81,7 @@ pub(in crate::backup) fn encrypt(
 fn append_envelope(out: &mut Vec<u8>, outline: &Outline, records: &[u8]) -> io::Result<()> {
     let mut writer = outline.recipients.encrypt(Vec::new())?;
     writer.write_all(records)?;
-    let parts = [postcard::to_stdvec(outline).expect("an outline is plain data"), writer.finish()?];
+    let parts = [postcard::to_vec(outline).expect("an outline is plain data"), writer.finish()?];
     let start = out.len();
     out.put_slice(MAGIC);
     out.put_u32_le(0);

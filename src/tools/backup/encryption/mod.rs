@@ -22,6 +22,9 @@ use super::reader::read_file;
 use super::storage::Storage;
 use crate::config::secrets;
 
+#[expect(deprecated, reason = "backups use the X25519 keys that `age-keygen` prints by default")]
+type PublicKey = x25519::Recipient;
+
 /// Begins an envelope of entries, and ends an encrypted snapshot.
 const MAGIC: &[u8; 8] = b"ARKASEAL";
 /// Begins the ciphertext of age.
@@ -49,7 +52,7 @@ impl Recipients {
             let before = keys.len();
             let is_separator = |it: char| it == ',' || it.is_whitespace();
             for word in list.split(is_separator).filter(|word| !word.is_empty()) {
-                let Ok(key) = word.parse::<x25519::Recipient>() else {
+                let Ok(key) = word.parse::<PublicKey>() else {
                     bail!(
                         "key {} is not a public key as `age-keygen` prints it, which is age1 and 58 \
                          more characters. Files, SSH keys, plugins and post-quantum keys are not \
@@ -98,7 +101,7 @@ impl Recipients {
 
     fn encrypt<W: Write>(&self, out: W) -> io::Result<StreamWriter<W>> {
         let keys = self.0.iter().map(|key| key.parse().map_err(io::Error::other));
-        let keys: Vec<x25519::Recipient> = keys.collect::<io::Result<_>>()?;
+        let keys: Vec<PublicKey> = keys.collect::<io::Result<_>>()?;
         let encryptor = Encryptor::with_recipients(keys.iter().map(|it| it as &dyn age::Recipient));
         encryptor.map_err(|error| io::Error::other(error.to_string()))?.wrap_output(out)
     }

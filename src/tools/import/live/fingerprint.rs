@@ -241,12 +241,12 @@ fn hash_value(kind: &str, value: &Reply, length: &mut i64) -> u128 {
         }
         // Servers print the same score with different numbers of digits.
         ("zset", _) => {
-            let member = |pair: &[Reply]| {
+            let member = |pair: &[Reply; 2]| {
                 let score = text(&pair[1]).and_then(|score| score.parse::<f64>().ok());
                 let bits = score.map_or(0, |score| (score + 0.0).to_bits());
                 hash(&[pair[0].clone(), Reply::Bulk(Bytes::copy_from_slice(&bits.to_le_bytes()))])
             };
-            items(value).chunks_exact(2).map(member).fold(0, u128::wrapping_add)
+            items(value).as_chunks::<2>().0.iter().map(member).fold(0, u128::wrapping_add)
         }
         _ => hash(std::slice::from_ref(value)),
     }

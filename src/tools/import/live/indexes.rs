@@ -145,7 +145,7 @@ fn is_word(reply: &Reply, name: &str) -> bool {
 
 /// Returns the value for `name` in a list of names and values.
 fn entry<'a>(list: &'a [Reply], name: &str) -> Option<&'a Reply> {
-    list.chunks_exact(2).find(|pair| is_word(&pair[0], name)).map(|pair| &pair[1])
+    list.as_chunks::<2>().0.iter().find(|pair| is_word(&pair[0], name)).map(|pair| &pair[1])
 }
 
 /// Converts the reply of FT.INFO to a call of FT.CREATE.

@@ -193,7 +193,12 @@ pub(super) fn text(reply: &Reply) -> Option<&str> {
 
 /// Returns the value for `name` in a flat array of names and values.
 pub(super) fn field<'a>(map: &'a Reply, name: &str) -> Option<&'a Reply> {
-    items(map).chunks_exact(2).find(|pair| text(&pair[0]) == Some(name)).map(|pair| &pair[1])
+    items(map)
+        .as_chunks::<2>()
+        .0
+        .iter()
+        .find(|pair| text(&pair[0]) == Some(name))
+        .map(|pair| &pair[1])
 }
 
 /// The number of keys in one database.

@@ -39,7 +39,7 @@ pub(super) fn difference(name: &str, args: &[Bytes]) -> Option<&'static str> {
 /// Redis evaluates all paths before the first change, and a node evaluates each in its turn.
 fn has_dependent_triples(triples: &[Bytes]) -> bool {
     let mut paths_by_key = BTreeMap::<&Bytes, Vec<&Bytes>>::new();
-    for triple in triples.chunks_exact(3) {
+    for triple in triples.as_chunks::<3>().0 {
         paths_by_key.entry(&triple[0]).or_default().push(&triple[1]);
     }
     let are_independent = |paths: &Vec<&Bytes>| {

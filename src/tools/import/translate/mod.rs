@@ -373,7 +373,7 @@ impl Translator {
 
     /// Applies the pairs of an MSET separately, so that only those are skipped that do not fit.
     fn set_each(&mut self, command: &Incoming) -> anyhow::Result<()> {
-        for (index, pair) in command.args[1..].chunks_exact(2).enumerate() {
+        for (index, pair) in command.args[1..].as_chunks::<2>().0.iter().enumerate() {
             let args = vec!["SET".into(), pair[0].clone(), pair[1].clone()];
             // The reader ends a part of an MSET with its first oversized pair.
             let oversized_at = command.oversized_at.map(|at| at - 2 * index).filter(|at| *at < 3);

@@ -152,7 +152,7 @@ fn run(
         }
         Action::Write { check, .. } => write::run(data, call, check),
         Action::Read(function) if plants(Bug::ReadOvertakesWrite) => {
-            let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
+            let lookahead = (!accounting.is_timed_alone()).then_some(lookahead);
             read::run(data, call, function, lookahead)
         }
         Action::Read(function) => {
@@ -161,7 +161,7 @@ fn run(
             }
             // A command that is timed individually must not also execute the reads queued behind
             // it, or its duration would include theirs.
-            let lookahead = Some(lookahead).filter(|_| !accounting.is_timed_alone());
+            let lookahead = (!accounting.is_timed_alone()).then_some(lookahead);
             read::run(data, call, function, lookahead)
         }
         Action::Connection(Connection::Exec) => {

@@ -76,7 +76,7 @@ pub fn parse_status(reply: &Reply) -> Option<ImportRecord> {
 
 fn field<'a>(map: &'a Reply, name: &'static str) -> Option<&'a Reply> {
     let Reply::Array(items) = map else { return None };
-    items.chunks_exact(2).find(|pair| pair[0] == Reply::bulk(name)).map(|pair| &pair[1])
+    items.as_chunks::<2>().0.iter().find(|pair| pair[0] == Reply::bulk(name)).map(|pair| &pair[1])
 }
 
 fn text(map: &Reply, name: &'static str) -> Option<Bytes> {

@@ -31,7 +31,7 @@ fn encode(runs: &[Run]) -> Vec<u8> {
     }
     let runs = runs.iter().filter(|run| !run.0.is_empty());
     let runs: Vec<Vec<_>> = runs.map(|run| run.0.iter().map(fields).collect()).collect();
-    let mut bytes = postcard::to_extend(&runs, MAGIC.to_vec()).expect("a vector takes any length");
+    let mut bytes = postcard::to_vec(&(MAGIC, runs)).expect("a vector takes any length");
     bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
     bytes
 }

@@ -91,7 +91,7 @@ impl Traps {
 pub fn highest(list: &sled::Tree, span: &Span) -> sled::Result<Option<Bytes>> {
     let keys = span.end.as_deref().map_or_else(Vec::new, key_of)..=key_of(&span.first);
     let key = list.range(keys).keys().next().transpose()?;
-    Ok(key.map(|key| key.chunks_exact(2).map(|pair| !pair[1]).collect()))
+    Ok(key.map(|key| key.as_chunks::<2>().0.iter().map(|pair| !pair[1]).collect()))
 }
 
 /// Returns a key that sorts in the opposite order of the traps, so that a forward read finds the highest.

@@ -130,7 +130,7 @@ impl TableBuilder {
         let next = OpenSection { low, offset: self.bytes(), ..OpenSection::default() };
         let OpenSection { low, offset, blocks, .. } = mem::replace(&mut self.section, next);
         let section = Section { low: &low, high, offset, blocks: &blocks };
-        let encoded = postcard::to_stdvec(&section).expect("a vector takes any length");
+        let encoded = postcard::to_vec(&section).expect("a vector takes any length");
         self.sections.push((high.map(Bytes::copy_from_slice), encoded));
     }
 
@@ -213,11 +213,11 @@ impl TableBuilder {
             self.push_part(page)?;
         }
         let identity = self.identity;
-        let summary = postcard::to_stdvec(&Summary { identity, sections });
+        let summary = postcard::to_vec(&Summary { identity, sections });
         let summary = self.push_part(&summary.expect("a vector takes any length"))?;
         self.write(self.buffer.len())?;
         skip_if_planted!(Bug::TableNotSynced, self.file.sync().map_err(at(&self.path))?);
         let layout = Layout { filter_offset, filter_bytes, summary, identity };
-        Ok(postcard::to_stdvec(&layout).expect("a vector takes any length"))
+        Ok(postcard::to_vec(&layout).expect("a vector takes any length"))
     }
 }

@@ -119,7 +119,7 @@ impl Index {
         for group in sections.chunk_by(|one, next| key_of(one) == key_of(next)) {
             let listed = sections[first..].iter().take(group.len() + 1);
             let listed: Vec<Extent> = listed.map(|(_, extent)| *extent).collect();
-            let value = postcard::to_stdvec(&listed).expect("a vector takes any length");
+            let value = postcard::to_vec(&listed).expect("a vector takes any length");
             let key = key_of(&group[0]);
             guarded(|| self.db().insert(&key, &value[..]))?;
             self.note_write(key.len() + value.len())?;

@@ -51,7 +51,7 @@ impl Ledger {
     }
 
     pub fn set(&mut self, db: u8, name: &[u8], record: &Record) -> anyhow::Result<()> {
-        self.put(&record_row(db, name), postcard::to_allocvec(record)?.into())
+        self.put(&record_row(db, name), postcard::to_vec(record)?.into())
     }
 
     /// Changes the record of a key, if it has one.
