@@ -246,7 +246,7 @@ pub struct Replica {
     /// The id of the last transaction log record that includes the [`DurableState`].
     pub(super) state_save: SaveId,
     pub(super) next_save: u64,
-    /// The chosen index in the last transaction log record, and when it was put there.
+    /// The chosen index that this node has last saved as a standby, and the time of that.
     pub(super) saved_chosen: (Index, u64),
     /// The transaction log records that are not durable yet, oldest first.
     pub(super) unsaved: VecDeque<PendingSave>,

@@ -37,7 +37,6 @@ impl Replica {
             });
             self.open_save = Some(Save { id, ..Save::default() });
         }
-        self.saved_chosen = (chosen, now_us);
         let save = self.open_save.as_mut().expect("it was created above");
         save.chosen = chosen;
         save
@@ -72,7 +71,7 @@ impl Replica {
         }
     }
 
-    /// Saves a standby's chosen index if no further entry has done so. After a restart, no leader may be left to
+    /// Saves a standby's chosen index, at most once per heartbeat. After a restart, no leader may be left to
     /// tell it, and a node refuses all logins until it has applied its last change of users again.
     pub(super) fn save_chosen_on_standby(&mut self) {
         let (saved, at_us) = self.saved_chosen;
@@ -80,7 +79,10 @@ impl Replica {
             && self.now_us >= at_us + self.settings.heartbeat_us()
             && self.members.list.get(self.settings.node).is_some_and(Member::is_standby)
         {
-            self.sync_if_idle();
+            self.saved_chosen = (self.chosen, self.now_us);
+            // A record with nothing but the chosen index would be a probe, which is not written. The state
+            // has not changed, so nothing has to wait for this record.
+            self.save().state = Some(self.state.clone());
         }
     }
 
