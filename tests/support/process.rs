@@ -35,10 +35,10 @@ pub fn program() -> PathBuf {
 /// `ARAKOON_PLANTED_*`.
 pub fn planted_program() -> PathBuf {
     path_from_env("CARGO_BIN_EXE_arakoon").unwrap_or_else(|| {
-        // The test was started without Cargo. The test executable is in `deps/`, one level below
-        // the `arakoon` binary.
+        // The test was started without Cargo. Its executable is below `build/`, which is beside the program.
         let test = std::env::current_exe().expect("locate the test executable");
-        test.parent().expect("an executable is in a directory").with_file_name("arakoon")
+        let build = test.ancestors().find(|it| it.ends_with("build"));
+        build.expect("the test is in Cargo's directory").with_file_name("arakoon")
     })
 }
 
