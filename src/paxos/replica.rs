@@ -246,8 +246,6 @@ pub struct Replica {
     /// The id of the last transaction log record that includes the [`DurableState`].
     pub(super) state_save: SaveId,
     pub(super) next_save: u64,
-    /// The chosen index that this node has last saved as a standby, and the time of that.
-    pub(super) saved_chosen: (Index, u64),
     /// The transaction log records that are not durable yet, oldest first.
     pub(super) unsaved: VecDeque<PendingSave>,
     pub(super) deferred: VecDeque<(SaveId, Deferred)>,
@@ -307,7 +305,6 @@ impl Replica {
             open_save: None,
             state_save: SaveId(0),
             next_save: 1,
-            saved_chosen: (chosen, now_us),
             unsaved: VecDeque::new(),
             deferred: VecDeque::new(),
             durable: last,
@@ -341,7 +338,6 @@ impl Replica {
         }
         self.tick_bootstrap();
         self.settle_copy();
-        self.save_chosen_on_standby();
         match self.role {
             Role::Leader(_) => self.tick_leader(),
             _ => self.tick_election(),

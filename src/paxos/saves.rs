@@ -1,6 +1,5 @@
 //! Collects changes into records for the transaction log, and tracks the records that are not synced yet.
 
-use super::member_list::Member;
 use super::message::Message;
 use super::replica::{Deferred, Replica};
 use super::settings::large_write_us;
@@ -71,19 +70,12 @@ impl Replica {
         }
     }
 
-    /// Saves a standby's chosen index, at most once per heartbeat. After a restart, no leader may be left to
-    /// tell it, and a node refuses all logins until it has applied its last change of users again.
-    pub(super) fn save_chosen_on_standby(&mut self) {
-        let (saved, at_us) = self.saved_chosen;
-        if saved < self.chosen
-            && self.now_us >= at_us + self.settings.heartbeat_us()
-            && self.members.list.get(self.settings.node).is_some_and(Member::is_standby)
-        {
-            self.saved_chosen = (self.chosen, self.now_us);
-            // A record with nothing but the chosen index would be a probe, which is not written. The state
-            // has not changed, so nothing has to wait for this record.
-            self.save().state = Some(self.state.clone());
-        }
+    /// Writes the chosen index to the log now. Otherwise it waits for the next entry, and a node that restarts
+    /// before that learns it only from a leader.
+    pub fn save_chosen(&mut self) {
+        // A record with nothing but the chosen index would be a probe, which is not written. The state has not
+        // changed, so nothing has to wait for this record.
+        self.save().state = Some(self.state.clone());
     }
 
     /// Sends `message` once this node's disk has completed a sync. It replaces a waiting message of the

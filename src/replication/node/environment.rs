@@ -255,6 +255,8 @@ pub struct Applied {
     pub skipped: Option<Skipped>,
     /// Whether the cluster has users.
     pub has_users: bool,
+    /// The index at which this process has last reported the users.
+    pub users_reported_at: Index,
     /// What has been copied from a config file into the users.
     pub seeded: Seeded,
 }

@@ -211,7 +211,7 @@ fn a_region_that_was_cut_off_is_fenced_for_good_and_its_proxy_never_goes_back() 
 }
 
 #[test]
-fn a_standby_that_restarts_after_a_last_change_of_users_accepts_the_login() {
+fn both_regions_accept_logins_after_a_restart_if_the_last_write_changed_a_user() {
     let mut cluster = start_with(&secured_settings("password.txt"), 1, 1);
     assert_eq!(call(&cluster, 0, "ACL SETUSER late on >secret"), "OK");
     wait_for_entries(&cluster, 1);
@@ -223,6 +223,9 @@ fn a_standby_that_restarts_after_a_last_change_of_users_accepts_the_login() {
     cluster.start_node(1);
     cluster.wait_until_loaded(1);
     arakoon(&cluster, TAKEOVER).succeeds_with(&["ACL SETUSER", "has taken over"]);
+    cluster.start_node(0);
+    wait_for_fence(&cluster, 0);
+    arakoon(&cluster, RETURN).succeeds_with(&[]);
 }
 
 #[test]

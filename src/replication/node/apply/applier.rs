@@ -150,6 +150,7 @@ impl Applier {
         self.users_needed.take_if(|_| completes);
         let table = changed.unwrap_or_else(|| self.users.clone());
         (self.applied.has_users, self.applied.seeded) = (table.has_users(), table.seeded());
+        self.applied.users_reported_at = self.applied.index;
         self.users = table.clone();
         let (is_complete, index) = (self.users_needed.is_none(), self.applied.index.0);
         self.emit(NodeEvent::Users(AppliedUsers { table, is_complete, index }));

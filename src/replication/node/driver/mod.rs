@@ -697,6 +697,11 @@ impl Driver {
         if self.awaits_raise() {
             self.versions.raised_at = applied.index;
         }
+        // After a restart, this node refuses all logins until it has applied these users again, and no leader
+        // may be left to say that they are chosen.
+        if applied.has_users && applied.users_reported_at > self.applied.index {
+            self.replica.save_chosen();
+        }
         let before = std::mem::replace(&mut self.applied, applied).index;
         if let Some(lead) =
             self.lead.filter(|it| before < it.establish && it.establish <= applied.index)
