@@ -30,7 +30,7 @@ STOP_SECONDS_MAX = 600
 # The sizes of a standalone node's caches and memtables follow from this, so it must not depend on the machine.
 NODE_MEMORY = "4GiB"
 # The node sets these itself by re-executing, which would escape valgrind. See src/subcommands/cli/allocator.rs.
-ALLOCATOR = {"MIMALLOC_PURGE_DELAY": "10000", "MIMALLOC_ALLOW_THP": "1"}
+ALLOCATOR = {"MIMALLOC_PURGE_DELAY": "10000", "MIMALLOC_ARENA_PURGE_MULT": "1", "MIMALLOC_ALLOW_THP": "1"}
 HAPROXY_CONFIG = """\
 global
     maxconn 1000

@@ -14,6 +14,9 @@ const PURGE_DELAY: &str = "MIMALLOC_PURGE_DELAY";
 /// pages, which slows all lookups.
 const PURGE_DELAY_MS: &str = "10000";
 
+/// The factor by which mimalloc lengthens that delay for most memory. Its own default is 4.
+const PURGE_FACTOR: &str = "MIMALLOC_ARENA_PURGE_MULT";
+
 /// The environment variable that lets mimalloc use transparent huge pages.
 const HUGE_PAGES: &str = "MIMALLOC_ALLOW_THP";
 /// A node with at most this much memory returns freed memory at once and uses no huge pages.
@@ -39,8 +42,9 @@ pub fn configure_for_import(memory_bytes: Option<u64>) {
 pub fn configure(memory_bytes: Option<u64>) {
     let mut variables = match memory_bytes {
         Some(..=SMALL_BYTES_MAX) => vec![(PURGE_DELAY, "0"), (HUGE_PAGES, "0")],
-        _ => vec![(PURGE_DELAY, PURGE_DELAY_MS)],
+        _ => vec![(PURGE_DELAY, PURGE_DELAY_MS), (HUGE_PAGES, "1")],
     };
+    variables.push((PURGE_FACTOR, "1"));
     variables.retain(|(name, _)| std::env::var_os(name).is_none());
     if !variables.is_empty() {
         exec_with(variables, std::env::args_os());

@@ -52,7 +52,7 @@ impl Recipients {
             let before = keys.len();
             let is_separator = |it: char| it == ',' || it.is_whitespace();
             for word in list.split(is_separator).filter(|word| !word.is_empty()) {
-                let Ok(key) = word.parse::<PublicKey>() else {
+                let Ok(key) = word.to_ascii_lowercase().parse::<PublicKey>() else {
                     bail!(
                         "key {} is not a public key as `age-keygen` prints it, which is age1 and 58 \
                          more characters. Files, SSH keys, plugins and post-quantum keys are not \
@@ -143,7 +143,7 @@ impl PrivateKeys {
         let (text, mut keys) = (text.replace("\r\n", "\n").replace('\r', "\n"), Vec::new());
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim))
         {
-            match line.parse() {
+            match line.to_ascii_uppercase().parse() {
                 Ok(key) => keys.push(key),
                 Err(_) if line.is_empty() || line.starts_with('#') => {}
                 Err(_) => bail!(

@@ -92,6 +92,17 @@ fn following_repair_and_retention_need_no_private_key_and_reveal_nothing() {
 }
 
 #[test]
+fn keys_are_accepted_in_either_case() {
+    let cluster = Cluster::single_node();
+    ask(&cluster, &["SET", "key", "1"]);
+    let (public, private) = (KEYS[0].0.to_uppercase(), KEYS[0].1.to_lowercase());
+    arakoon(&cluster, &format!("{BACK_UP} --encrypt-to {public}")).succeeds_with(&[KEYS[0].0]);
+    std::fs::write(cluster.file().with_file_name("key.txt"), private).expect("write");
+    arakoon(&cluster, "history --from backup --decrypt-with key.txt --key key")
+        .succeeds_with(&["Listed 1 write"]);
+}
+
+#[test]
 fn a_run_with_other_keys_or_none_changes_nothing() {
     let cluster = Cluster::single_node();
     let directory = cluster.file().with_file_name("backup");

@@ -65,7 +65,7 @@ fn guarded<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
 }
 
 fn decode(value: &[u8]) -> Result<Vec<Extent>, StoreError> {
-    postcard::from_bytes(value).map_err(|error| failed(&error))
+    postcard::from_bytes(value).map_err(|_| failed(&"a list of extents is damaged"))
 }
 
 impl Index {

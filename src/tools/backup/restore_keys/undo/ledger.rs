@@ -47,7 +47,7 @@ impl Ledger {
 
     pub fn get(&mut self, db: u8, name: &[u8]) -> anyhow::Result<Option<Record>> {
         let value = self.rows().get(&record_row(db, name))?;
-        Ok(value.map(|it| postcard::from_bytes::<Record>(&it)).transpose()?)
+        value.map(|it| decode(&it)).transpose()
     }
 
     pub fn set(&mut self, db: u8, name: &[u8], record: &Record) -> anyhow::Result<()> {
@@ -123,7 +123,7 @@ impl Ledger {
             first = [&last[..], &[0]].concat();
             for (row, value) in page {
                 let (db, name) = row[RECORDS.len()..].split_first().context("a row is cut")?;
-                visit(self, *db, name, postcard::from_bytes(&value)?)?;
+                visit(self, *db, name, decode(&value)?)?;
             }
         }
         Ok(())
@@ -173,4 +173,8 @@ impl Ledger {
 
 fn record_row(db: u8, name: &[u8]) -> Vec<u8> {
     [&RECORDS[..], &[db], name].concat()
+}
+
+fn decode(value: &[u8]) -> anyhow::Result<Record> {
+    postcard::from_bytes(value).ok().context("the scratch space is damaged; check its disk")
 }
