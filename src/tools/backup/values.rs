@@ -216,8 +216,13 @@ fn cut(bytes: &[u8], bytes_max: usize) -> &[u8] {
 
 /// Returns whether a terminal shows the character, and is not controlled by it.
 fn is_printable(character: char) -> bool {
-    // Behind a letter, a combining mark is not escaped.
-    matches!(character, ' '..='~') || format!("a{character}").escape_debug().count() == 2
+    // These have no width, or change the direction of the text.
+    let is_invisible = matches!(
+        character,
+        '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}'
+            | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}'
+    );
+    character == ' ' || !(character.is_control() || character.is_whitespace() || is_invisible)
 }
 
 /// Returns bytes in quotes, as redis-cli reads them. Printable characters in UTF-8 stay as they are.
