@@ -18,7 +18,9 @@ fn a_busy_server_moves_in_through_a_failover_and_moves_back() {
     let source = Redis::start("");
     fill(&source, keys);
     let writer = Writer::start(&source, keys);
-    let mut steps = PAGE.lines().filter_map(|line| line.trim().strip_prefix("arakoon "));
+    // The import into a stopped node is an alternative to these steps, and has its own tests.
+    let lines = PAGE.lines().filter(|line| !line.contains("--node"));
+    let mut steps = lines.filter_map(|line| line.trim().strip_prefix("arakoon "));
     let mut next_step = |cluster: &Cluster| {
         let line = steps.next().expect("the page has a further command");
         Importer::run_line(cluster, &line.replace("redis.example:6379", &source.address()))

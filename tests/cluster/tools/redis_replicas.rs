@@ -266,9 +266,13 @@ fn a_stalled_copy_gives_up_replaced_files_when_the_disk_is_short() {
     let reason = "MiB of disk space that this node needs";
     assert!(!cluster.log(0).contains(reason));
 
-    disk.leave_free(40);
-    cluster.wait_for_log(0, reason);
+    // The node also drops its log, which can end the shortage before the copy has noticed it.
+    eventually("the copy is ended", || {
+        disk.leave_free(40);
+        cluster.log(0).contains(reason).then_some(())
+    });
     eventually("it is disconnected", || (!cluster.report(0)?.has("stream_replica0")).then_some(()));
+    disk.leave_free(256);
     eventually("writes are accepted", || (ask(&cluster, 0, "SET k w") == "+OK").then_some(()));
 }
 
