@@ -153,6 +153,33 @@ fn a_waiter_gets_its_element_in_the_entry_of_the_push() {
 }
 
 #[test]
+fn a_write_follows_a_move_that_has_waited_for_the_read_lease() {
+    let cluster = Cluster::start_with("lease = \"5s\"");
+    let mut wire = Wire::to_master(&cluster);
+    let master = cluster.master();
+    let replicas = [(master + 1) % 3, (master + 2) % 3];
+    for round in 0..5 {
+        let mut clients = [(); 3].map(|()| wire.another(&cluster));
+        replicas.iter().for_each(|it| cluster.stall(*it));
+        // Nothing shows the end of the read lease, which lasts a few round trips.
+        std::thread::sleep(std::time::Duration::from_millis(300));
+        let lines = ["RPUSH q job", "BLMOVE q active LEFT LEFT 0", "LREM active 0 job"];
+        for ((client, line), name) in clients.iter_mut().zip(lines).zip(["rpush", "blmove", "lrem"])
+        {
+            client.send(line);
+            eventually("the request has arrived", || {
+                let list = test_support::text::of(&wire.ask("CLIENT LIST"));
+                list.contains(&format!("cmd={name} ")).then_some(())
+            });
+        }
+        replicas.iter().for_each(|it| cluster.resume(*it));
+        let expected = [Reply::Integer(1), Reply::bulk("job"), Reply::Integer(1)];
+        assert_eq!(clients.map(|mut it| it.reply()), expected, "round {round}");
+        wire.await_info("connected_clients", 1);
+    }
+}
+
+#[test]
 fn a_waiter_gets_no_error_from_a_write_that_leaves_its_key_empty() {
     let cluster = Cluster::single_node();
     let mut wire = Wire::to_master(&cluster);

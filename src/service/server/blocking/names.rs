@@ -101,7 +101,7 @@ impl KeyName {
 }
 
 /// The keys and channels of some requests.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Names {
     pub keys: Vec<KeyName>,
     /// The slots of those on which they may block.

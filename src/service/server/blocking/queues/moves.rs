@@ -43,6 +43,14 @@ impl Moves {
 }
 
 impl Blocked {
+    /// Returns the names of a write that has waited, with the sources that its keys have now. It may have waited
+    /// for a command that was not blocked yet.
+    pub(in crate::server) fn with_new_sources(&self, names: &Names) -> Option<Names> {
+        let mut names = self.has_moves.load(Ordering::SeqCst).then(|| names.clone())?;
+        self.add_sources(&mut names);
+        Some(names)
+    }
+
     /// Adds the keys from which waiters move elements to those in `names`, also by way of other keys.
     #[inline]
     pub(in crate::server) fn add_sources(&self, names: &mut Names) {

@@ -116,7 +116,9 @@ impl Write for Sent {
             submission.items =
                 Guard::new(submission.count, since, &slots).before(&submission.items);
         }
-        let demand = queued.blocked.expect(&queued.turn.names);
+        let names = &queued.turn.names;
+        let renewed = proposal.has_waited.then(|| queued.blocked.with_new_sources(names)).flatten();
+        let demand = queued.blocked.expect(renewed.as_ref().unwrap_or(names));
         let respond = move |outcome| self.complete(outcome, demand);
         log.propose(submission, &named, proposal.has_waited, Box::new(respond));
     }
