@@ -35,32 +35,58 @@ fn a_client_that_only_deletes_holds_up_the_cutover() {
 
 #[test]
 fn a_writer_that_pauses_for_longer_than_the_import_holds_up_the_cutover() {
-    assert_slow_writer_is_noticed("");
+    assert_slow_writer_is_noticed("", "still being written to");
 }
 
 #[test]
-fn a_slow_writer_is_noticed_on_a_source_that_hides_its_clients() {
-    assert_slow_writer_is_noticed("user default on nopass ~* &* +@all -client|list");
+fn a_slow_writer_holds_up_a_cutover_right_after_the_copy() {
+    assert_slow_writer_is_noticed("--follow", "still being written to");
 }
 
-fn assert_slow_writer_is_noticed(settings: &str) {
+#[test]
+fn a_slow_writer_fails_a_short_scan() {
+    assert_slow_writer_is_noticed("--scan", "stop its writers");
+}
+
+/// The writer connects for each write, so the source's CLIENT LIST does not show it.
+fn assert_slow_writer_is_noticed(options: &str, phrase: &str) {
     let cluster = Cluster::single_node();
-    let source = Redis::start(settings);
-    let mut writer = source.connect();
-    let mut write = || writer.call(&["INCR", "beats"]).expect("the source replies");
+    let source = Redis::start("repl-diskless-sync-delay 0");
+    let write = || source.run("INCR beats");
     write();
-    let mut importer = Importer::start(&cluster, &source.address(), "");
+    let mut importer = Importer::start(&cluster, &source.address(), options);
     let (stop, stopped) = std::sync::mpsc::channel::<()>();
     std::thread::scope(|scope| {
         scope.spawn(move || {
-            while stopped.recv_timeout(Duration::from_secs(4)) == Err(RecvTimeoutError::Timeout) {
+            while stopped.recv_timeout(Duration::from_secs(5)) == Err(RecvTimeoutError::Timeout) {
                 write();
             }
         });
         let _stop = stop;
-        importer.wait_for("still being written to");
+        if options == "--follow" {
+            importer.wait_for("Caught up");
+            importer.signal(Signal::TERM);
+        }
+        importer.wait_for(phrase);
         assert!(is_refused(&cluster, "SET k v", "IMPORTING"));
     });
+}
+
+#[test]
+fn a_scan_waits_for_sentinel_to_demote_its_source() {
+    let cluster = Cluster::single_node();
+    let source = Redis::start("");
+    source.run("SET k v");
+    let mut sentinel = source.connect();
+    sentinel.call(&["SUBSCRIBE", "__sentinel__:hello"]).expect("the source replies");
+    let mut importer = Importer::start(&cluster, &source.address(), "--scan");
+    importer.wait_for("Watching the source");
+    let text = importer.text();
+    let seconds =
+        text.split("writers for ").nth(1).and_then(|it| it.split(' ').next()?.parse().ok());
+    assert!(seconds > Some(10_u32), "{text}");
+    source.run("REPLICAOF 127.0.0.1 1");
+    importer.fails_with(&["failed over", "still open"]);
 }
 
 #[test]

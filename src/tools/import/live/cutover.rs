@@ -7,18 +7,17 @@ use anyhow::bail;
 
 use super::Source;
 use super::output::Tally;
-use super::pace::time_until_clients_rest;
 use super::replica::Replica;
 use super::sentinel::ANNOUNCEMENT_TIME;
-use super::server::text;
 use super::shards::Shard;
+use super::spool::now_ms;
 use super::standstill::Standstill;
 use super::upstream::wait_until_current;
 use super::verify::{Imported, verify};
 use crate::rdb::load::describe_key;
 use crate::terminal::progress::print_line;
 
-/// The shortest time for which the source is watched. It shows a program that writes once a second.
+/// The shortest time for which a round watches the source.
 const QUIET: Duration = Duration::from_millis(1200);
 /// How long a cutover without --follow waits for the source to become idle.
 const BUSY_MAX: Duration = Duration::from_secs(10);
@@ -27,7 +26,7 @@ const BUSY_MAX: Duration = Duration::from_secs(10);
 /// since it last started again.
 pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result<String> {
     replica.begin_cutover();
-    let (began, mut is_busy, mut has_told) = (Instant::now(), false, [false; 2]);
+    let (began, mut is_busy, mut has_told) = (Instant::now(), false, [false; 3]);
     let mut tell = |kind: usize, line: &str| {
         if !std::mem::replace(&mut has_told[kind], true) {
             print_line(line);
@@ -40,7 +39,10 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
         let standstill = has_deletions.then(|| Standstill::begin(replica.parts().0)).transpose()?;
         let ((before, _), since) = (catch_up(replica)?, Instant::now());
         let report = (!is_busy).then(|| verify(replica, source.verify_keys)).transpose()?;
-        let quiet = time_to_watch(replica, source)?;
+        let quiet = time_to_watch(replica)?;
+        if quiet > ANNOUNCEMENT_TIME {
+            tell(2, &format!("Watching the source for writers for {:.0} s.", quiet.as_secs_f64()));
+        }
         replica.follow(|| since.elapsed() >= quiet)?;
         // The source's replies cover only the time before they were requested.
         let time_ms = since.elapsed().as_millis();
@@ -59,7 +61,7 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
                 shard.announced.as_ref().map_or(Ok(true), |it| it.confirms(master, since))?;
         }
         match report {
-            _ if is_busy && !source.follow && began.elapsed() > BUSY_MAX => {
+            _ if is_busy && !source.follow && since - began > BUSY_MAX => {
                 bail!(
                     "the source is still being written to; stop its writers, which CLIENT LIST shows"
                 )
@@ -89,20 +91,15 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
 }
 
 /// Returns for how long a round must see no write.
-fn time_to_watch(replica: &mut Replica, source: &Source) -> anyhow::Result<Duration> {
+fn time_to_watch(replica: &mut Replica) -> anyhow::Result<Duration> {
     let (shards, output) = replica.parts();
     let mut time = QUIET
-        .max(output.pace.time_until_next_write())
-        .max(output.deletion_pace.time_until_next_write());
+        .max(output.pace.time_until_next_write(now_ms()))
+        .max(output.deletion_pace.time_until_next_write(now_ms()));
     for shard in shards {
         // A Sentinel subscribes to a channel, which shows before its first announcement.
         if shard.announced.is_some() || shard.info()?.number("pubsub_channels") > Some(0) {
             time = time.max(ANNOUNCEMENT_TIME);
-        }
-        // An importer that follows has seen the writers' pace, and their stop must be short.
-        if !source.follow {
-            let clients = shard.server.call(0, &["CLIENT", "LIST", "TYPE", "normal"])?;
-            time = time.max(time_until_clients_rest(text(&clients)));
         }
     }
     Ok(time)

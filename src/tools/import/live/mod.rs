@@ -220,7 +220,7 @@ fn scan(
     }
     scanned.parts().1.serve()?;
     let report = verify(&mut scanned, source.verify_keys)?;
-    scanned.standstill.require_proof()?;
+    scanned.standstill.watch()?;
     Ok(format!("{report}\nThe counts may differ by the keys and hashes that expired."))
 }
 

@@ -96,8 +96,8 @@ impl Output {
             expiring_hashes: BTreeMap::new(),
             is_key_counted: false,
             tally: Tally::default(),
-            pace: Pace::default(),
-            deletion_pace: Pace::default(),
+            pace: Pace::begin(),
+            deletion_pace: Pace::begin(),
             group: Group::default(),
         }
     }
@@ -307,6 +307,8 @@ impl Output {
             (Translator::new(self.databases()), 0, 0);
         (self.doubts, self.has_earlier_skips) = (Doubts::default(), false);
         self.expiring_hashes.clear();
+        // The new snapshot hides the writes before it.
+        (self.pace, self.deletion_pace) = (Pace::begin(), Pace::begin());
         Ok(has_started)
     }
 

@@ -16,7 +16,7 @@ pub(super) const ANNOUNCEMENT_TIME: Duration = Duration::from_millis(2500);
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// Within this time, Sentinel demotes a replaced master. So a server that stays a master for longer is the announced
 /// one, even if the importer knows it under another address.
-const DEMOTION_TIME: Duration = Duration::from_secs(30);
+pub(super) const DEMOTION_TIME: Duration = Duration::from_secs(30);
 
 /// What the Sentinels have announced in the stream of one server.
 pub(super) struct Announced {

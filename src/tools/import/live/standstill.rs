@@ -4,22 +4,29 @@
 //! save, the statistics of its write commands decide instead. They also count a call that has
 //! changed nothing.
 
+use std::time::{Duration, Instant};
+
 use anyhow::{Context, bail, ensure};
 use resp::Reply;
 
+use super::pace::PAUSE_MS_MAX;
+use super::sentinel::DEMOTION_TIME;
 use super::server::{Info, Server, items};
 use super::shards::Shard;
 use super::upstream::{Origin, find_origin, unproven, wait_until_current};
 use crate::command::spec::{Category, Spec};
 use crate::command::table::{find, find_full};
 use crate::import::translate::is_ignored;
+use crate::terminal::progress::print_line;
 
 const CHANGES: &str = "rdb_changes_since_last_save";
 const LAST_SAVE: &str = "rdb_last_save_time";
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The state of the source's servers at an earlier moment.
 pub(super) struct Standstill {
     servers: Vec<Baseline>,
+    began: Instant,
     /// Says why writes may have gone unnoticed.
     doubt: Option<String>,
 }
@@ -52,12 +59,34 @@ impl Standstill {
                 && own.before.text("slave_read_only") == Some("1");
             servers.push(own);
         }
-        Ok(Standstill { servers, doubt })
+        Ok(Standstill { servers, began: Instant::now(), doubt })
     }
 
     /// Fails if writes may have gone unnoticed so far.
     pub fn require_proof(&self) -> anyhow::Result<()> {
         self.doubt.as_ref().map_or(Ok(()), |doubt| bail!("{doubt}"))
+    }
+
+    /// Goes on checking until a slow writer would have written, and until Sentinel would have demoted a master that it
+    /// had replaced before the scan.
+    pub fn watch(&mut self) -> anyhow::Result<()> {
+        // A Sentinel subscribes to a channel.
+        let may_have_sentinel =
+            self.servers.iter().any(|it| it.before.number("pubsub_channels") > Some(0));
+        let time =
+            if may_have_sentinel { DEMOTION_TIME } else { Duration::from_millis(PAUSE_MS_MAX) };
+        self.require_proof()?;
+        if let Some(left) = time.checked_sub(self.began.elapsed()) {
+            print_line(&format!(
+                "Watching the source for writers for {:.0} s.",
+                left.as_secs_f64()
+            ));
+        }
+        while self.began.elapsed() < time {
+            std::thread::sleep(CHECK_INTERVAL);
+            self.check()?;
+        }
+        self.require_proof()
     }
 
     /// Returns whether a server has been written to, or does not tell.
