@@ -10,6 +10,7 @@ use bytes::Bytes;
 use resp::Reply;
 
 use super::Summary;
+use super::file_choice::require_whole;
 use super::file_groups::{FileGroups, Misfits, Totals, is_stdin};
 use super::group::Group;
 use super::rights::{Writes, databases};
@@ -34,6 +35,7 @@ const LISTED_DOUBTS_MAX: usize = 100;
 
 /// Imports the file at `path`, where `-` is standard input.
 pub fn run(options: &Options, path: &Path) -> anyhow::Result<Summary> {
+    require_whole(path)?;
     if options.dry_run {
         return dry_run(options, path);
     }
@@ -126,6 +128,7 @@ impl OfflineImport {
             true => (Misfits::List, OnDoubt::List),
             false => (Misfits::Stop, OnDoubt::Stop),
         };
+        require_whole(path)?;
         let started = Instant::now();
         let mut file = FileGroups::open(path, "importing", misfits, DATABASES)?;
         let first = file.next_group()?;

@@ -9,6 +9,7 @@
 
 mod equal_scores;
 pub mod file;
+mod file_choice;
 mod file_groups;
 mod group;
 pub mod live;

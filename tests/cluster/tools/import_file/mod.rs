@@ -73,6 +73,26 @@ fn call(cluster: &Cluster, line: &str) -> Reply {
     call_all(&mut cluster.connect(cluster.master()).expect("connect"), [line]).remove(0)
 }
 
+#[test]
+fn a_path_that_may_lack_data_is_refused() {
+    let (cluster, mut source) = (Cluster::single_node(), Source::start());
+    source.run(["SET balance 100"]);
+    let mut parts = 0;
+    for entry in std::fs::read_dir(source.append_only()).expect("a directory") {
+        let path = entry.expect("an entry").path();
+        if path.extension().is_some_and(|it| it != "manifest") {
+            import(&cluster, &path, "").fails_with(&["only one part"]);
+            parts += 1;
+        }
+    }
+    assert_eq!(parts, 2);
+    import(&cluster, source.redis.dir(), "--dry-run").succeeds_with(&["Everything fits"]);
+    source.save();
+    import(&cluster, source.redis.dir(), "").fails_with(&["dump.rdb", "may be outdated"]);
+    import(&cluster, &source.append_only(), "").succeeds_with(&[]);
+    source.assert_same(&cluster, &["GET balance"]);
+}
+
 #[track_caller]
 fn assert_import_is_open(cluster: &Cluster) {
     let reply = call(cluster, "SET other 1");
