@@ -287,7 +287,7 @@ fn a_rerun_completes_the_recorded_successor_and_the_old_region_can_take_over_aga
     arakoon(&cluster, "member remove n1 --yes --config cluster.toml").succeeds_with(&[]);
     cluster.start_node(0);
     wait_for_fence(&cluster, 0);
-    arakoon(&cluster, RETURN).succeeds_with(&[
+    arakoon(&cluster, RETURN).fails_with(&[
         "INCOMPLETE: the logs no longer have all writes",
         "The standby (n1) has caught up",
     ]);

@@ -24,7 +24,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Prints the lost writes on stdout, and all else on stderr. Unless it `only_lists`, it then makes the
-/// old nodes the standby, and waits until they have caught up.
+/// old nodes the standby, and waits until they have caught up. It does what it can, and then fails if the list or the
+/// standby is incomplete.
 pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Result<()> {
     let (connector, mut waiting) = (&cluster.connector, Waiting::start(timeout));
     cluster.announce();
@@ -32,14 +33,21 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
     let mut old: Vec<&Node> = survey.nodes.iter().filter(|it| it.state.is_fenced).collect();
     // The best log goes last, so that a command which is interrupted still finds it.
     old.sort_by_key(|it| it.status.log_rank);
+    let mut lacks = Vec::new();
     for identity in old.iter().map(|it| it.identity).collect::<BTreeSet<_>>() {
         let nodes: Vec<&Node> = old.iter().copied().filter(|it| it.identity == identity).collect();
         let takeover = survey.fence_of(identity).context("a fenced node names no takeover")?;
-        list(connector, &nodes, takeover)?;
+        lacks.extend(list(connector, &nodes, takeover)?);
     }
+    // A later step may fail, and the next run no longer reads the nodes that have returned by then.
+    lacks.iter().for_each(|it| print_line(&format!("INCOMPLETE: {it}")));
+    let require_whole_list = || {
+        ensure!(lacks.is_empty(), "the list of lost writes is incomplete, for the reason above");
+        Ok(())
+    };
     if only_lists {
         ensure!(!old.is_empty(), "no fenced node answers{}", survey.describe_failures());
-        return Ok(());
+        return require_whole_list();
     }
     if old.is_empty() {
         print_line("No fenced node answers, so this run lists no writes.");
@@ -82,19 +90,19 @@ pub fn run(cluster: &Cluster, only_lists: bool, timeout: Duration) -> anyhow::Re
          and any lost writes from its log in {file}, until you delete them.",
         Vec::from_iter(returning).join(", ")
     ));
-    if !missing.is_empty() {
-        let (missing, failures) = (missing.join(", "), survey.describe_failures());
-        print_line(&format!(
-            "WARNING: run this command again for {missing}, or remove what is lost:{failures}"
-        ));
-    }
     if let Some(witness) = survey.nodes.iter().find(|it| it.status.is_witness) {
         print_line(&format!(
             "The witness {} is no member of the successor; stop it.",
             witness.name()
         ));
     }
-    Ok(())
+    ensure!(
+        missing.is_empty(),
+        "the standby lacks {}; run this command again for those, or remove what is lost:{}",
+        missing.join(", "),
+        survey.describe_failures()
+    );
+    require_whole_list()
 }
 
 /// Asks all nodes until each running node of an old cluster is fenced.
@@ -136,9 +144,14 @@ fn await_fences(cluster: &Cluster, waiting: &mut Waiting) -> anyhow::Result<Surv
     }
 }
 
-/// Prints the lost writes of one old cluster, whose `nodes` are ordered by rank.
-fn list(connector: &Connector, nodes: &[&Node], takeover: &Takeover) -> anyhow::Result<()> {
-    let Some(&best) = nodes.last() else { return Ok(()) };
+/// Prints the lost writes of one old cluster, whose `nodes` are ordered by rank. Returns what the list may lack.
+fn list(
+    connector: &Connector,
+    nodes: &[&Node],
+    takeover: &Takeover,
+) -> anyhow::Result<Vec<String>> {
+    let mut lacks = Vec::new();
+    let Some(&best) = nodes.last() else { return Ok(lacks) };
     // Another node may still have the chosen entries that the best one has compacted.
     let longest = nodes.iter().copied().min_by_key(|it| it.status.log_base_index).unwrap_or(best);
     let parts = [
@@ -167,8 +180,8 @@ fn list(connector: &Connector, nodes: &[&Node], takeover: &Takeover) -> anyhow::
         Unit::Items("commands").amount(count),
     ));
     if let Some(index) = gap_before {
-        print_line(&format!(
-            "INCOMPLETE: the logs no longer have all writes from index {} to {}. The old backup may list them \
+        lacks.push(format!(
+            "the logs no longer have all writes from index {} to {}. The old backup may list them \
              with `arakoon history`, and the kept files have their result.",
             takeover.chosen.next().0,
             index.0 - 1
@@ -181,12 +194,12 @@ fn list(connector: &Connector, nodes: &[&Node], takeover: &Takeover) -> anyhow::
     let unread: Vec<&str> =
         voters.iter().copied().filter(|it| nodes.iter().all(|node| node.name() != *it)).collect();
     if 2 * unread.len() > voters.len() {
-        print_line(&format!(
-            "INCOMPLETE unless an earlier run has read them: {} may have further writes.",
+        lacks.push(format!(
+            "{} may have further writes, unless an earlier run has listed those.",
             unread.join(", ")
         ));
     }
-    Ok(())
+    Ok(lacks)
 }
 
 /// Adds an old node again that the operator has removed from the successor.
