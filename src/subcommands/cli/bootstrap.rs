@@ -38,7 +38,7 @@ pub fn run(args: &BootstrapArgs) -> anyhow::Result<ExitCode> {
     let founders = match &cluster.config {
         Some(config) => Founders::of_config(connector, config),
         None => {
-            Founders::named_by(connector, cluster.contact_of_any_release(CONTACT_TIMEOUT)?.status)
+            Founders::named_by(connector, cluster.contact_of_any_release(CONTACT_TIMEOUT)?.status)?
         }
     };
     let has_formed = founders.bootstrap(args.timeout, print_line)?;

@@ -64,14 +64,15 @@ impl Founders {
         Founders { connector, cluster_id: config.cluster.id.clone(), members, standbys }
     }
 
-    /// Returns the nodes that one of them names.
-    pub fn named_by(connector: Connector, node: NodeInfo) -> Founders {
-        Founders {
-            connector,
-            cluster_id: node.cluster_id,
-            members: node.members,
-            standbys: Vec::new(),
-        }
+    /// Returns the nodes that one of them names. It names only its own region, so a second one is refused.
+    pub fn named_by(connector: Connector, node: NodeInfo) -> anyhow::Result<Founders> {
+        ensure!(
+            node.absent_standbys.is_empty(),
+            "{} has a second region, which may hold the cluster; name both with --config FILE",
+            node.name
+        );
+        let (cluster_id, members) = (node.cluster_id, node.members);
+        Ok(Founders { connector, cluster_id, members, standbys: Vec::new() })
     }
 
     /// Works like [`bootstrap`]. `progress` gets a sentence whenever the reason for the wait changes.
@@ -88,10 +89,11 @@ impl Founders {
                 asked.iter().for_each(|_| self.await_master());
                 return Ok(asked.is_some());
             }
-            if obstacles.is_empty() && nodes.iter().all(|node| node.last_index == 0) {
-                if asked.is_none() && self.standby_has_cluster() {
-                    return Ok(false);
-                }
+            let is_empty = obstacles.is_empty() && nodes.iter().all(|node| node.last_index == 0);
+            if is_empty && asked.is_none() && self.standby_has_data(&mut obstacles) {
+                return Ok(false);
+            }
+            if is_empty && obstacles.is_empty() {
                 let directories = Vec::from_iter(nodes.iter().map(|it| it.incarnation.clone()));
                 ensure!(
                     *asked.get_or_insert_with(|| directories.clone()) == directories,
@@ -150,10 +152,25 @@ impl Founders {
         }
     }
 
-    /// Returns whether the second region has the cluster, as after the loss of the first one's disks.
-    fn standby_has_cluster(&self) -> bool {
+    /// Returns whether the second region has the cluster or a restore, as after the loss of the first one's disks.
+    /// Adds its nodes that run, but do not tell, to `obstacles`.
+    fn standby_has_data(&self, obstacles: &mut Vec<String>) -> bool {
         let reports = query::fetch_all(&self.connector, &self.standbys, REPLY_TIMEOUT);
-        reports.iter().flatten().any(|it| it.status.has_opened_log() && has_cluster(&it.status))
+        for (MemberInfo { name, .. }, report) in self.standbys.iter().zip(reports) {
+            match report.map(|Report { status, .. }| status) {
+                Ok(node) if node.has_opened_log() => {
+                    if has_cluster(&node) || node.last_index > 0 {
+                        return true;
+                    }
+                }
+                Ok(_) | Err(ClientError::Loading(_)) => {
+                    obstacles.push(format!("{name} is loading"))
+                }
+                Err(ClientError::Refused(why)) => obstacles.push(format!("{name}: {why}")),
+                Err(_) => {}
+            }
+        }
+        false
     }
 
     /// Fails only if the node refuses this client. The next survey shows any other failure, and a node of

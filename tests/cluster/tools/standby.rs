@@ -25,6 +25,31 @@ pub fn start(first: usize, second: usize) -> Cluster {
     cluster
 }
 
+#[test]
+fn bootstrap_forms_no_cluster_beside_a_restore_in_the_other_region() {
+    let source = Cluster::single_node();
+    source.call(0, &["SET", "precious", "1"]).expect("a reply");
+    arakoon(&source, "backup --config cluster.toml --to backup").succeeds_with(&[]);
+    let backup = source.file().with_file_name("backup");
+    let mut cluster = stopped(1, 3);
+    let restore = format!("restore --from {} --config cluster.toml --node n2", backup.display());
+    arakoon(&cluster, &restore).succeeds_with(&[]);
+    // The restored region waits for its other nodes.
+    (0..2).for_each(|node| cluster.start_node(node));
+    eventually("the first region waits", || {
+        cluster.report(0)?.text("trouble").contains("is empty").then_some(())
+    });
+    eventually("the restored node runs", || cluster.report(1));
+    arakoon(&cluster, &format!("bootstrap --timeout 20s --connect {}", cluster.address(0)))
+        .fails_with(&["second region", "--config"]);
+    arakoon(&cluster, "bootstrap --timeout 20s --config cluster.toml")
+        .succeeds_with(&["nothing was changed"]);
+    (2..4).for_each(|node| cluster.start_node(node));
+    let master = cluster.master();
+    assert!(master > 0);
+    assert_eq!(cluster.call(master, &["GET", "precious"]).expect("a reply"), Reply::bulk("1"));
+}
+
 fn members(cluster: &Cluster) -> String {
     let text = arakoon(cluster, "member list --config cluster.toml").text;
     text.split_whitespace().collect::<Vec<_>>().join(" ")
