@@ -21,6 +21,7 @@ use crate::client::{ClientError, ClientOptions, Cluster, Master, Origin, Passwor
 use crate::config::{
     AuthConfig, ClientTlsMode, Config, NodeTlsConfig, PasswordSource, TLS_DIR_DEFAULT,
 };
+use crate::keyspace::V10;
 use crate::net::host_of;
 use crate::node::clock::wall_ms;
 use crate::status::{NodeInfo, NodeState};
@@ -404,6 +405,15 @@ fn plan_members<'a>(
             "{option} needs one item for each host of {hosts}"
         );
     }
+    // The master would refuse too, but only after the new certificates have used up their names.
+    ensure!(
+        request.standby.is_empty()
+            || master
+                .as_ref()
+                .and_then(|it| it.first_status().versions.current)
+                .is_none_or(|it| it >= V10),
+        "a standby needs cluster version {V10}; `arakoon status` says what the upgrade waits for"
+    );
     let mut roster = match master {
         Some(master) => Roster::fetch(config, master).map_err(|error| explain(&error))?,
         None => Roster::of_config(config),

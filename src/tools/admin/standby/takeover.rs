@@ -94,9 +94,11 @@ pub fn run(cluster: &Cluster, yes: bool, timeout: Duration) -> anyhow::Result<bo
 fn assess(cluster: &Cluster, timeout: Duration) -> anyhow::Result<(Survey, Situation)> {
     let (mut waiting, mut settled_at) = (Waiting::start(timeout), Instant::now());
     loop {
+        // A silent region delays the survey, whose other answers are older by then.
+        let waited = settled_at.elapsed();
         let survey = Survey::of_all(cluster)?;
         let lease_ms = survey.nodes.iter().map(|it| it.status.lease_ms).max().unwrap_or(0);
-        let is_settled = settled_at.elapsed() > PATIENCE + 2 * Duration::from_millis(lease_ms);
+        let is_settled = waited > PATIENCE + 2 * Duration::from_millis(lease_ms);
         let verdict = judge(&survey);
         // Voters that have just started, or have lost their master, may be about to elect one.
         let may_elect = matches!(&verdict, Ok(Situation::Open(_, heirs))
