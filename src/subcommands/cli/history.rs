@@ -2,7 +2,7 @@
 
 use std::io::{self, Write as _};
 use std::ops::ControlFlow;
-use std::os::unix::ffi::OsStringExt;
+use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -61,7 +61,8 @@ pub struct HistoryArgs {
     /// List only these commands, such as flushall,del or "acl setuser".
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = Filter::command_name)]
     command: Vec<&'static str>,
-    /// List only the writes that may have changed a key which matches this pattern, as in KEYS.
+    /// List only the writes that may have changed a key which matches this pattern, as in KEYS; \xHH
+    /// stands for a byte.
     #[arg(long, value_name = "PATTERN")]
     key: Option<std::ffi::OsString>,
     /// List only the writes of this user.
@@ -103,7 +104,7 @@ pub fn run(args: &HistoryArgs) -> anyhow::Result<ExitCode> {
         since: args.since,
         until: args.until,
         commands: args.command.clone(),
-        key: args.key.clone().map(|pattern| pattern.into_vec().into()),
+        key: args.key.as_ref().map(|text| Pattern::parse(text.as_bytes()).0),
         user: args.user.clone().map(Into::into),
     };
     backup::explain_time("--since", args.since);

@@ -15,7 +15,8 @@ use crate::terminal::{print, table};
 /// Arguments of `arakoon usage`.
 #[derive(Args, Debug)]
 pub struct UsageArgs {
-    /// Measure only the keys that begin with this text. It is not a pattern.
+    /// Measure only the keys that begin with this text. It is not a pattern, and has the escapes of the
+    /// output, such as \xHH for a byte and \\ for a backslash.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     prefix: Option<OsString>,
     /// Measure only this database.
@@ -45,10 +46,18 @@ fn ascii(text: &str) -> Result<String, &'static str> {
     if text.is_ascii() { Ok(text.to_owned()) } else { Err("only ASCII characters can separate") }
 }
 
+fn unescape(text: &[u8]) -> anyhow::Result<Vec<u8>> {
+    match resp::split_words(&[b"\"", text, b"\""].concat()).as_deref() {
+        Ok([word]) => Ok(word.to_vec()),
+        _ => anyhow::bail!(r#"in --prefix, write \" for a quote, and \\ for a backslash"#),
+    }
+}
+
 /// Prints the result. It then fails if the user may not list some databases.
 pub fn run(args: &UsageArgs) -> anyhow::Result<ExitCode> {
+    let text_of_prefix = args.prefix.as_deref().unwrap_or_default().as_bytes();
     let shape = Shape {
-        prefix: args.prefix.as_deref().unwrap_or_default().as_bytes().to_vec(),
+        prefix: unescape(text_of_prefix)?,
         separators: args.separators.clone().into(),
         depth: args.depth.into(),
         rows: args.rows.into(),
@@ -58,6 +67,11 @@ pub fn run(args: &UsageArgs) -> anyhow::Result<ExitCode> {
     print(&if args.json { serde_json::to_string_pretty(&usage)? + "\n" } else { text(&usage) })?;
     if usage.keys == 0 && options.shape.prefix.contains(&b'*') {
         print_line("--prefix is not a pattern, so its * stands for itself.");
+    }
+    if usage.keys == 0 && text_of_prefix.contains(&b'\\') {
+        print_line(
+            r"In --prefix, a backslash begins an escape; write \\ for the character itself.",
+        );
     }
     let denied: Vec<String> = usage.denied_databases.iter().map(u32::to_string).collect();
     anyhow::ensure!(

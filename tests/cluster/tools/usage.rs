@@ -52,6 +52,8 @@ fn usage_sums_up_what_the_user_may_see() {
     let largest =
         json!({"db": 3, "key": "blob/one", "truncated": false, "type": "string", "bytes": bytes});
     assert_eq!(usage["largest_keys"][0], largest);
+    assert_eq!(measured(&cluster, r"--prefix \x1b[2J:\n").1["keys"], 1);
+    arakoon(&cluster, &format!("{USAGE} --prefix a\\")).fails_with(&["for a backslash"]);
     let shown = arakoon(&cluster, USAGE);
     shown.succeeds_with(&[
         "1,505 keys",

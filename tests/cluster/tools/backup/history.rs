@@ -70,6 +70,7 @@ fn writes_are_listed_without_values_and_filtered() {
     assert_eq!(listed(&cluster, "--command FlushAll,acl"), [all[0], all[10]]);
     assert_eq!(listed(&cluster, "--key user:?"), [all[7], all[8], all[10]]);
     assert_eq!(listed(&cluster, "--key b --user app"), [all[4]]);
+    assert_eq!(listed(&cluster, r"--key \x62 --user app"), [all[4]]);
     assert_eq!(
         listed(&cluster, "--key 12 --command del"),
         ["default 0 DEL - 12 1 2 3 4 5 6 7 8 9 (2 more)"]
