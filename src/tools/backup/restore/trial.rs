@@ -36,7 +36,9 @@ pub fn run(backup: &mut Backup, replay: Replay, spool_dir: &Path) -> anyhow::Res
         format!("cannot write to {}; choose another place with --spool-dir", spool_dir.display())
     })?;
     if let Ok(footer) = base_footer(backup, replay.until) {
-        check_space(&footer, spool_dir)?;
+        let (chain, until) = backup.locate(replay.until)?;
+        // The trial writes a store, and a snapshot of it.
+        check_space(footer.bytes + chain.snapshots[snapshot_for(chain, until)].bytes, spool_dir)?;
     }
     restore_and_open(backup, replay, &scratch.path().join("node"))?;
     compare_replay(backup, replay, &scratch.path().join("replay"))?;
@@ -54,13 +56,13 @@ fn base_footer(backup: &Backup, until: Option<Until>) -> Result<SnapshotFooter, 
 }
 
 /// Refuses a trial that is sure to fill the disk, which may also hold a running backup.
-fn check_space(snapshot: &SnapshotFooter, spool_dir: &Path) -> anyhow::Result<()> {
+fn check_space(needed_bytes: u64, spool_dir: &Path) -> anyhow::Result<()> {
     let free_bytes = RealDisk.bytes_free(spool_dir)?;
     ensure!(
-        free_bytes > snapshot.bytes,
-        "the trial needs up to twice the data of {}, but {} has only {} free; choose another place with \
+        free_bytes > needed_bytes,
+        "the trial needs at least {}, but {} has only {} free; choose another place with \
          --spool-dir",
-        Unit::Bytes.amount(snapshot.bytes),
+        Unit::Bytes.amount(needed_bytes),
         spool_dir.display(),
         Unit::Bytes.amount(free_bytes)
     );
