@@ -37,7 +37,7 @@ class Site:
     """A deployed cluster, and what its operator knows of it."""
 
     def __init__(
-        self, boot: Callable[[str], Manager], install: Callable[[Machine], str], seed: int, edits_config: bool
+        self, boot: Callable[[str], Manager], install: Callable[[Machine], str], seed: int, is_released: bool
     ) -> None:
         self.random, self.install = random.Random(seed), install
         self.managers = {host: boot(host) for host in [*NODE_HOSTS, BACKUP, APPLICATION]}
@@ -47,6 +47,10 @@ class Site:
         self.nodes = {host: f"n{number}" for number, host in enumerate(NODE_HOSTS[:3], start=1)}
         self.writes = 0
         init, first, *rest = self.adapt(from_manual("install.md", "arakoon init")).splitlines()
+        edits_config = seed % 2 == 1 and not is_released
+        if is_released:
+            # The last release forms its cluster unasked, and lacks that command.
+            rest = [line for line in rest if not line.startswith("arakoon bootstrap")]
         if edits_config:
             # The operator sets `memory` before the first node starts, and again before the second.
             edit = "sed -i -E 's/^#?memory = .*/memory = \"{}GiB\"/' cluster.toml; arakoon init --bundles"
@@ -539,7 +543,7 @@ def choose_tasks(order: random.Random) -> list[Callable[[Site], None]]:
 def test(boot: Callable[[str], Manager], install: Callable[[Machine], str], is_released: bool) -> None:
     """`boot` gives machines with the first package, which `is_released` or else the one that `install` installs."""
     seed = int(os.environ.get("ARAKOON_SEED", SEED_DEFAULT))
-    site, tasks = Site(boot, install, seed, seed % 2 == 1 and not is_released), choose_tasks(random.Random(seed))
+    site, tasks = Site(boot, install, seed, is_released), choose_tasks(random.Random(seed))
     if is_released:
         tasks = [join_by_hand, leave_release, *tasks]
     else:
