@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::RecvTimeoutError;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use resp::Reply;
 use rustix::process::Signal;
@@ -70,6 +70,16 @@ fn assert_slow_writer_is_noticed(options: &str, phrase: &str) {
         importer.wait_for(phrase);
         assert!(is_refused(&cluster, "SET k v", "IMPORTING"));
     });
+}
+
+#[test]
+fn a_long_comparison_does_not_shorten_the_watch() {
+    let cluster = Cluster::single_node();
+    let source = Redis::start("repl-diskless-sync-delay 0");
+    source.run("DEBUG POPULATE 10000");
+    let began = Instant::now();
+    Importer::start(&cluster, &source.address(), "--verify-keys 10000").succeeds_with(&[]);
+    assert!(began.elapsed() >= Duration::from_secs(10), "{:?}", began.elapsed());
 }
 
 #[test]

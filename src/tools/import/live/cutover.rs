@@ -37,9 +37,9 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
         replica.complete_indexes()?;
         let has_deletions = replica.parts().1.tally.deletions > 0;
         let standstill = has_deletions.then(|| Standstill::begin(replica.parts().0)).transpose()?;
-        let ((before, _), since) = (catch_up(replica)?, Instant::now());
+        let ((before, _), since_ms, since) = (catch_up(replica)?, now_ms(), Instant::now());
         let report = (!is_busy).then(|| verify(replica, source.verify_keys)).transpose()?;
-        let quiet = time_to_watch(replica)?;
+        let quiet = time_to_watch(replica, since_ms)?;
         if quiet > ANNOUNCEMENT_TIME {
             tell(2, &format!("Watching the source for writers for {:.0} s.", quiet.as_secs_f64()));
         }
@@ -90,12 +90,12 @@ pub(super) fn cut_over(replica: &mut Replica, source: &Source) -> anyhow::Result
     }
 }
 
-/// Returns for how long a round must see no write.
-fn time_to_watch(replica: &mut Replica) -> anyhow::Result<Duration> {
+/// Returns for how long a round that began at `since_ms` must see no write.
+fn time_to_watch(replica: &mut Replica, since_ms: u64) -> anyhow::Result<Duration> {
     let (shards, output) = replica.parts();
     let mut time = QUIET
-        .max(output.pace.time_until_next_write(now_ms()))
-        .max(output.deletion_pace.time_until_next_write(now_ms()));
+        .max(output.pace.time_until_next_write(since_ms))
+        .max(output.deletion_pace.time_until_next_write(since_ms));
     for shard in shards {
         // A Sentinel subscribes to a channel, which shows before its first announcement.
         if shard.announced.is_some() || shard.info()?.number("pubsub_channels") > Some(0) {
