@@ -30,17 +30,23 @@ fn the_data_of_a_volume_is_found_whatever_the_arguments() {
 }
 
 #[test]
-fn each_of_two_directories_keeps_its_arguments_and_the_log_names_both() {
+fn a_volume_with_two_databases_is_refused_until_one_is_renamed() {
     let (site, flags) = (Site::new(), ["--dir single", "--memory 1GiB"]);
     for flags in flags {
         let _node = site.await_line(site.arakoon("serve", flags), "ready for clients");
         site.expect(&format!("SET key '{flags}'"), "+OK");
     }
     for flags in flags {
-        let _node = site.run_image(flags, &[]);
-        site.expect("GET key", flags);
-        assert!(site.read("output").contains("the volume has two databases"));
+        let output = test_support::run(site.image_command(flags, &[]).current_dir(site.path("")));
+        let text = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            !output.status.success() && text.contains("the volume has two databases"),
+            "{text}"
+        );
     }
+    std::fs::rename(site.path("single"), site.path("unused")).expect("rename the directory");
+    let _node = site.run_image("--dir single", &[]);
+    site.expect("GET key", flags[1]);
 }
 
 #[test]

@@ -263,7 +263,7 @@ pub(super) fn options(args: &ServeArgs) -> anyhow::Result<ServerOptions> {
     let mut options = match (&file_of(args), &args.node) {
         (Some(file), Some(name)) => ServerOptions::for_node(Config::load(file)?, name, file)?,
         _ => {
-            let mut config = Config::single(args.bind, args.port, &image::directory(args));
+            let mut config = Config::single(args.bind, args.port, &image::directory(args)?);
             config.nodes[0].memory_bytes = args.memory;
             config.nodes[0].advertise = args.advertise.clone();
             ServerOptions::standalone(config)

@@ -35,21 +35,20 @@ fn has_node(dir: &Path) -> bool {
     ["log", "heads", "store"].iter().any(|name| dir.join(name).exists())
 }
 
-/// Returns the data directory of a standalone node.
-pub fn directory(args: &ServeArgs) -> PathBuf {
-    other_node(args).filter(|_| !has_node(&args.dir)).unwrap_or_else(|| args.dir.clone())
+/// Returns the data directory of a standalone node. It fails if the arguments would choose between two databases.
+pub fn directory(args: &ServeArgs) -> anyhow::Result<PathBuf> {
+    let Some(other) = other_node(args) else { return Ok(args.dir.clone()) };
+    ensure!(
+        !has_node(&args.dir),
+        "the volume has two databases, {} and {}; rename the one that this node is not to serve",
+        args.dir.display(),
+        other.display()
+    );
+    Ok(other)
 }
 
 /// Logs what the operator may not expect of the arguments.
 pub fn warn(args: &ServeArgs) {
-    if let Some(other) = other_node(args).filter(|_| has_node(&args.dir)) {
-        tracing::warn!(
-            "the volume has two databases: this node serves {}, and ignores {}; choose with --dir, and move \
-             the other one away",
-            args.dir.display(),
-            other.display()
-        );
-    }
     if image_dir(args).is_some() && args.bind.is_loopback() {
         tracing::warn!(
             "a published port does not reach {}; pass --bind 0.0.0.0 unless the clients share the container's network",
@@ -86,7 +85,7 @@ pub fn password(args: &ServeArgs) -> anyhow::Result<Option<Vec<u8>>> {
             ensure!(
                 args.bind.is_loopback()
                     || is_private_network()
-                    || UsersMarker::read(&directory(args))?.at_start.is_some(),
+                    || UsersMarker::read(&directory(args)?)?.at_start.is_some(),
                 "the node needs a password; set {PASSWORD_VARIABLE} or {PASSWORD_FILE_VARIABLE}. If only \
                  trusted machines can reach it, you can set ARAKOON_PRIVATE_NETWORK=yes instead"
             );
