@@ -1,4 +1,4 @@
-//! Carries out the step that a [takeover](crate::node::takeover) has left for a node's next start.
+//! Carries out the step that a [takeover] has left for a node's next start.
 
 use std::fs::{self, File};
 use std::io::{self, Write};

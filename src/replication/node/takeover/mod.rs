@@ -3,7 +3,7 @@
 //! 1. The operator's command gets the votes of the heirs through their [`Agent`].
 //! 2. The source records [`Step::Succeed`] and restarts. Its start runs [`succeed`], which is a disaster
 //!    recovery that keeps the members.
-//! 3. Every handshake carries the [`Takeover`](crate::paxos::Takeover) records that its sender knows. A node
+//! 3. Every handshake carries the [`Takeover`] records that its sender knows. A node
 //!    of the old cluster that hears one is fenced, which [`TakeoverFile`] remembers.
 //! 4. A fenced node records [`Step::Join`] and restarts, an heir or an empty one by itself, and any other at
 //!    the operator's request. Its start moves its files aside, and it then catches up like any empty member.
