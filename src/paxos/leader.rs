@@ -20,6 +20,9 @@ use arakoon_planted::{Bug, clear_if_planted, plants};
 /// A learner is admitted as a voter once it lags at most this many chosen entries behind. The lag
 /// is safe, because a node votes only for entries that it holds.
 const CAUGHT_UP_WITHIN: u64 = 1000;
+/// While a message to a standby is unanswered, the next one waits for this long after it. Each message costs the
+/// leader time that its clients wait for, and none of them waits for the standby.
+const STANDBY_PAUSE_US: u64 = 10_000;
 
 /// The fields of a heartbeat reply that concern the lease and the follower's health.
 pub(super) struct HeartbeatGrant {
@@ -506,6 +509,14 @@ impl Replica {
         let last = self.log.last().index;
         // A follower that has been silent for a lease period gets only heartbeats.
         if self.now_us > progress.heard_at_us + self.settings.lease_us {
+            return;
+        }
+        if progress
+            .in_flight
+            .back()
+            .is_some_and(|it| self.now_us < it.sent_at_us + STANDBY_PAUSE_US)
+            && self.members.list.get(progress.node).is_some_and(Member::is_standby)
+        {
             return;
         }
         while progress.next <= last

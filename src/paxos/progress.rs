@@ -39,6 +39,7 @@ pub(super) struct InFlight {
     /// The total bytes that the leader had proposed when it sent this message. The bytes proposed
     /// since then determine how much may be in flight to a lagging follower.
     pub proposed_bytes: u64,
+    pub sent_at_us: u64,
 }
 
 /// How long the leader has waited for a follower to store an entry or to answer a probe.
@@ -272,7 +273,8 @@ impl Progress {
         if self.in_flight.is_empty() {
             self.moved_at_us = now_us;
         }
-        self.in_flight.push_back(InFlight { first: self.next, end, bytes, proposed_bytes });
+        let (first, sent_at_us) = (self.next, now_us);
+        self.in_flight.push_back(InFlight { first, end, bytes, proposed_bytes, sent_at_us });
         self.in_flight_bytes += bytes;
         self.next = end.next();
         if let Flow::Probe { .. } = self.flow {
