@@ -17,9 +17,12 @@ pub const HOLD_UP_MAX: Duration = Duration::from_millis(500);
 /// Once replies have waited so long, clients are closed that have not read theirs for as long. With the time to
 /// the next search, that stays below a second.
 const REPLY_WAIT_MAX: Duration = Duration::from_millis(700);
-/// The same for a client that has twice gone on reading after a pause. TCP shows the progress of a slow reader only
-/// in large steps.
+/// The same for a slow reader, whose progress TCP shows only in large steps. The client with the overdraft gets as
+/// long from the start, because only replies that take turns anyway depend on it.
 const SLOW_READER_STALL_MAX: Duration = Duration::from_secs(2);
+/// A client is a slow reader once it has gone on after pauses of this length in all. The kernel's buffers for a client
+/// that never reads can grow once more after one search.
+const SLOW_READER_PAUSES_MS: u64 = 150;
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -31,11 +34,18 @@ struct Entry {
     /// The last time that [`Ledger::evict_stalled`] saw the client make progress or wait for the server,
     /// and the client's `moved_bytes` at that time. A stall is measured from this time.
     progress: Option<(Instant, usize)>,
-    /// How often the client has made progress after a search had seen none.
-    resumptions: u32,
     /// Its part of [`Ledger::stalled`].
     stalled: Stalled,
     is_evicted: bool,
+}
+
+impl Entry {
+    /// Records that the client has gone on since the search at `found_at`.
+    fn end_pause(&self, found_at: Option<Instant>) {
+        if let Some(((since, _), until)) = self.progress.zip(found_at) {
+            self.holder.paused_ms.fetch_add((until - since).as_millis() as u64, Relaxed);
+        }
+    }
 }
 
 /// The memory of clients that have stalled for [`HOLD_UP_MAX`], and do not have the overdraft.
@@ -196,7 +206,6 @@ impl Ledger {
             holder: holder.clone(),
             place,
             progress: None,
-            resumptions: 0,
             stalled: Stalled::default(),
             is_evicted: false,
         };
@@ -216,8 +225,11 @@ impl Ledger {
         if buffer == Buffer::Input {
             self.input_bytes = self.input_bytes - had_bytes + bytes;
         }
-        if holder.bytes() == 0 && !holder.is_waiting.iter().any(|it| it.load(Relaxed)) {
-            self.entries.remove(&holder.id);
+        if holder.bytes() == 0
+            && !holder.is_waiting.iter().any(|it| it.load(Relaxed))
+            && let Some(entry) = self.entries.remove(&holder.id)
+        {
+            entry.end_pause(self.found_at);
         }
     }
 
@@ -355,16 +367,16 @@ impl Ledger {
     /// Keeps the memory of stalled clients from counting against the others. Returns those clients.
     pub fn find_stalled(&mut self, now: Instant) -> Vec<Arc<Holder>> {
         let found_at = self.found_at.replace(now);
-        for Entry { holder, progress, resumptions, .. } in self.entries.values_mut() {
+        for entry in self.entries.values_mut() {
+            let holder = &entry.holder;
             let moved_bytes = holder.moved_bytes.load(Relaxed);
             let has_moved = |(_, bytes): (_, usize)| moved_bytes.wrapping_sub(bytes) >= PIECE_BYTES;
-            *resumptions +=
-                u32::from(progress.is_some_and(|it| has_moved(it) && Some(it.0) < found_at));
             // A client may read only after it has sent its whole pipeline.
             let cannot_send = holder.is_waiting[Buffer::Input as usize].load(Relaxed);
-            if cannot_send || !holder.awaits_client.load(Relaxed) || progress.is_none_or(has_moved)
-            {
-                *progress = Some((now, moved_bytes));
+            let awaits_client = !cannot_send && holder.awaits_client.load(Relaxed);
+            if !awaits_client || entry.progress.is_none_or(has_moved) {
+                entry.end_pause(found_at);
+                entry.progress = Some((now, moved_bytes));
             }
         }
         self.replies_wait_since.take_if(|_| self.queue.is_empty());
@@ -473,7 +485,7 @@ impl Ledger {
         };
         let progress_at = |it: &Holder| self.entries[&it.id].progress.map(|(at, _)| at);
         let may_be_slow = |it: &Holder| {
-            self.entries[&it.id].resumptions >= 2
+            (it.paused_ms.load(Relaxed) >= SLOW_READER_PAUSES_MS || self.has_overdraft(it))
                 && progress_at(it).is_some_and(|at| now < at + SLOW_READER_STALL_MAX)
         };
         let mut stalled = self.motionless(now, REPLY_WAIT_MAX, false);

@@ -14,7 +14,7 @@
 //!   that requests finish instead of sharing the memory. It loses the unused part if it stalls.
 //! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends. Its memory first
 //!   stops counting against the other clients, within bounds. If replies must still wait, it is closed within
-//!   a second.
+//!   a second, or within two if it may be a slow reader.
 //! - An *idle* client is blocked or between the commands of a transaction, which may last for any time. It
 //!   gives up the overdraft instead, and is closed only if the requests themselves exceed the budget.
 
@@ -36,7 +36,7 @@ pub use self::stream_budget::{Advance, Reservation, StreamBudget};
 
 /// While memory is short, a connection reads and encodes about this much at a time.
 pub const PIECE_BYTES: usize = 16 << 10;
-/// While memory is short, a connection looks so often whether its client reads, or it would count as stalled.
+/// A connection with counted memory looks so often whether its client reads, or it would count as stalled.
 pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
 /// A buffer of up to this size is not counted.
 pub const UNCOUNTED_BYTES: usize = INPUT_COPIES * PIECE_BYTES;
@@ -132,6 +132,7 @@ impl Budget {
             is_idle: AtomicBool::new(false),
             received_bytes: AtomicUsize::new(0),
             moved_bytes: AtomicUsize::new(0),
+            paused_ms: AtomicU64::new(0),
             is_exempt: AtomicBool::new(false),
             has_stalled: AtomicBool::new(false),
             has_outcome: AtomicBool::new(false),
@@ -196,6 +197,8 @@ struct Holder {
     received_bytes: AtomicUsize,
     /// How much the client has read and sent in all. It wraps around.
     moved_bytes: AtomicUsize,
+    /// The sum of the stalls after which the client has gone on. It changes only under the lock.
+    paused_ms: AtomicU64,
     is_exempt: AtomicBool,
     /// See [`Account::note_earlier_stall`].
     has_stalled: AtomicBool,
@@ -228,9 +231,9 @@ impl Account {
 
     /// Returns whether a connection with unsent output must try to write it every [`PROGRESS_INTERVAL`]. The kernel
     /// reports free space only in large steps, so a steady reader would otherwise count as stalled. A connection
-    /// with counted output cannot wait until memory is short, because nothing would wake it then.
+    /// with counted memory cannot wait until memory is short, because nothing would wake it then.
     pub fn is_watched(&self) -> bool {
-        self.is_short() || self.holder.bytes_of(Buffer::Output) > 0
+        self.holder.bytes() > 0
     }
 
     /// Records whether the unsent output may have the reply to a write, such as a popped element. Closing the

@@ -220,21 +220,51 @@ fn no_reader_waits_for_a_second_beside_any_number_of_stalled_ones() {
     assert!(evicted[0] == 1 && !evicted.contains(&0), "the longest stall goes first");
 }
 
+/// Returns the search, counted from 0, that closes a reader of `bytes` beside a waiting reply. Before each search,
+/// `read` gets its number and the reader.
+fn closing_search(bytes: usize, read: impl Fn(u32, &Account)) -> u32 {
+    let (budget, [reader, other, waiting], signals) = open();
+    assert!(reader.reserve(Output, bytes, Urgency::Ordinary));
+    reader.set_awaits_client(true);
+    // It takes the overdraft if that is free, and does not stall.
+    other.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary);
+    let start = Instant::now();
+    let is_closed = |search: &u32| {
+        read(*search, &reader);
+        waiting.close();
+        assert!(!waiting.reserve(NextOutput, bytes.max(24 * MIB), Urgency::Ordinary));
+        budget.evict_stalled(start + *search * PROGRESS_INTERVAL);
+        signals.try_iter().any(|it| it == (0, Signal::Evicted))
+    };
+    (0..100).find(is_closed).expect("the reader is closed")
+}
+
 #[test]
 fn a_slow_reader_may_pause_for_longer_than_one_that_has_never_read() {
-    let (budget, [slow, waiting], signals) = open();
-    assert!(slow.reserve(Output, LIMIT.bytes, Urgency::Ordinary));
-    assert!(!waiting.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary));
-    slow.set_awaits_client(true);
-    let start = Instant::now();
-    for round in 0..=40 {
-        assert!(signals.try_recv().is_err(), "round {round}");
-        if [3, 6, 20].contains(&round) {
-            slow.record_progress(PIECE_BYTES);
-        }
-        budget.evict_stalled(start + round * PROGRESS_INTERVAL);
+    let cases: [(&[u32], u32); 4] = [(&[], 7), (&[2], 9), (&[2, 4], 24), (&[5, 20], 40)];
+    for (reads, expected) in cases {
+        let read = |search, reader: &Account| {
+            reader.record_progress(if reads.contains(&search) { PIECE_BYTES } else { 0 });
+        };
+        assert_eq!(closing_search(20 * MIB, read), expected, "{reads:?}");
     }
-    assert_eq!(signals.try_recv(), Ok((0, Signal::Evicted)));
+}
+
+#[test]
+fn a_slow_reader_is_still_known_at_its_next_reply() {
+    let read = |search, reader: &Account| {
+        if search == 5 {
+            reader.record_progress(20 * MIB);
+            reader.close();
+            reader.set(Output, 20 * MIB);
+        }
+    };
+    assert_eq!(closing_search(20 * MIB, read), 25);
+}
+
+#[test]
+fn the_reader_with_the_overdraft_may_pause_as_long_as_a_slow_one() {
+    assert_eq!(closing_search(LIMIT.bytes, |_, _| ()), 20);
 }
 
 #[test]
