@@ -13,6 +13,7 @@ mod raising;
 mod reopening;
 mod rows;
 mod tool;
+mod version_10;
 mod version_4;
 mod version_5;
 mod version_6;
