@@ -17,12 +17,12 @@ pub const HOLD_UP_MAX: Duration = Duration::from_millis(500);
 /// Once replies have waited so long, clients are closed that have not read theirs for as long. With the time to
 /// the next search, that stays below a second.
 const REPLY_WAIT_MAX: Duration = Duration::from_millis(700);
-/// The same for a slow reader, whose progress TCP shows only in large steps. The client with the overdraft gets as
-/// long from the start, because only replies that take turns anyway depend on it.
+/// The same for a slow reader, whose progress TCP shows only in large steps. Its first step can come too late to
+/// recognize it, so all clients get this long unless a reply of up to an eighth of the limit waits.
 const SLOW_READER_STALL_MAX: Duration = Duration::from_secs(2);
 /// A client is a slow reader once it has gone on after pauses of this length in all. The kernel's buffers for a client
 /// that never reads can grow once more after one search.
-const SLOW_READER_PAUSES_MS: u64 = 150;
+const SLOW_READER_PAUSES: Duration = Duration::from_millis(150);
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -39,12 +39,28 @@ struct Entry {
     is_evicted: bool,
 }
 
-impl Entry {
+/// The stalls after which clients have gone on: their sum and the end of the latest, by the client's id. They outlast
+/// an [`Entry`], because a slow reader of a pipeline gets a new one for each reply.
+#[derive(Default)]
+struct Pauses(HashMap<u64, (Duration, Instant)>);
+
+impl Pauses {
     /// Records that the client has gone on since the search at `found_at`.
-    fn end_pause(&self, found_at: Option<Instant>) {
-        if let Some(((since, _), until)) = self.progress.zip(found_at) {
-            self.holder.paused_ms.fetch_add((until - since).as_millis() as u64, Relaxed);
+    fn end(&mut self, entry: &Entry, found_at: Option<Instant>) {
+        if let Some(((since, _), until)) = entry.progress.zip(found_at)
+            && since < until
+        {
+            let earlier = self.0.get(&entry.holder.id).map_or(Duration::ZERO, |(sum, _)| *sum);
+            self.0.insert(entry.holder.id, (earlier + (until - since), until));
         }
+    }
+
+    fn forget_old(&mut self, now: Instant) {
+        self.0.retain(|_, (_, until)| now <= *until + SLOW_READER_STALL_MAX);
+    }
+
+    fn is_slow_reader(&self, holder: &Holder) -> bool {
+        self.0.get(&holder.id).is_some_and(|(sum, _)| *sum >= SLOW_READER_PAUSES)
     }
 }
 
@@ -95,6 +111,7 @@ pub struct Ledger {
     input_bytes: usize,
     stalled: Stalled,
     entries: HashMap<u64, Entry>,
+    pauses: Pauses,
     /// The waiting reservations, by their [`key`].
     queue: BTreeMap<QueueKey, Waiter>,
     next_place: u64,
@@ -120,6 +137,7 @@ impl Ledger {
             input_bytes: 0,
             stalled: Stalled::default(),
             entries,
+            pauses: Pauses::default(),
             queue,
             next_place,
             overdraft,
@@ -229,7 +247,7 @@ impl Ledger {
             && !holder.is_waiting.iter().any(|it| it.load(Relaxed))
             && let Some(entry) = self.entries.remove(&holder.id)
         {
-            entry.end_pause(self.found_at);
+            self.pauses.end(&entry, self.found_at);
         }
     }
 
@@ -241,6 +259,7 @@ impl Ledger {
             // Every other time, the memory goes to the front of the queue, so that no reply waits for ever.
             self.prefers_latest = !self.prefers_latest;
             if self.prefers_latest {
+                self.end_unneeded_overdraft();
                 self.grant_latest_replies();
             }
             return;
@@ -334,14 +353,18 @@ impl Ledger {
         while latest(self).is_some_and(|waiter| self.wake_if_granted(&waiter)) {}
     }
 
-    /// Takes back the overdraft if it is no longer needed, and serves the front of the queue.
-    pub fn grant_in_order(&mut self) {
+    fn end_unneeded_overdraft(&mut self) {
         if let Some(Overdraft { holder, base_bytes }) = &self.overdraft
             && (holder.bytes() <= *base_bytes
                 || self.fits(holder, Buffer::Input, holder.bytes(), Urgency::Ordinary))
         {
             self.end_overdraft();
         }
+    }
+
+    /// Takes back the overdraft if it is no longer needed, and serves the front of the queue.
+    pub fn grant_in_order(&mut self) {
+        self.end_unneeded_overdraft();
         for front in [FIRST_LINE, SECOND_LINE] {
             while let Some(first) = self.queue.range(front..).next().map(|(_, it)| it.clone())
                 && self.wake_if_granted(&first)
@@ -375,10 +398,11 @@ impl Ledger {
             let cannot_send = holder.is_waiting[Buffer::Input as usize].load(Relaxed);
             let awaits_client = !cannot_send && holder.awaits_client.load(Relaxed);
             if !awaits_client || entry.progress.is_none_or(has_moved) {
-                entry.end_pause(found_at);
+                self.pauses.end(entry, found_at);
                 entry.progress = Some((now, moved_bytes));
             }
         }
+        self.pauses.forget_old(now);
         self.replies_wait_since.take_if(|_| self.queue.is_empty());
         let stalled = self.motionless(now, HOLD_UP_MAX, false);
         let stalled_bytes = self.stalled.output_bytes;
@@ -468,6 +492,7 @@ impl Ledger {
     fn evict_for_replies(&mut self, now: Instant) {
         let replies = || self.queue.values().filter(|it| it.is_reply());
         let since = replies().next().map(|_| self.replies_wait_since.unwrap_or(now));
+        let has_small_reply = replies().any(|it| it.bytes <= self.eighths(1));
         // A larger reply needs the overdraft, however little the others hold.
         let sizes = replies().map(|it| it.bytes).filter(|bytes| *bytes <= self.eighths(3));
         let (sum, largest) = sizes.fold((0, 0), |(sum, most), it| (sum + it, it.max(most)));
@@ -484,12 +509,9 @@ impl Ledger {
             _ => (held_bytes + sum + largest.min(self.eighths(1))).saturating_sub(self.eighths(4)),
         };
         let progress_at = |it: &Holder| self.entries[&it.id].progress.map(|(at, _)| at);
-        let may_be_slow = |it: &Holder| {
-            (it.paused_ms.load(Relaxed) >= SLOW_READER_PAUSES_MS || self.has_overdraft(it))
-                && progress_at(it).is_some_and(|at| now < at + SLOW_READER_STALL_MAX)
-        };
-        let mut stalled = self.motionless(now, REPLY_WAIT_MAX, false);
-        stalled.retain(|it| it.bytes_of(Buffer::Output) > 0 && !may_be_slow(it));
+        let stall_max = if has_small_reply { REPLY_WAIT_MAX } else { SLOW_READER_STALL_MAX };
+        let mut stalled = self.motionless(now, stall_max, false);
+        stalled.retain(|it| it.bytes_of(Buffer::Output) > 0 && !self.pauses.is_slow_reader(it));
         stalled.retain(|it| !it.has_outcome.load(Relaxed));
         stalled.sort_by_key(|it| progress_at(it));
         for holder in stalled {

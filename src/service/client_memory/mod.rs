@@ -14,7 +14,7 @@
 //!   that requests finish instead of sharing the memory. It loses the unused part if it stalls.
 //! - Only a *stalled* client is closed: one that holds memory, and neither reads nor sends. Its memory first
 //!   stops counting against the other clients, within bounds. If replies must still wait, it is closed within
-//!   a second, or within two if it may be a slow reader.
+//!   a second, or within two if it reads slowly or those replies are very large.
 //! - An *idle* client is blocked or between the commands of a transaction, which may last for any time. It
 //!   gives up the overdraft instead, and is closed only if the requests themselves exceed the budget.
 
@@ -132,7 +132,6 @@ impl Budget {
             is_idle: AtomicBool::new(false),
             received_bytes: AtomicUsize::new(0),
             moved_bytes: AtomicUsize::new(0),
-            paused_ms: AtomicU64::new(0),
             is_exempt: AtomicBool::new(false),
             has_stalled: AtomicBool::new(false),
             has_outcome: AtomicBool::new(false),
@@ -197,8 +196,6 @@ struct Holder {
     received_bytes: AtomicUsize,
     /// How much the client has read and sent in all. It wraps around.
     moved_bytes: AtomicUsize,
-    /// The sum of the stalls after which the client has gone on. It changes only under the lock.
-    paused_ms: AtomicU64,
     is_exempt: AtomicBool,
     /// See [`Account::note_earlier_stall`].
     has_stalled: AtomicBool,

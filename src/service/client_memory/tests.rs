@@ -220,21 +220,21 @@ fn no_reader_waits_for_a_second_beside_any_number_of_stalled_ones() {
     assert!(evicted[0] == 1 && !evicted.contains(&0), "the longest stall goes first");
 }
 
-/// Returns the search, counted from 0, that closes a reader of `bytes` beside a waiting reply. Before each search,
-/// `read` gets its number and the reader.
-fn closing_search(bytes: usize, read: impl Fn(u32, &Account)) -> u32 {
-    let (budget, [reader, other, waiting], signals) = open();
-    assert!(reader.reserve(Output, bytes, Urgency::Ordinary));
+/// Returns the search, counted from 0, that closes a reader while a reply of `waiting_bytes` waits for its memory.
+/// Before each search, `read` gets its number and the reader.
+fn closing_search(waiting_bytes: usize, read: impl Fn(u32, &Account)) -> u32 {
+    let (budget, [other, reader, waiting], signals) = open();
+    // This client has the overdraft, and does not stall.
+    assert!(other.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary));
+    reader.set(Output, 48 * MIB);
     reader.set_awaits_client(true);
-    // It takes the overdraft if that is free, and does not stall.
-    other.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary);
     let start = Instant::now();
     let is_closed = |search: &u32| {
         read(*search, &reader);
         waiting.close();
-        assert!(!waiting.reserve(NextOutput, bytes.max(24 * MIB), Urgency::Ordinary));
+        assert!(!waiting.reserve(NextOutput, waiting_bytes, Urgency::Ordinary));
         budget.evict_stalled(start + *search * PROGRESS_INTERVAL);
-        signals.try_iter().any(|it| it == (0, Signal::Evicted))
+        signals.try_iter().any(|it| it == (1, Signal::Evicted))
     };
     (0..100).find(is_closed).expect("the reader is closed")
 }
@@ -246,7 +246,7 @@ fn a_slow_reader_may_pause_for_longer_than_one_that_has_never_read() {
         let read = |search, reader: &Account| {
             reader.record_progress(if reads.contains(&search) { PIECE_BYTES } else { 0 });
         };
-        assert_eq!(closing_search(20 * MIB, read), expected, "{reads:?}");
+        assert_eq!(closing_search(MIB, read), expected, "{reads:?}");
     }
 }
 
@@ -254,17 +254,37 @@ fn a_slow_reader_may_pause_for_longer_than_one_that_has_never_read() {
 fn a_slow_reader_is_still_known_at_its_next_reply() {
     let read = |search, reader: &Account| {
         if search == 5 {
-            reader.record_progress(20 * MIB);
+            reader.record_progress(48 * MIB);
             reader.close();
-            reader.set(Output, 20 * MIB);
+            reader.set(Output, 48 * MIB);
         }
     };
-    assert_eq!(closing_search(20 * MIB, read), 25);
+    assert_eq!(closing_search(MIB, read), 25);
 }
 
 #[test]
-fn the_reader_with_the_overdraft_may_pause_as_long_as_a_slow_one() {
-    assert_eq!(closing_search(LIMIT.bytes, |_, _| ()), 20);
+fn an_old_pause_makes_no_slow_reader() {
+    let read = |search, reader: &Account| {
+        reader.record_progress(if (5..=30).contains(&search) { PIECE_BYTES } else { 0 });
+    };
+    assert_eq!(closing_search(MIB, read), 37);
+}
+
+#[test]
+fn beside_very_large_replies_any_reader_may_pause_as_long_as_a_slow_one() {
+    assert_eq!(closing_search(LIMIT.bytes / 8 + 1, |_, _| ()), 20);
+}
+
+#[test]
+fn the_overdraft_of_a_closed_reader_goes_to_the_latest_reply() {
+    let (budget, [stalled, waiting @ ..], signals) = open::<5>();
+    assert!(stalled.reserve(Output, LIMIT.bytes, Urgency::Ordinary));
+    stalled.set_awaits_client(true);
+    assert!(!waiting.iter().any(|it| it.reserve(NextOutput, LIMIT.bytes, Urgency::Ordinary)));
+    let start = Instant::now();
+    (0..=20).for_each(|round| budget.evict_stalled(start + round * PROGRESS_INTERVAL));
+    stalled.close();
+    assert_eq!(Vec::from_iter(signals.try_iter()), [(0, Signal::Evicted), (4, Signal::Granted)]);
 }
 
 #[test]
