@@ -272,9 +272,11 @@ pub fn plan(seed: u64, bug: Bug) -> Plan {
         }
         Bug::ClockSlewsAtOnce => plan.at_least(Fault::WallJump, 1.0),
         // A node must win an election right after its restart, while a majority of the clocks is ahead.
+        // It first waits for a lease.
         Bug::NewMasterJumpsToWallClock => {
-            (plan.restart_us_max, plan.clients, plan.think_us) = (20_000, 1, 200_000);
-            plan.only(&[(Fault::Kill, 1.0), (Fault::WallJump, 3.0)])
+            (plan.restart_us_max, plan.clients, plan.think_us) = (1_000, 1, 200_000);
+            (plan.lease_us, plan.member_count) = (100_000, plan.member_count.max(3));
+            plan.only(&[(Fault::Kill, 3.0), (Fault::WallJump, 3.0)])
         }
         Bug::ServesAfterRelease => {
             plan.clients = 12;
