@@ -220,6 +220,31 @@ fn a_command_does_not_rely_on_the_deletion_of_a_script() {
 }
 
 #[test]
+fn a_write_without_effect_is_logged_once_although_its_reply_shows_the_time() {
+    for form in [
+        "EVAL redis.call('zremrangebyscore','z',5,6)return(redis.call('time'))--_ 0",
+        "MULTI;ZREMRANGEBYSCORE z 5 6;PTTL t;EXEC",
+    ] {
+        let mut client = client();
+        client.node.0.lock().entry_delay_ms = 1000;
+        assert_eq!(thrice(&mut client, form), [true, false, false], "{form}");
+    }
+}
+
+#[test]
+fn a_script_that_has_taken_another_branch_in_the_log_is_logged_again() {
+    let script =
+        "EVAL if(redis.call('time')[1]==ARGV[1])then(redis.call)('srem','set','no')end--_ 0";
+    let mut client = client();
+    for (delay_ms, expected) in [(1000, true), (0, true), (0, false)] {
+        client.node.0.lock().entry_delay_ms = delay_ms;
+        let seconds = client.node.0.lock().stamp_ms / 1000;
+        let script = script.replace("--_", &format!("--{delay_ms}{expected}"));
+        assert_eq!(send(&mut client, &format!("{script} {seconds}")), (expected, Reply::Null));
+    }
+}
+
+#[test]
 fn an_invalid_command_of_a_transaction_gets_its_error() {
     let (_, reply) = send(&mut client(), "MULTI;LPOP no -1;EXEC");
     assert!(matches!(&reply, Reply::Array(all) if is_error(&all[0], "out of range")), "{reply:?}");

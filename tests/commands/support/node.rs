@@ -46,6 +46,8 @@ pub struct Node {
     pub stamp_ms: u64,
     /// If set, the node becomes the master during the next view, and its clock jumps by this much.
     pub jump_ms: Option<u64>,
+    /// The clock advances by this much before each entry, and so after its dry run.
+    pub entry_delay_ms: u64,
     /// If set, lease checks fail with this error.
     pub lease: Option<ClientRefusal>,
     /// Whether the read lease has expired, although the lease has not.
@@ -387,6 +389,7 @@ impl OneNode {
             return Err(refusal.clone());
         }
         node.index += 1;
+        node.stamp_ms += node.entry_delay_ms;
         let mut entry = batch::seal(node.stamp_ms, 0, submission.count, &[submission.items]);
         let (index, arrivals) = (node.index, [Arrival { position: 0, read_at_us: 0 }]);
         let listed = node.blocked.take().and_then(|it| it.list(&arrivals, index - 1));

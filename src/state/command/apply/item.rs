@@ -58,6 +58,7 @@ impl Applying<'_> {
         Ok(ItemOutcome {
             ending: version_3::hide_record(ending),
             lookups: self.tentative.take_lookups(),
+            script_writes_hash: self.scripts.take_writes_hash(),
             execution: Default::default(),
             details: has_details.then(|| Box::new(std::mem::take(&mut self.details))),
         })

@@ -16,6 +16,8 @@ pub struct ItemOutcome {
     pub ending: Ending,
     /// The keyspace hits and misses, if the item is a tentative read.
     pub lookups: (u64, u64),
+    /// See [`take_writes_hash`](crate::command::scripting::state::ScriptState::take_writes_hash).
+    pub script_writes_hash: u64,
     /// What the item has cost. It differs between nodes.
     pub execution: Execution,
     /// It is `None` for nearly all items.
@@ -132,7 +134,13 @@ impl Ending {
 
 impl From<Ending> for ItemOutcome {
     fn from(ending: Ending) -> ItemOutcome {
-        ItemOutcome { ending, lookups: (0, 0), execution: Execution::default(), details: None }
+        ItemOutcome {
+            ending,
+            lookups: (0, 0),
+            script_writes_hash: 0,
+            execution: Execution::default(),
+            details: None,
+        }
     }
 }
 

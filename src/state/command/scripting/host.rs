@@ -339,6 +339,7 @@ impl<'k, 'a> FromLog<'k, 'a> {
                 // twice.
                 self.context.next_item();
                 let selected = self.context.selected();
+                self.context.scripts().hash_write(selected, call);
                 let outcome = self.context.run(apply, args);
                 if self.context.selected() != selected && rules.keeps_database_of_script {
                     self.context.select(selected);
@@ -624,6 +625,7 @@ impl Admitting for OnView<'_, '_> {
                     return self.reply(Err(failure));
                 }
                 self.context.scripts().note_write();
+                self.context.scripts().hash_write(self.db(), call);
                 self.may_not_add = false;
                 self.run_on_view(|context| call.try_on_view(context))
             }

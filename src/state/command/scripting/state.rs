@@ -1,10 +1,12 @@
 //! The state that the scripts of one request share with their caller.
 
 use std::cell::{Cell, RefCell};
+use std::hash::BuildHasher;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
+use foldhash::quality::FixedState;
 use resp::Reply;
 
 use super::scan::Cursors;
@@ -41,6 +43,8 @@ pub struct ScriptState {
     used_keys: RefCell<Collector>,
     /// See [`ScriptState::take_unchanged_keys`].
     unchanged_keys: RefCell<Vec<UnchangedKey>>,
+    /// See [`ScriptState::take_writes_hash`].
+    writes_hash: Cell<u64>,
     polls: RefCell<Vec<Poll>>,
     /// The calls of the latest logged script that the audit trail records.
     audited: RefCell<Vec<ScriptCall>>,
@@ -148,6 +152,20 @@ impl ScriptState {
     /// writes, so the request may stay out of the log only if that has such a write for each key already.
     pub fn take_unchanged_keys(&self) -> Vec<UnchangedKey> {
         self.unchanged_keys.take()
+    }
+
+    /// Records that a script has reached this write, in the log or in a dry run.
+    pub(super) fn hash_write(&self, db: u8, call: Admitted) {
+        let (spec, args) = (call.spec(), call.args());
+        let purpose = std::mem::discriminant(&(spec.more.purpose)(args));
+        let add = |hash: u64, key: &Bytes| FixedState::default().hash_one((hash, db, purpose, key));
+        self.writes_hash.set(spec.targets_of(args).fold(self.writes_hash.get(), add));
+    }
+
+    /// Takes a hash of the keys that the scripts have tried to write, and of their purposes. It shows whether the
+    /// logged run of a request has reached the writes of its dry run, and is never stored or sent.
+    pub fn take_writes_hash(&self) -> u64 {
+        self.writes_hash.take()
     }
 
     pub(in crate::command) fn note_poll(&self, poll: Poll) {

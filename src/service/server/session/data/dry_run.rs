@@ -90,9 +90,7 @@ fn run(
                 // The write's own entry expires the key, so it needs no clock entry before it.
                 .filter(|_| !view.saw_due_key() || is_script || call.spec().more.waits.is_some());
             let (no_ops, first) = (&mut data.pipeline.no_ops, &mut data.first_no_op);
-            if let Some(tried) = &reply
-                && no_ops.need_log(rows, &scripts, is_script, || tried.clone(), first)?
-            {
+            if reply.is_some() && no_ops.need_log(rows, &scripts, is_script, first)? {
                 reply = None;
             }
             script_reads.iter().for_each(|reads| reads.track(&scripts, rows, budget));

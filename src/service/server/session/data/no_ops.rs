@@ -21,14 +21,13 @@ const KEYS_MAX: usize = 256;
 /// It forgets the missing ones if the journal has grown by more pages, whose search would cost about as much as a
 /// log entry.
 const JOURNAL_PAGES_MAX: u64 = 16;
-/// A request with a larger reply always enters the log.
-const REPLY_BYTES_MAX: usize = 16 << 10;
 
-/// A request that enters the log only for an undo, with the reply of its dry run.
+/// A request that enters the log only for an undo.
 pub struct FirstNoOp {
     keys: Vec<UnchangedKey>,
     has_script: bool,
-    reply: Reply,
+    /// What [`ScriptState::take_writes_hash`] has returned for its dry run.
+    script_writes_hash: u64,
 }
 
 /// What the log has for a key in one state.
@@ -85,7 +84,6 @@ impl NoOps {
         rows: &dyn Rows,
         scripts: &ScriptState,
         has_script: bool,
-        reply: impl FnOnce() -> Reply,
         first: &mut Option<Box<FirstNoOp>>,
     ) -> Result<bool, StoreError> {
         let keys = scripts.take_unchanged_keys();
@@ -101,8 +99,8 @@ impl NoOps {
         if keys.iter().all(is_logged) {
             return Ok(false);
         }
-        let reply = Some(reply()).filter(|it| it.memory_bytes() <= REPLY_BYTES_MAX);
-        *first = reply.map(|reply| Box::new(FirstNoOp { keys, has_script, reply }));
+        let script_writes_hash = scripts.take_writes_hash();
+        *first = Some(Box::new(FirstNoOp { keys, has_script, script_writes_hash }));
         Ok(true)
     }
 
@@ -130,13 +128,15 @@ impl NoOps {
         }
     }
 
-    /// Takes the outcome of the batch's first item. A script that replies otherwise than in its dry run may not
-    /// have reached its writes.
+    /// Takes the outcome of the batch's first item. It has not reached the writes of its dry run if its WATCH
+    /// has failed, or if a script has taken another branch. Its reply says nothing else, because it may show the time.
     pub fn settle(&mut self, outcome: Option<&ItemOutcome>) {
         let Some(first) = self.in_batch.take() else { return };
-        if !outcome
-            .is_some_and(|it| matches!(&it.ending, Ending::Applied(reply) if *reply == first.reply))
-        {
+        let has_written = |it: &ItemOutcome| {
+            matches!(&it.ending, Ending::Applied(reply) if *reply != Reply::NullArray)
+                && it.script_writes_hash == first.script_writes_hash
+        };
+        if !outcome.is_some_and(has_written) {
             return;
         }
         if self.logged.len() + first.keys.len() > KEYS_MAX {

@@ -107,11 +107,10 @@ pub(super) fn run(
         };
         let viewed = job.run(&mut views).and_then(|viewed| {
             let (no_ops, first) = (&mut data.pipeline.no_ops, &mut data.first_no_op);
-            let Viewed::Parts(parts) = &viewed else { return Ok(viewed) };
-            let reply = || Reply::Array(parts.iter().filter_map(|it| it.reply.clone()).collect());
+            let Viewed::Parts(_) = &viewed else { return Ok(viewed) };
             let has_script = transaction.calls().any(|call| call.spec().runs_lua());
             if let Some(write) = transaction.calls().find(|call| call.spec().is_write())
-                && no_ops.need_log(rows, &views.scripts, has_script, reply, first)?
+                && no_ops.need_log(rows, &views.scripts, has_script, first)?
             {
                 return Ok(Viewed::Writes(write));
             }
