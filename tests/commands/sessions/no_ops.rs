@@ -203,9 +203,13 @@ fn a_connection_logs_the_deletion_of_a_missing_key_again_only_once_that_has_exis
 
 #[test]
 fn a_deletion_that_the_log_may_lack_is_logged_again() {
-    for lines in ["MULTI;DEL no;AK.ASSERT no PRESENT;EXEC", "EXPIRE no 0", "PEXPIRE no -1"] {
+    for (lines, is_logged) in [
+        ("MULTI;DEL no;AK.ASSERT no PRESENT;EXEC", false),
+        ("EXPIRE no 0", true),
+        ("PEXPIRE no -1", true),
+    ] {
         let mut client = client();
-        assert_eq!(thrice(&mut client, lines), [true; 3], "{lines}");
+        assert_eq!(thrice(&mut client, lines), [is_logged; 3], "{lines}");
         assert_eq!(thrice(&mut client, "DEL no"), [true, false, false], "after {lines}");
     }
 }
@@ -242,6 +246,29 @@ fn a_script_that_has_taken_another_branch_in_the_log_is_logged_again() {
         let script = script.replace("--_", &format!("--{delay_ms}{expected}"));
         assert_eq!(send(&mut client, &format!("{script} {seconds}")), (expected, Reply::Null));
     }
+}
+
+#[test]
+fn an_atomic_script_that_refuses_after_a_write_without_effect_is_logged_once() {
+    let mut client = client();
+    let logged = [0, 1, 2].map(|number| {
+        let script = format!(
+            "#!lua flags=atomic\nredis.call('srem','set','no') return {{err='LIMIT'}} --{number}"
+        );
+        let before = client.node.0.lock().submissions;
+        assert!(is_error(&client.ask(&[b"EVAL", script.as_bytes(), b"0"]), "LIMIT"));
+        client.node.0.lock().submissions > before
+    });
+    assert_eq!(logged, [true, false, false]);
+}
+
+#[test]
+fn a_connection_with_a_few_too_many_keys_remembers_most_of_them() {
+    let mut client = client();
+    let mut round = || (0..260).filter(|key| send(&mut client, &format!("SREM {key} m")).0).count();
+    assert_eq!(round(), 260);
+    let logged = round();
+    assert!((4..60).contains(&logged), "{logged}");
 }
 
 #[test]

@@ -424,7 +424,7 @@ impl Admitting for FromLog<'_, '_> {
     fn run_admitted(&mut self, call: Admitted, reads_reply: bool) -> Result<Reply, Stopped> {
         let (spec, args) = (call.spec(), call.args());
         self.commands += 1;
-        trace::record(Some(self.context.selected()), args);
+        trace::record(Some(self.context.selected()), args, spec.is_write());
         let (changes, steps) = (self.context.changes(), self.context.meter().steps());
         let (exempt_before, keys) = (self.context.meter().exempt_steps(), self.context.keys());
         let reply = self.run_within_limits(call, reads_reply).map_err(|error| {
@@ -602,7 +602,7 @@ impl Admitting for OnView<'_, '_> {
     fn run_admitted(&mut self, call: Admitted, reads_reply: bool) -> Result<Reply, Stopped> {
         let (spec, args) = (call.spec(), call.args());
         self.commands += 1;
-        trace::record(self.database, args);
+        trace::record(self.database, args, false);
         self.context.scripts().note_use(self.database, call);
         if self.may_not_add && needs_memory(spec, self.context.rules()) {
             let is_refused = self.context.is_out_of_memory();

@@ -106,11 +106,7 @@ pub(super) fn run_from_log(context: &mut WriteContext, job: &Job) -> Outcome {
     context.begin_savepoint();
     let outcome = run_keeping_writes(context, job);
     match outcome {
-        Ok(Reply::Error(_)) | Err(_) => {
-            // Its writes must not stand in for later ones.
-            context.scripts().take_writes_hash();
-            context.rollback_savepoint()
-        }
+        Ok(Reply::Error(_)) | Err(_) => context.rollback_savepoint(),
         Ok(_) => context.release_savepoint(),
     }
     outcome

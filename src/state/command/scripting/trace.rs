@@ -1,4 +1,4 @@
-//! Records the commands that scripts call on this thread, for MONITOR. Recording never affects a
+//! Records the commands that scripts call on this thread, for MONITOR and for an undo. Recording never affects a
 //! script's behaviour.
 
 use std::cell::RefCell;
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::command::parse::command_bytes;
 
 /// Recording stops at this many bytes, which is also the most that may be queued for a MONITOR
-/// client.
+/// client. It goes on for logged writes, which an undo must see, and which the limits of a script bound.
 const BYTES_MAX: usize = 64 << 20;
 /// The overhead of a recorded call, in addition to its arguments.
 const CALL_BYTES: usize = 128;
@@ -53,9 +53,11 @@ pub(super) fn restart() {
 
 /// Records a script's command for MONITOR, if recording is on. If `db` is `None`, the database last
 /// passed to [`select`] is used.
-pub(super) fn record(db: Option<u8>, args: &[Bytes]) {
+pub(super) fn record(db: Option<u8>, args: &[Bytes], is_logged_write: bool) {
     TRACE.with_borrow_mut(|trace| {
-        if let Some(trace) = trace.as_mut().filter(|trace| trace.bytes < BYTES_MAX) {
+        if let Some(trace) =
+            trace.as_mut().filter(|trace| is_logged_write || trace.bytes < BYTES_MAX)
+        {
             trace.bytes += command_bytes(args) + CALL_BYTES;
             trace.calls.push((db.unwrap_or(trace.db), args.to_vec()));
         }

@@ -16,7 +16,7 @@ use crate::command::scripting::state::{ScriptState, UnchangedKey};
 use crate::keyspace::{Version, created_since};
 use crate::store::{Rows, StoreError};
 
-/// A connection forgets its keys once it has more.
+/// Beyond this many keys, a connection forgets one for each that it adds.
 const KEYS_MAX: usize = 256;
 /// It forgets the missing ones if the journal has grown by more pages, whose search would cost about as much as a
 /// log entry.
@@ -139,11 +139,13 @@ impl NoOps {
         if !outcome.is_some_and(has_written) {
             return;
         }
-        if self.logged.len() + first.keys.len() > KEYS_MAX {
-            self.logged.clear();
-        }
         for key in first.keys {
             let known = self.logged.remove(&key.hash).filter(|it| it.state == key.state);
+            if self.logged.len() >= KEYS_MAX {
+                // The next hash is an arbitrary choice, so a cycle through a few more keys still finds most of them.
+                let next = self.logged.range(key.hash..).chain(&self.logged).next();
+                next.map(|(hash, _)| *hash).and_then(|hash| self.logged.remove(&hash));
+            }
             let (by_command, by_any) = known
                 .map_or((Strength::Nothing, Strength::Nothing), |it| (it.by_command, it.by_any));
             let strength = Strength::of(&key);

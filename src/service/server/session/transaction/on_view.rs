@@ -107,9 +107,10 @@ pub(super) fn run(
         };
         let viewed = job.run(&mut views).and_then(|viewed| {
             let (no_ops, first) = (&mut data.pipeline.no_ops, &mut data.first_no_op);
-            let Viewed::Parts(_) = &viewed else { return Ok(viewed) };
+            let Viewed::Parts(parts) = &viewed else { return Ok(viewed) };
             let has_script = transaction.calls().any(|call| call.spec().runs_lua());
             if let Some(write) = transaction.calls().find(|call| call.spec().is_write())
+                && failed_assertion(transaction, parts).is_none()
                 && no_ops.need_log(rows, &views.scripts, has_script, first)?
             {
                 return Ok(Viewed::Writes(write));

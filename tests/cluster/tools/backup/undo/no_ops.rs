@@ -65,6 +65,19 @@ fn an_undo_reverts_no_write_that_changed_nothing() {
 }
 
 #[test]
+fn the_write_of_a_script_counts_behind_more_calls_than_monitor_shows() {
+    let cluster = Cluster::single_node();
+    run(&cluster, "SADD banned zed");
+    let undo = undo_after(&cluster, "SADD banned eve");
+    let script = "local long = string.rep('y', 1000000) \
+        for _ = 1, 70 do redis.call('sismember', KEYS[1], long) end \
+        return redis.call('sadd', KEYS[1], 'eve')";
+    let reply = cluster.call(0, &["EVAL", script, "1", "banned"]).expect("a reply");
+    assert_eq!(reply, Reply::Integer(0));
+    arakoon(&cluster, &undo).fails_with(&["INCOMPLETE for 1 key", "Nothing was changed"]);
+}
+
+#[test]
 fn the_first_run_of_an_id_counts_even_if_it_changes_nothing() {
     let cluster = Cluster::single_node();
     run(&cluster, "SADD banned zed; SADD admins ann eve");
