@@ -20,8 +20,8 @@ const REPLY_WAIT_MAX: Duration = Duration::from_millis(700);
 /// The same for a slow reader, whose progress TCP shows only in large steps. Its first step can come too late to
 /// recognize it, so all clients get this long unless a reply of up to an eighth of the limit waits.
 const SLOW_READER_STALL_MAX: Duration = Duration::from_secs(2);
-/// A client is a slow reader once it has gone on after pauses of this length in all. The kernel's buffers for a client
-/// that never reads can grow once more after one search.
+/// A client is a slow reader once the pauses after which it has resumed add up to this. One short pause proves
+/// nothing, because the kernel can still enlarge the buffers of a client that never reads.
 const SLOW_READER_PAUSES: Duration = Duration::from_millis(150);
 /// The shortest time between two searches for stalled clients.
 const SEARCH_INTERVAL: Duration = Duration::from_millis(50);

@@ -129,7 +129,7 @@ impl NoOps {
     }
 
     /// Takes the outcome of the batch's first item. It has not reached the writes of its dry run if its WATCH
-    /// has failed, or if a script has taken another branch. Its reply says nothing else, because it may show the time.
+    /// has failed, or if a script has taken another branch. The replies are not compared, because they may show the time.
     pub fn settle(&mut self, outcome: Option<&ItemOutcome>) {
         let Some(first) = self.in_batch.take() else { return };
         let has_written = |it: &ItemOutcome| {
